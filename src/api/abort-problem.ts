@@ -1,8 +1,8 @@
 import { RequestProblem, type RequestProblemCode } from './core/problem.ts';
 
-type Words = readonly [code: RequestProblemCode, detail: string, hint: string];
+type ProblemText = readonly [code: RequestProblemCode, detail: string, hint: string];
 
-const problems: Readonly<Record<string, Words>> = {
+const problems: Readonly<Record<string, ProblemText>> = {
   notANumber: [
     'notANumber',
     'the stored value is not a number (expected a decimal integer)',
@@ -112,18 +112,18 @@ const problems: Readonly<Record<string, Words>> = {
 };
 
 /** Abort reasons that carry an argument after a space, such as `lowPort 80`. */
-const detailed: Readonly<Record<string, (detail: string) => Words>> = {
+const problemsWithArgument: Readonly<Record<string, (detail: string) => ProblemText>> = {
   nowhereToGo: reasons => [
     'cannotMove',
     `the instance cannot be moved: ${reasons}`,
     'Choose another node from GET /v1/nodes, or omit the target node.',
   ],
-  noDriver: (said): Words => {
-    const [driver, ...note] = said.split(' ');
-    const why = note.length === 0 ? '' : `: ${note.join(' ')}`;
+  noDriver: (argument): ProblemText => {
+    const [driver, ...note] = argument.split(' ');
+    const suffix = note.length === 0 ? '' : `: ${note.join(' ')}`;
     return [
       'cannotRun',
-      `no server has the driver ${driver}${why}`,
+      `no server has the driver ${driver}${suffix}`,
       'GET /v1/nodes lists the drivers. Enable one under "workloads" in the configuration.',
     ];
   },
@@ -137,15 +137,15 @@ const detailed: Readonly<Record<string, (detail: string) => Words>> = {
     `port ${port} is privileged and cannot be published`,
     'Choose a port of 1024 or higher.',
   ],
-  idConflict: place => [
+  idConflict: index => [
     'idConflict',
-    `${place === '' ? 'the job' : jobAt(place)} has the ID of an existing job with a ` +
+    `${index === '' ? 'the job' : formatJobIndex(index)} has the ID of an existing job with a ` +
       'different queue, type or payload',
     'Choose another ID, or read the existing job with GET /v1/jobs/{id}.',
   ],
-  parentNotFound: place => [
+  parentNotFound: index => [
     'parentNotFound',
-    `${place === '' ? 'the job' : jobAt(place)} depends on a job that does not exist`,
+    `${index === '' ? 'the job' : formatJobIndex(index)} depends on a job that does not exist`,
     'Add the parent job first, or put it earlier in the same array.',
   ],
   queueAtLimit: jobsMax => [
@@ -161,19 +161,22 @@ const detailed: Readonly<Record<string, (detail: string) => Words>> = {
 };
 
 /** Identifies a job in a batch by its index, for error messages. */
-export const jobAt = (place: string): string => `job ${place} (counted from 0)`;
+export const formatJobIndex = (index: string): string => `job ${index} (counted from 0)`;
 
 /** Converts the reason a transaction aborted to an API error. `index` is the failed operation. */
-export function abortProblem(reason: string, place?: number): RequestProblem {
+export function abortProblem(reason: string, index?: number): RequestProblem {
   const [name = '', ...rest] = reason.split(' ');
-  const words = detailed[name]?.(rest.join(' ')) ?? problems[reason] ?? unknownWords(reason);
-  const [code, detail, hint] = words;
-  const where = place === undefined ? '' : `operation ${place} (counted from 0): `;
-  return new RequestProblem(code, `${where}${detail}`, hint);
+  const text =
+    problemsWithArgument[name]?.(rest.join(' ')) ??
+    problems[reason] ??
+    describeUnknownReason(reason);
+  const [code, detail, hint] = text;
+  const prefix = index === undefined ? '' : `operation ${index} (counted from 0): `;
+  return new RequestProblem(code, `${prefix}${detail}`, hint);
 }
 
 /** Fallback for abort reasons added by a newer server version. */
-const unknownWords = (reason: string): Words => [
+const describeUnknownReason = (reason: string): ProblemText => [
   'aborted',
   `the transaction was aborted: ${reason}`,
   'See docs/reference/http-api.md for the requirements of this operation.',

@@ -1,8 +1,8 @@
-import { bytesOf } from '../common/codec/byte-string.ts';
-import { idOf } from '../machines/jobs/job.ts';
+import { toBuffer } from '../common/codec/byte-string.ts';
+import { getJobId } from '../machines/jobs/job.ts';
 import { lockName } from '../machines/kv/reserved.ts';
 import type { WatchChange } from '../machines/runtime/registry.ts';
-import { itemBody, keyBody } from './kv/item-body.ts';
+import { toItemBody, toKeyField } from './kv/item-body.ts';
 
 export type KeyChange = WatchChange<'keys'>;
 
@@ -19,63 +19,63 @@ export type WatchMessage = {
   readonly isProgress: boolean;
 };
 
-export const eventText = (name: string, id: number, data: object): string =>
+export const formatEvent = (name: string, id: number, data: object): string =>
   `id:${id}\nevent:${name}\ndata:${JSON.stringify(data)}\n\n`;
 
 /** Converts a change to the name, data and revision of a server-sent event. */
-export type ChangeWords<Change = KeyChange> = (
+export type EventSerializer<Change = KeyChange> = (
   change: Change,
 ) => readonly [event: string, body: object, revision: number];
 
 /** Serializes key changes as `put` and `delete` events. */
-export const keyWords =
-  ({ withPrevious }: { readonly withPrevious: boolean }): ChangeWords =>
+export const createKeySerializer =
+  ({ withPrevious }: { readonly withPrevious: boolean }): EventSerializer =>
   ({ key, revision, item, previous }) => {
-    const before = previous === undefined ? null : itemBody(previous);
+    const before = previous === undefined ? null : toItemBody(previous);
     const prev = withPrevious ? { prev: before } : {};
     return item === undefined
-      ? ['delete', { ...keyBody(key), ...prev, revision }, revision]
-      : ['put', { ...itemBody(item), ...prev, revision }, revision];
+      ? ['delete', { ...toKeyField(key), ...prev, revision }, revision]
+      : ['put', { ...toItemBody(item), ...prev, revision }, revision];
   };
 
 /** Serializes lock changes as `held` and `free` events. */
-export const lockWords: ChangeWords = ({ key, revision, item }) => {
+export const serializeLockEvent: EventSerializer = ({ key, revision, item }) => {
   const lock = lockName(key);
   if (item?.value === undefined) return ['free', { lock, revision }, revision];
   const { value, token, lease } = item;
-  const holder = bytesOf(value).toString();
+  const holder = toBuffer(value).toString();
   return ['held', { lock, holder, token, lease, revision }, revision];
 };
 
 /** Serializes a job change as an event named after the new state, or `removed`. */
-export const jobWords: ChangeWords<WatchChange<'jobs'>> = job => {
+export const serializeJobEvent: EventSerializer<WatchChange<'jobs'>> = job => {
   const { place: revision, queue, type, state = 'removed', attempt, worker = null, atMs } = job;
   const at = new Date(atMs).toISOString();
-  return [state, { id: idOf(job), queue, type, attempt, worker, at, revision }, revision];
+  return [state, { id: getJobId(job), queue, type, attempt, worker, at, revision }, revision];
 };
 
 /** Encodes a batch of changes as server-sent events. */
-export function messageOf<Change>(
+export function encodeChanges<Change>(
   changes: readonly Change[],
   { before, through }: Pick<WatchMessage, 'before' | 'through'>,
-  words: ChangeWords<Change>,
+  serialize: EventSerializer<Change>,
 ): WatchMessage {
   if (changes.length === 0) {
     // A progress event lets a reconnecting client skip revisions that did not match its filter.
-    const bytes = Buffer.from(progressText(through));
+    const bytes = Buffer.from(formatProgress(through));
     return { before, through, bytes, starts: [{ revision: through, at: 0 }], isProgress: true };
   }
   const parts: Buffer[] = [];
   const starts: { revision: number; at: number }[] = [];
   let at = 0;
   let seen = before;
-  const told = changes.map(words);
-  for (const [place, [event, body, revision]] of told.entries()) {
-    if (told[place - 1]?.[2] !== revision) starts.push({ revision, at });
+  const events = changes.map(serialize);
+  for (const [index, [event, body, revision]] of events.entries()) {
+    if (events[index - 1]?.[2] !== revision) starts.push({ revision, at });
     // Only the last event of a revision carries that revision as its ID. A client that disconnects
     // partway through a revision therefore receives all of it again.
-    if (told[place + 1]?.[2] !== revision) seen = revision;
-    const part = Buffer.from(eventText(event, seen, body));
+    if (events[index + 1]?.[2] !== revision) seen = revision;
+    const part = Buffer.from(formatEvent(event, seen, body));
     parts.push(part);
     at += part.length;
   }
@@ -83,11 +83,14 @@ export function messageOf<Change>(
 }
 
 /** Formats the event that confirms delivery of all changes up to revision `through`. */
-export const progressText = (through: number): string =>
-  eventText('progress', through, { through });
+export const formatProgress = (through: number): string =>
+  formatEvent('progress', through, { through });
 
 /** Returns the encoded events after revision `seen`. */
-export function newsIn({ before, through, bytes, starts }: WatchMessage, seen: number): Buffer {
+export function sliceEventsAfter(
+  { before, through, bytes, starts }: WatchMessage,
+  seen: number,
+): Buffer {
   if (seen <= before) return bytes;
   const first = starts.find(({ revision }) => revision > seen);
   return first === undefined || seen >= through ? Buffer.alloc(0) : bytes.subarray(first.at);

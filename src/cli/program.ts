@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import { version } from '../common/platform/package.ts';
 import { assertPosixPlatform } from '../common/platform/supported-platform.ts';
-import { knownLevel } from '../machines/runtime/transaction.ts';
+import { supportedLevel } from '../machines/runtime/transaction.ts';
 import { addBackupCommands } from './backup/commands.ts';
 import { addClusterCommands } from './cluster/commands.ts';
 import { addJobCommands } from './jobs/commands.ts';
@@ -18,11 +18,11 @@ export function createProgram(): Command {
   const program = new Command('gossip-raft')
     .description('Run and manage a Raft cluster with a key-value store, job queues and services.')
     .version(
-      `${version} (feature level ${knownLevel})`,
+      `${version} (feature level ${supportedLevel})`,
       '-V, --version',
       'print the version and the highest supported feature level',
     )
-    .configureOutput({ outputError: (text, write) => write(sentenceOf(text)) })
+    .configureOutput({ outputError: (text, write) => write(formatUsageError(text)) })
     .hook('preAction', checkPlatform)
     .showSuggestionAfterError();
   addRunCommands(program);
@@ -36,7 +36,7 @@ export function createProgram(): Command {
 }
 
 /** Reformats a commander error as one line, like all other CLI errors. */
-function sentenceOf(text: string): string {
+function formatUsageError(text: string): string {
   const lines = text.trim().split('\n');
   const [first = '', ...more] = lines.map(line => line.replace(/^error: /, '').replace(/\.$/, ''));
   return `gossip-raft: ${[first, ...more.map(line => line.replace(/^\(?/, '('))].join(' ')}\n`;
@@ -47,6 +47,8 @@ const posixCommands = ['server', 'dev', 'evaluate', 'backup', 'restore', 'recove
 
 /** Rejects a command that cannot work on this operating system before it changes anything. */
 function checkPlatform(_program: Command, command: Command): void {
-  const name = posixCommands.find(one => one === command.name() || one === command.parent?.name());
+  const name = posixCommands.find(
+    candidate => candidate === command.name() || candidate === command.parent?.name(),
+  );
   if (name !== undefined) assertPosixPlatform(`the command "${name}"`);
 }

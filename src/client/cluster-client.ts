@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError } from '../common/errors/cluster-error.ts';
 import { type MemberChange, type NodeId, timerMaxMs } from '../common/types.ts';
-import { memberOf } from '../consensus/state/quorum.ts';
+import { findMember } from '../consensus/state/quorum.ts';
 import type { Config, GossipEntry, Member } from '../consensus/state/types.ts';
 import type { Idempotency } from '../machines/runtime/command.ts';
 import type { QueryFields, QueryName, WatchName } from '../machines/runtime/registry.ts';
@@ -14,20 +14,20 @@ import type { Figure__Output as Figure } from '../transport/generated/gossipraft
 import type { Foreigner__Output as Foreigner } from '../transport/generated/gossipraft/Foreigner.ts';
 import type { QueueActivity__Output as QueueActivity } from '../transport/generated/gossipraft/QueueActivity.ts';
 import { readConfig, readGossipEntry } from '../transport/wire/gossip.ts';
-import { reasonOf } from '../transport/wire/validate.ts';
+import { getMalformedReason } from '../transport/wire/validate.ts';
 import { clientChecks } from './arguments/client-arguments.ts';
 import { LeaderFinder } from './connection/leader-finder.ts';
-import { ServerCalls, unreachableServer } from './connection/server-calls.ts';
+import { ServerCalls, unreachableError } from './connection/server-calls.ts';
 import type { ServerAddress, ServerConnection } from './connection/server-connection.ts';
 import { ServerDirectory } from './connection/server-directory.ts';
 import { type WorkListener, WorkStream } from './connection/work-stream.ts';
 import type { JournalPage } from './read/journal-page.ts';
-import { ask, type Read, type ReadDemand } from './read/query.ts';
-import { type ObjectRange, readObjects, readObjectsAt } from './read/read-journal.ts';
+import { type Read, type ReadOptions, sendQuery } from './read/query.ts';
+import { type JournalRange, readJournal, readJournalAt } from './read/read-journal.ts';
 import { ClusterWatch, type WatchOptions } from './watch/cluster-watch.ts';
 import { changeMembers } from './write/change-members.ts';
 import { CommandPipeline } from './write/command-pipeline.ts';
-import { type TransactAnswer, transactAnswerOf } from './write/transact-response.ts';
+import { type TransactResponse, toTransactResponse } from './write/transact-response.ts';
 
 export type ClusterClientOptions = {
   /** Must match `clusterName` in the configuration of the servers. */
@@ -134,22 +134,22 @@ export class ClusterClient {
     const { clusterName, servers, connectsAtOnce, ...limits } = options;
     this.#directory = new ServerDirectory(clusterName, servers);
     this.#finder = new LeaderFinder(this.#directory);
-    const ways = { directory: this.#directory, finder: this.#finder };
-    this.#pipeline = new CommandPipeline({ ...ways, ...limits });
+    const dependencies = { directory: this.#directory, finder: this.#finder };
+    this.#pipeline = new CommandPipeline({ ...dependencies, ...limits });
     this.#calls = new ServerCalls(this.#directory, this.#finder, () => this.#pipeline.leader);
     this.#directory.start();
     if (connectsAtOnce) this.#pipeline.start();
   }
 
   /** Connects to the leader and advertises the address of the gateway that uses this client. */
-  registerGateway(door: Door): void {
-    this.#checks?.registerGateway(door);
-    this.#pipeline.start(door);
+  registerGateway(gateway: Door): void {
+    this.#checks?.registerGateway(gateway);
+    this.#pipeline.start(gateway);
   }
 
   /** @deprecated Use `registerGateway`. */
-  openedDoor(door: Door): void {
-    this.registerGateway(door);
+  openedDoor(gateway: Door): void {
+    this.registerGateway(gateway);
   }
 
   /** The known cluster members, or the seed servers until a server has responded. */
@@ -160,7 +160,7 @@ export class ClusterClient {
   /** Replaces the seed servers, for example after the configuration file has changed. */
   setSeedServers(servers: readonly ServerAddress[]): void {
     this.#checks?.setSeedServers(servers);
-    this.#directory.list(servers);
+    this.#directory.setSeeds(servers);
   }
 
   /** @deprecated Use `setSeedServers`. */
@@ -184,35 +184,42 @@ export class ClusterClient {
   }
 
   /** Resolves when the transaction is committed and applied. Rejects with a ClusterError. */
-  async transact(transaction: Transaction, options: TransactOptions): Promise<TransactAnswer> {
+  async transact(transaction: Transaction, options: TransactOptions): Promise<TransactResponse> {
     this.#checks?.transact(transaction, options);
     const { timeoutMs, idempotency } = options;
-    const answer = await this.#pipeline.submit({ transaction, idempotency }, capTimeout(timeoutMs));
-    return transactAnswerOf(answer);
+    const response = await this.#pipeline.submit(
+      { transaction, idempotency },
+      capTimeout(timeoutMs),
+    );
+    return toTransactResponse(response);
   }
 
   /** Runs a state machine query, such as `keys.range`. Rejects with a ClusterError. */
   async query<Name extends QueryName>(
     name: Name,
     query: QueryFields<Name>,
-    demand: ReadDemand,
+    options: ReadOptions,
     timeoutMs: number,
   ): Promise<Read<Name>> {
-    this.#checks?.query(name, query, demand, timeoutMs);
-    return await ask(this.#calls, name, query, demand, capTimeout(timeoutMs));
+    this.#checks?.query(name, query, options, timeoutMs);
+    return await sendQuery(this.#calls, name, query, options, capTimeout(timeoutMs));
   }
 
   /** Reads a linearizable page of journal entries, without gaps. */
-  async readEntries(range: ObjectRange, timeoutMs: number): Promise<JournalPage> {
+  async readEntries(range: JournalRange, timeoutMs: number): Promise<JournalPage> {
     this.#checks?.readEntries(range, timeoutMs);
     const servers = this.servers.map(({ id }) => id);
-    return await readObjects(this.#calls, servers, range, capTimeout(timeoutMs));
+    return await readJournal(this.#calls, servers, range, capTimeout(timeoutMs));
   }
 
   /** Reads a page of journal entries from one server, whose data may be stale. */
-  async readEntriesAt(server: string, range: ObjectRange, timeoutMs: number): Promise<JournalPage> {
+  async readEntriesAt(
+    server: string,
+    range: JournalRange,
+    timeoutMs: number,
+  ): Promise<JournalPage> {
     this.#checks?.readEntriesAt(server, range, timeoutMs);
-    return await readObjectsAt(this.#calls, server, range, capTimeout(timeoutMs));
+    return await readJournalAt(this.#calls, server, range, capTimeout(timeoutMs));
   }
 
   /** Watches a state machine. Each change is delivered once and in order, even across failover. */
@@ -224,8 +231,8 @@ export class ClusterClient {
   /** Opens a stream for claiming jobs, which reconnects when the leader changes. */
   openWork(listener: WorkListener): WorkStream {
     this.#checks?.openWork(listener);
-    const ways = { directory: this.#directory, finder: this.#finder, leader: this.leader };
-    return new WorkStream(ways, listener);
+    const dependencies = { directory: this.#directory, finder: this.#finder, leader: this.leader };
+    return new WorkStream(dependencies, listener);
   }
 
   /** Transfers leadership to `to`, or to a voter that the leader picks. Returns the new leader. */
@@ -233,16 +240,16 @@ export class ClusterClient {
     this.#checks?.transferLeadership(to, timeoutMs);
     const deadline = Date.now() + timeoutMs;
     if (to !== undefined) await this.member(to, timeoutMs);
-    let before = '';
+    let previous = '';
     const transfer = (connection: ServerConnection, attemptMs: number) => {
-      before = connection.id;
+      previous = connection.id;
       return connection.transferLeadership(to, attemptMs);
     };
-    await this.#calls.askLeader(timeoutMs, transfer, { isChange: true });
+    await this.#calls.callLeader(timeoutMs, transfer, { isChange: true });
     while (Date.now() < deadline) {
-      const leader = this.leader ?? before;
-      if (leader !== before) return leader;
-      const next = await this.#otherLeaderThan(before);
+      const leader = this.leader ?? previous;
+      if (leader !== previous) return leader;
+      const next = await this.#findNewLeader(previous);
       if (next !== undefined) return next;
       await wait(transferPollMs);
     }
@@ -253,13 +260,13 @@ export class ClusterClient {
   }
 
   /** Returns the first server, other than the previous leader, that reports being leader. */
-  #otherLeaderThan(before: string): Promise<string | undefined> {
-    const answers = this.servers.map(async ({ id }) => {
+  #findNewLeader(previous: string): Promise<string | undefined> {
+    const responses = this.servers.map(async ({ id }) => {
       const { server, facts } = await this.describe(id, describeTimeoutMs);
-      const leads = facts[0]?.fact.role === 'leader' && server !== before;
-      return leads ? server : Promise.reject(new Error('not the leader'));
+      const isNewLeader = facts[0]?.fact.role === 'leader' && server !== previous;
+      return isNewLeader ? server : Promise.reject(new Error('not the leader'));
     });
-    return Promise.any(answers).catch(() => undefined);
+    return Promise.any(responses).catch(() => undefined);
   }
 
   /** Adds, moves, removes or replaces members. Resolves once a majority has the change. */
@@ -271,12 +278,12 @@ export class ClusterClient {
   /** The newest configuration that any server knows. */
   async currentConfig(timeoutMs: number): Promise<Config> {
     this.#checks?.currentConfig(timeoutMs);
-    const answers = await Promise.allSettled(
+    const responses = await Promise.allSettled(
       this.servers.map(({ id }) => this.describe(id, timeoutMs)),
     );
-    for (const answer of answers) {
-      const config = answer.status === 'fulfilled' ? answer.value.config : undefined;
-      if (config !== undefined) this.#directory.follow(config);
+    for (const response of responses) {
+      const config = response.status === 'fulfilled' ? response.value.config : undefined;
+      if (config !== undefined) this.#directory.updateConfig(config);
     }
     const { config } = this.#directory;
     if (config !== undefined) return config;
@@ -287,8 +294,8 @@ export class ClusterClient {
   async hasDataDirectory(member: Member): Promise<boolean> {
     this.#checks?.hasDataDirectory(member);
     const { id, directoryId } = member;
-    const answer = await this.describe(id, describeTimeoutMs).catch(() => undefined);
-    return directoryId !== undefined && answer?.facts[0]?.fact.directoryId === directoryId;
+    const response = await this.describe(id, describeTimeoutMs).catch(() => undefined);
+    return directoryId !== undefined && response?.facts[0]?.fact.directoryId === directoryId;
   }
 
   /** @deprecated Use `hasDataDirectory`. */
@@ -300,11 +307,11 @@ export class ClusterClient {
   async member(name: string, timeoutMs: number): Promise<Member> {
     this.#checks?.member(name, timeoutMs);
     const config = await this.currentConfig(timeoutMs);
-    const member = memberOf(config, name as NodeId);
+    const member = findMember(config, name as NodeId);
     if (member !== undefined) return member;
     const known = config.members.map(({ id }) => id).join(', ');
-    const text = `member not found: there is no ${name.slice(0, 64)}, only ${known}`;
-    throw new ClusterError('unknownServer', text);
+    const message = `member not found: there is no ${name.slice(0, 64)}, only ${known}`;
+    throw new ClusterError('unknownServer', message);
   }
 
   /** Returns one server's status. `wantsQueues` (default false) adds job activity per queue. */
@@ -314,19 +321,19 @@ export class ClusterClient {
     options: { readonly wantsQueues?: boolean } = {},
   ): Promise<ServerDescription> {
     this.#checks?.describe(server, timeoutMs, options);
-    const { description } = await this.#calls.ask(server, connection =>
+    const { description } = await this.#calls.callServer(server, connection =>
       connection.describe(timeoutMs, options),
     );
-    if (description === undefined || description === null) throw unreachableServer(server);
+    if (description === undefined || description === null) throw unreachableError(server);
     try {
-      const parsed = descriptionOf(description);
+      const parsed = parseDescription(description);
       if (parsed.config !== undefined && !this.#directory.isClosed) {
-        this.#directory.follow(parsed.config);
+        this.#directory.updateConfig(parsed.config);
       }
       return parsed;
     } catch (error) {
-      const text = `cannot decode the response from ${server} (${reasonOf(error)})`;
-      throw new ClusterError('notUnderstood', text);
+      const message = `cannot decode the response from ${server} (${getMalformedReason(error)})`;
+      throw new ClusterError('notUnderstood', message);
     }
   }
 
@@ -345,7 +352,7 @@ export const uncheckedClient = (client: ClusterClient): ClusterClient =>
   // The private fields of a client from another copy of this package are not accessible.
   client instanceof ClusterClient ? new ClusterClient(client.options, client) : client;
 
-const descriptionOf = (description: Description): ServerDescription => ({
+const parseDescription = (description: Description): ServerDescription => ({
   server: description.server,
   leader: description.leader,
   config: description.config ? readConfig(description.config) : undefined,

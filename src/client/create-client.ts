@@ -3,22 +3,22 @@ import { ClusterClient, type ClusterClientOptions, uncheckedClient } from './clu
 import type { ServerAddress } from './connection/server-connection.ts';
 
 /** Returns the server addresses in the configuration file. */
-export const serversOf = ({ nodes }: LoadedConfiguration): ServerAddress[] =>
+export const listSeedServers = ({ nodes }: LoadedConfiguration): ServerAddress[] =>
   Object.entries(nodes).map(([id, { host, port }]) => ({ id, host, port }));
 
 /** A client of the cluster that a configuration file describes. */
-export const checkedClientOf = (
+export const createCheckedClient = (
   configuration: LoadedConfiguration,
   { connectsAtOnce }: Pick<ClusterClientOptions, 'connectsAtOnce'>,
 ): ClusterClient =>
   new ClusterClient({
     connectsAtOnce,
     clusterName: configuration.clusterName,
-    servers: serversOf(configuration),
+    servers: listSeedServers(configuration),
     pendingMaxBytes: configuration.limits.uncommittedMaxBytes,
     stallMs: configuration.timing.electionMs,
   });
 
 /** Creates a client without argument checks, for code in this package. */
-export const clientOf: typeof checkedClientOf = (configuration, options) =>
-  uncheckedClient(checkedClientOf(configuration, options));
+export const createClusterClient: typeof createCheckedClient = (configuration, options) =>
+  uncheckedClient(createCheckedClient(configuration, options));

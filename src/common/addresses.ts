@@ -13,7 +13,7 @@ export const hostRule = 'expected a host name or an IP address, without a scheme
  * Encodes an address for storage and for peers. IPv6 hosts have no brackets here, because releases
  * up to 0.3 cannot parse them. Use `formatAddress` for output and URLs.
  */
-export const addressText = ({ host, port }: Endpoint): string => `${host}:${port}`;
+export const encodeAddress = ({ host, port }: Endpoint): string => `${host}:${port}`;
 
 /** Formats an address as `host:port` or `[IPv6]:port`. */
 export const formatAddress = ({ host, port }: Endpoint): string =>
@@ -36,7 +36,7 @@ export function parseAddress(text: string): Endpoint {
 }
 
 /** Returns an error message if `text` is not a valid address, otherwise undefined. */
-export function problemOfAddress(text: string): string | undefined {
+export function findAddressError(text: string): string | undefined {
   const { host, port } = parseAddress(text);
   const isAddress = parseHost(host) !== undefined && port >= 1 && port <= 65_535;
   if (isAddress && text.length <= addressMaxLength) return undefined;
@@ -45,14 +45,14 @@ export function problemOfAddress(text: string): string | undefined {
 
 /** Converts any valid address to its stored form. Returns invalid input unchanged. */
 export const normalizeAddress = (text: string): string =>
-  problemOfAddress(text) === undefined ? addressText(parseAddress(text)) : text;
+  findAddressError(text) === undefined ? encodeAddress(parseAddress(text)) : text;
 
 /**
  * Parses the location of a gateway: any address, or an HTTP(S) URL with an optional path prefix.
  * Returns a base URL without a trailing slash, or undefined if the input is invalid.
  */
 export function parseGatewayUrl(text: string): string | undefined {
-  const full = problemOfAddress(text) === undefined ? formatUrl(parseAddress(text)) : text;
+  const full = findAddressError(text) === undefined ? formatUrl(parseAddress(text)) : text;
   if (!/^https?:\/\//i.test(full) || !URL.canParse(full)) return undefined;
   const { origin, pathname, username, password, search, hash } = new URL(full);
   if (username || password || search || hash) return undefined;
@@ -67,7 +67,7 @@ export const formatUrl = ({ host, port }: Endpoint): string =>
 export const canonicalHost = (host: string): string =>
   isIPv6(host) && !host.includes('%')
     ? new SocketAddress({ address: host, family: 'ipv6' }).address
-    : hostName(host.toLowerCase());
+    : resolveLocalhost(host.toLowerCase());
 
 export const isSameEndpoint = (a: Endpoint, b: Endpoint): boolean =>
   a.port === b.port && canonicalHost(a.host) === canonicalHost(b.host);
@@ -91,10 +91,11 @@ function connectableHost(host: string): string {
  * because the route may differ between machines. The replicated address is used if the member has
  * moved or the file does not list it.
  */
-export const placeOf = (
+export const resolveMemberAddress = (
   { address, hasMoved }: { readonly address: string; readonly hasMoved: boolean },
   listed: Endpoint | undefined,
 ): Endpoint => (hasMoved || listed === undefined ? parseAddress(address) : listed);
 
 /** Maps `localhost` to IPv4. It also resolves to ::1, where another program may be listening. */
-export const hostName = (host: string): string => (host === 'localhost' ? '127.0.0.1' : host);
+export const resolveLocalhost = (host: string): string =>
+  host === 'localhost' ? '127.0.0.1' : host;

@@ -1,33 +1,33 @@
 import { escapeControls, hasControls } from './events/control-characters.ts';
 
 /** A line has unbalanced or misplaced quotes. */
-export class UnfinishedLine extends Error {
+export class TokenizeError extends Error {
   override readonly name = 'TokenizeError';
 }
 
-const wordPattern = /\s*(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|((?:[^\s"'\\]|\\.)+))(?=\s|$)/gsy;
+const tokenPattern = /\s*(?:"((?:[^"\\]|\\.)*)"|'([^']*)'|((?:[^\s"'\\]|\\.)+))(?=\s|$)/gsy;
 const escapes: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t' };
 
 /**
  * Splits a line into whitespace-separated tokens, which may be quoted. Except in single quotes, a
  * backslash escapes the next character, and `\n`, `\r`, `\t` and `\uXXXX` work as in JSON.
  */
-export function wordsOf(line: string): string[] {
+export function tokenize(line: string): string[] {
   const text = line.trim();
-  const words: string[] = [];
+  const tokens: string[] = [];
   let end = 0;
-  for (const match of text.matchAll(wordPattern)) {
-    const [whole, double, single, plain] = match;
-    words.push(single ?? unescaped(double ?? plain ?? ''));
-    end = match.index + whole.length;
+  for (const match of text.matchAll(tokenPattern)) {
+    const [matched, double, single, plain] = match;
+    tokens.push(single ?? unescapeToken(double ?? plain ?? ''));
+    end = match.index + matched.length;
   }
   if (end < text.length) {
-    throw new UnfinishedLine('a quote is not closed, or is in the middle of an argument');
+    throw new TokenizeError('a quote is not closed, or is in the middle of an argument');
   }
-  return words;
+  return tokens;
 }
 
-const unescaped = (text: string): string =>
+const unescapeToken = (text: string): string =>
   text.replaceAll(/\\(u[\da-fA-F]{4}|.)/gs, (_, name: string) =>
     name.length === 1
       ? (escapes[name] ?? name)
@@ -38,11 +38,11 @@ const unescaped = (text: string): string =>
 const chunkLength = 64 * 1024;
 
 /** Quotes and escapes a token if necessary, so that `tokenize` reads it back from a single line. */
-export function quoted(word: string): string {
-  if (/^[^\s"'\\]+$/.test(word) && !hasControls(word)) return word;
+export function quoteToken(token: string): string {
+  if (/^[^\s"'\\]+$/.test(token) && !hasControls(token)) return token;
   let text = '"';
-  for (let start = 0; start < word.length; start += chunkLength) {
-    text += escapeChunk(word.slice(start, start + chunkLength));
+  for (let start = 0; start < token.length; start += chunkLength) {
+    text += escapeChunk(token.slice(start, start + chunkLength));
   }
   return `${text}"`;
 }

@@ -60,7 +60,7 @@ export const jobDurationBoundsMs: readonly number[] = [
 /** The longest timer delay of Node.js (24.8 days). A longer timer fires immediately. */
 export const timerMaxMs = 2 ** 31 - 1;
 
-export const levelMax = 10;
+export const loadLevelMax = 10;
 
 /** A running total that several data structures share. */
 export type MemoryCounter = { bytes: number };

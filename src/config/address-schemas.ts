@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { hostRule, parseAddress, parseHost, problemOfAddress } from '../common/addresses.ts';
+import { findAddressError, hostRule, parseAddress, parseHost } from '../common/addresses.ts';
 
 /** A host name or IP address. IPv6 brackets are removed. */
 export const hostSchema = z.string({ error: 'expected a host name' }).transform((text, context) => {
@@ -11,7 +11,7 @@ export const hostSchema = z.string({ error: 'expected a host name' }).transform(
 /** Expands an address string to `{ host, port }`. Returns other values unchanged. */
 export function expandAddress(value: unknown, context: z.RefinementCtx): unknown {
   if (typeof value !== 'string') return value;
-  const message = problemOfAddress(value);
+  const message = findAddressError(value);
   if (message !== undefined) context.addIssue({ code: 'custom', message });
   return parseAddress(value);
 }

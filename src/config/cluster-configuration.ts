@@ -18,14 +18,14 @@ const positive = (unit: string) =>
     .int({ error: `expected an integer number of ${unit}` })
     .positive({ error: `expected more than 0 ${unit}` });
 
-const nodeShape = z.strictObject(
+const nodeSchema = z.strictObject(
   {
     host: hostSchema,
     port,
     /** Optional location label, such as a rack or region. Informational only. */
     zone: z.string({ error: 'expected a string' }).optional(),
   },
-  { error: shapeError },
+  { error: objectError },
 );
 
 /** Raft timing parameters. */
@@ -50,7 +50,7 @@ export const timingProfiles = {
 
 const profileNames = ['fast', 'default', 'wan', 'classroom'] as const;
 const profileError = 'expected "fast", "default", "wan" or "classroom"';
-const timingShape = z
+const timingSchema = z
   .union(
     [
       z.enum(profileNames).transform(profile => ({ profile })),
@@ -66,25 +66,28 @@ const timingShape = z
     },
   )
   .transform(
-    ({ profile, ...own }): TimingValues =>
-      completeTiming(timingProfiles[profile], withoutGaps(own)),
+    ({ profile, ...overrides }): TimingValues =>
+      completeTiming(timingProfiles[profile], omitUndefined(overrides)),
   )
   .superRefine(({ heartbeatMs, electionMs, leaseMs }, context) => {
-    const refuse = (field: string, message: string): void =>
+    const reject = (field: string, message: string): void =>
       context.addIssue({ code: 'custom', path: [field], message });
     if (electionMs < 3 * heartbeatMs) {
-      refuse('electionMs', `expected at least 3 heartbeats of ${heartbeatMs} ms`);
+      reject('electionMs', `expected at least 3 heartbeats of ${heartbeatMs} ms`);
     }
     if (leaseMs < 2 * heartbeatMs) {
-      refuse(
+      reject(
         'leaseMs',
         `expected at least 2 heartbeats of ${heartbeatMs} ms, so the lease is renewed in time`,
       );
     }
-    if (leaseMs > leaseMaxMs) refuse('leaseMs', 'expected at most an hour');
+    if (leaseMs > leaseMaxMs) reject('leaseMs', 'expected at most an hour');
     if (leaseMs > 2 * electionMs) {
-      const why = 'waiting for the old lease to expire would dominate failover time';
-      refuse('leaseMs', `expected at most twice the election timeout of ${electionMs} ms: ${why}`);
+      const reason = 'waiting for the old lease to expire would dominate failover time';
+      reject(
+        'leaseMs',
+        `expected at most twice the election timeout of ${electionMs} ms: ${reason}`,
+      );
     }
   });
 
@@ -102,7 +105,7 @@ function completeTiming(profile: TimingValues, given: Partial<TimingValues>): Ti
   return { heartbeatMs, electionMs, leaseMs: given.leaseMs ?? leaseMs };
 }
 
-const withoutGaps = <T extends object>(values: T): { [Key in keyof T]?: NonNullable<T[Key]> } =>
+const omitUndefined = <T extends object>(values: T): { [Key in keyof T]?: NonNullable<T[Key]> } =>
   Object.fromEntries(Object.entries(values).filter(([, value]) => value !== undefined)) as {
     [Key in keyof T]?: NonNullable<T[Key]>;
   };
@@ -110,7 +113,7 @@ const withoutGaps = <T extends object>(values: T): { [Key in keyof T]?: NonNulla
 /** A smaller quota could be filled by state that clients cannot delete. */
 export const memoryQuotaMinBytes = 16 * mebibyte;
 
-const limitsShape = z.strictObject(
+const limitsSchema = z.strictObject(
   {
     /** Maximum request body size in bytes, before and after decompression. Defaults to 8 MiB. */
     bodyMaxBytes: positive('bytes')
@@ -174,10 +177,10 @@ const limitsShape = z.strictObject(
     /** Open streams per gateway. Defaults to 10,000, or to `httpConnectionsMax` if higher. */
     httpStreamsMax: positive('streams').optional(),
   },
-  { error: shapeError },
+  { error: objectError },
 );
 
-const retentionShape = z.strictObject(
+const retentionSchema = z.strictObject(
   {
     /**
      * Journal size in bytes above which the oldest entries are dropped, in files of up to 16 MiB.
@@ -187,40 +190,40 @@ const retentionShape = z.strictObject(
     /** Age in hours after which journal entries are dropped. Unlimited by default. */
     entriesMaxHours: positive('hours').optional(),
   },
-  { error: shapeError },
+  { error: objectError },
 );
 
-const someText = z
+const nonEmptyString = z
   .string({ error: 'expected a string' })
   .min(1, { error: 'expected a non-empty string' });
 const labelsMaxBytes = 1500;
-const labelText = someText.refine(text => Buffer.byteLength(text) <= 100, {
+const labelText = nonEmptyString.refine(text => Buffer.byteLength(text) <= 100, {
   error: 'expected at most 100 bytes',
 });
 
 const drivers = ['process', 'docker', 'kubernetes', 'mock'] as const;
 const driverError = `expected ${drivers.map(name => `"${name}"`).join(', ')}`;
 
-const namesOf = (what: string) =>
-  z.array(someText, { error: `expected a list of ${what}` }).default([]);
-const allowShape = z.strictObject(
+const stringList = (label: string) =>
+  z.array(nonEmptyString, { error: `expected a list of ${label}` }).default([]);
+const allowSchema = z.strictObject(
   {
     /** Programs that services may run, by path or by name on the PATH. Defaults to none. */
-    commands: namesOf('programs'),
+    commands: stringList('programs'),
     /** Allowed container images. A name without a tag allows all its tags. Defaults to none. */
-    images: namesOf('images'),
+    images: stringList('images'),
     /** Exact paths that containers may mount; paths below them are rejected. Defaults to none. */
-    mounts: namesOf('paths'),
+    mounts: stringList('paths'),
     /** Addresses besides 127.0.0.1 on which ports may be published. Defaults to none. */
     addresses: z.array(hostSchema, { error: 'expected a list of addresses' }).default([]),
     /** Whether the container engine may pull missing images. Defaults to false. */
     pull: z.boolean({ error: 'expected true or false' }).default(false),
   },
-  { error: shapeError },
+  { error: objectError },
 );
 
 /** Service settings. Deployments run code on the servers, so anything not listed is denied. */
-export const workloadsShape = z.strictObject(
+export const workloadsSchema = z.strictObject(
   {
     /**
      * Drivers to enable. Defaults to `docker` if images are allowed, plus `process` unless only
@@ -230,7 +233,7 @@ export const workloadsShape = z.strictObject(
       .array(z.enum(drivers, { error: driverError }), { error: `${driverError}, in a list` })
       .min(1, { error: driverError })
       .optional(),
-    allow: allowShape.default(() => allowShape.parse({})),
+    allow: allowSchema.default(() => allowSchema.parse({})),
     /** Node labels for placement constraints, such as `{"disk": "fast"}`. Defaults to none. */
     labels: z
       .record(labelText, labelText, { error: 'expected an object with string values' })
@@ -251,7 +254,7 @@ export const workloadsShape = z.strictObject(
      * Secret that must precede each compose file sent over TCP, as the line `token <secret>`.
      * Required unless `gatewayHost` is a loopback address.
      */
-    gatewayToken: someText.min(16, { error: 'expected at least 16 characters' }).optional(),
+    gatewayToken: nonEmptyString.min(16, { error: 'expected at least 16 characters' }).optional(),
     /**
      * Source of node loads for placement: `gossip` (the default) uses the gossiped values, and
      * `ballot` polls a majority before each deployment.
@@ -260,12 +263,12 @@ export const workloadsShape = z.strictObject(
       .enum(['gossip', 'ballot'], { error: 'expected "gossip" or "ballot"' })
       .default('gossip'),
   },
-  { error: shapeError },
+  { error: objectError },
 );
 /** Default service settings, which allow no commands or images. */
-export const noWorkloads = workloadsShape.parse({});
+export const noWorkloads = workloadsSchema.parse({});
 
-const configurationShape = z
+const configurationSchema = z
   .strictObject(
     {
       /** Optional server count. A mismatch with `nodes` only causes a warning. */
@@ -274,7 +277,7 @@ const configurationShape = z
       nodes: z
         .record(
           z.string().regex(serverName, { error: serverNameRule }),
-          z.preprocess(expandAddress, nodeShape),
+          z.preprocess(expandAddress, nodeSchema),
           {
             error: 'expected an object of servers, {"n0": {"host": "localhost", "port": 50051}}',
           },
@@ -294,12 +297,12 @@ const configurationShape = z
        */
       dataDirectory: z.string({ error: 'expected a path' }).min(1).default('./data'),
       /** A timing profile name, or a profile with overrides. Defaults to the `default` profile. */
-      timing: timingShape.default(timingProfiles.default),
-      limits: limitsShape.default(() => limitsShape.parse({})),
+      timing: timingSchema.default(timingProfiles.default),
+      limits: limitsSchema.default(() => limitsSchema.parse({})),
       /** Retention limits for journal entries. By default they are kept forever. */
-      retention: retentionShape.default(() => retentionShape.parse({})),
+      retention: retentionSchema.default(() => retentionSchema.parse({})),
       /** Enables services. If omitted, the servers run none. */
-      workloads: workloadsShape.optional(),
+      workloads: workloadsSchema.optional(),
       /** Host names that gateways accept besides IP addresses and localhost. Defaults to none. */
       allowedHosts: z
         .array(
@@ -310,7 +313,7 @@ const configurationShape = z
         )
         .default([]),
     },
-    { error: shapeError },
+    { error: objectError },
   )
   .superRefine(({ workloads }, context) => {
     if (workloads === undefined || isLoopback(workloads.gatewayHost)) return;
@@ -319,23 +322,23 @@ const configurationShape = z
     context.addIssue({ code: 'custom', path: ['workloads', 'gatewayToken'], message });
   })
   .superRefine(({ nodes }, context) => {
-    const users = new Map<string, string>();
+    const serverByAddress = new Map<string, string>();
     for (const [id, { host, port: number }] of Object.entries(nodes)) {
       // Normalize the host, since localhost and 127.0.0.1 are the same address.
       const address = formatAddress({ host: canonicalHost(host), port: number });
-      const other = users.get(address);
+      const other = serverByAddress.get(address);
       if (other !== undefined) {
         const message = `${address} is already used by ${other}`;
         context.addIssue({ code: 'custom', path: ['nodes', id, 'port'], message });
       }
-      users.set(address, id);
+      serverByAddress.set(address, id);
     }
   });
 
-export type ClusterConfiguration = z.infer<typeof configurationShape>;
+export type ClusterConfiguration = z.infer<typeof configurationSchema>;
 export type Workloads = NonNullable<ClusterConfiguration['workloads']>;
 
-function shapeError(issue: { code?: string; keys?: readonly string[] | undefined }): string {
+function objectError(issue: { code?: string; keys?: readonly string[] | undefined }): string {
   return issue.code === 'unrecognized_keys'
     ? `unknown field ${issue.keys?.map(key => `"${key}"`).join(', ')}`
     : 'expected an object';
@@ -353,19 +356,19 @@ export type ParsedConfiguration =
 
 /** Validates a configuration and fills in defaults, or reports the first invalid field. */
 export function parseConfiguration(value: unknown): ParsedConfiguration {
-  const result = configurationShape.safeParse(value);
+  const result = configurationSchema.safeParse(value);
   if (result.success) return { type: 'valid', configuration: result.data };
   const [issue] = result.error.issues;
   const detail = issue?.code === 'invalid_key' ? issue.issues[0]?.message : undefined;
   return {
     type: 'invalid',
     field: issue?.path.join('.') ?? '',
-    path: pathOf(issue),
+    path: getIssuePath(issue),
     problem: detail ?? issue?.message ?? 'not a configuration',
   };
 }
 
-function pathOf(issue: z.core.$ZodIssue | undefined): readonly PropertyKey[] {
+function getIssuePath(issue: z.core.$ZodIssue | undefined): readonly PropertyKey[] {
   const path = issue?.path ?? [];
   return issue?.code === 'unrecognized_keys' ? [...path, ...issue.keys.slice(0, 1)] : path;
 }

@@ -1,7 +1,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { StartupError } from '../common/errors/startup-error.ts';
 import { mebibyte } from '../common/types.ts';
-import { placeAt } from './json-document.ts';
+import { positionAt } from './json-document.ts';
 
 /*
  * Reads `.env` files. Both `util.parseEnv` and the dotenv package skip what they cannot parse, and
@@ -40,7 +40,7 @@ export function readEnvFile(file: string, onlyName?: string): ReadonlyMap<string
     if (onlyName !== undefined && leadingName.exec(invalid)?.[1] !== onlyName) continue;
     // The line is not quoted in the message because it may contain a secret.
     throw new StartupError(
-      `${file}: line ${placeAt(text, match.index).line}: expected NAME=value with balanced ` +
+      `${file}: line ${positionAt(text, match.index).line}: expected NAME=value with balanced ` +
         'quotes; correct the line or comment it out with #',
     );
   }

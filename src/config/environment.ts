@@ -40,12 +40,12 @@ type Environment = NodeJS.Dict<string>;
 
 /** Reads the settings for the configuration file at `path`. Throws a StartupError if invalid. */
 export function serverSettings(path: string, environment: Environment): ServerSettings {
-  const read = readerFor(path, environment);
+  const read = createReader(path, environment);
   return {
-    logPath: read('LOG_PATH', text => pathFrom(dirname(path), text), 'a path'),
-    isDebug: read('DEBUG', text => flagOf(text) ?? false, '1 or 0') ?? false,
-    ownHost: read('NET_IFACE', hostOf, 'an address, or an interface that has one'),
-    hasTimes: read('TIME', flagOf, '1 or 0') ?? false,
+    logPath: read('LOG_PATH', text => resolvePath(dirname(path), text), 'a path'),
+    isDebug: read('DEBUG', text => parseBoolean(text) ?? false, '1 or 0') ?? false,
+    ownHost: read('NET_IFACE', resolveHost, 'an address, or an interface that has one'),
+    hasTimes: read('TIME', parseBoolean, '1 or 0') ?? false,
   };
 }
 
@@ -55,14 +55,14 @@ export function withEnvironment<Configuration extends ClusterConfiguration>(
   path: string,
   environment: Environment,
 ): Configuration {
-  const read = readerFor(path, environment);
-  const rpcPort = read('RPC_PORT', portOf, 'a port from 1 to 65535');
-  const gatewayPort = read('GATEWAY_PORT', portOf, 'a port from 1 to 65535');
-  const isToPlay = read('GOSSIP_RAFT_WORKLOADS', flagOf, '1 or 0') === true;
-  const { nodes, workloads = isToPlay ? toPlayWith : undefined } = configuration;
+  const read = createReader(path, environment);
+  const rpcPort = read('RPC_PORT', parsePort, 'a port from 1 to 65535');
+  const gatewayPort = read('GATEWAY_PORT', parsePort, 'a port from 1 to 65535');
+  const isDemo = read('GOSSIP_RAFT_WORKLOADS', parseBoolean, '1 or 0') === true;
+  const { nodes, workloads = isDemo ? demoWorkloads : undefined } = configuration;
   return {
     ...configuration,
-    ...(rpcPort === undefined ? {} : { nodes: numbered(nodes, rpcPort) }),
+    ...(rpcPort === undefined ? {} : { nodes: assignPorts(nodes, rpcPort) }),
     ...(workloads === undefined ? {} : { workloads }),
     // Setting the port enables services, but does not add anything to `workloads.allow`.
     ...(gatewayPort === undefined
@@ -72,7 +72,7 @@ export function withEnvironment<Configuration extends ClusterConfiguration>(
 }
 
 /** Permissive settings for a local demo cluster. The commands are looked up on the PATH. */
-const toPlayWith: typeof noWorkloads = {
+const demoWorkloads: typeof noWorkloads = {
   ...noWorkloads,
   allow: { ...noWorkloads.allow, commands: ['node', 'sleep', 'python3'] },
 };
@@ -82,9 +82,9 @@ const toPlayWith: typeof noWorkloads = {
  * and the process environment belong to the application, and are ignored.
  */
 export function applyClientEnvFile(nodes: Nodes, path: string): Nodes {
-  const read = readerFor(path, {}, 'RPC_PORT');
-  const rpcPort = read('RPC_PORT', portOf, 'a port from 1 to 65535');
-  return rpcPort === undefined ? nodes : numbered(nodes, rpcPort);
+  const read = createReader(path, {}, 'RPC_PORT');
+  const rpcPort = read('RPC_PORT', parsePort, 'a port from 1 to 65535');
+  return rpcPort === undefined ? nodes : assignPorts(nodes, rpcPort);
 }
 
 type Read = <Value>(
@@ -93,20 +93,20 @@ type Read = <Value>(
   expected: string,
 ) => Value | undefined;
 
-function readerFor(path: string, environment: Environment, onlyName?: string): Read {
+function createReader(path: string, environment: Environment, onlyName?: string): Read {
   const file = join(dirname(path), '.env');
-  const written = Object.fromEntries(readEnvFile(file, onlyName));
+  const fileVariables = Object.fromEntries(readEnvFile(file, onlyName));
   return (name, parse, expected) => {
     // An empty value counts as unset.
-    const isHere = (environment[name] ?? '') !== '';
-    const text = (isHere ? environment : written)[name] ?? '';
-    if (!isHere && text.includes('\uFFFD')) {
+    const isInEnvironment = (environment[name] ?? '') !== '';
+    const text = (isInEnvironment ? environment : fileVariables)[name] ?? '';
+    if (!isInEnvironment && text.includes('\uFFFD')) {
       throw new StartupError(`${file}: ${name} is not valid UTF-8; save the file as UTF-8`);
     }
     const value = text === '' ? undefined : parse(text);
     if (text === '' || value !== undefined) return value;
-    const where = isHere ? 'the environment' : file;
-    throw new StartupError(`${where}: ${name} is "${text}", expected ${expected}; correct it`);
+    const source = isInEnvironment ? 'the environment' : file;
+    throw new StartupError(`${source}: ${name} is "${text}", expected ${expected}; correct it`);
   };
 }
 
@@ -125,15 +125,15 @@ export function findEnvWarnings(path: string): string[] {
 function findWarning(name: string, value: string): string | undefined {
   const nearest = nearestName(name, settingNames);
   if (nearest === undefined) {
-    const isOurs = /^(?:GOSSIP_)?RAFT_/.test(name);
-    return isOurs ? 'is not read from this file; set it in the environment' : undefined;
+    const hasRaftPrefix = /^(?:GOSSIP_)?RAFT_/.test(name);
+    return hasRaftPrefix ? 'is not read from this file; set it in the environment' : undefined;
   }
   if (nearest !== name) {
     // Short names are close to unrelated ones: NAME and HOME to TIME.
     const isTypo = nearest === name.toUpperCase() || nearest.includes('_');
     return isTypo ? `is ignored; did you mean ${nearest}?` : undefined;
   }
-  if (name === 'DEBUG' && flagOf(value) === undefined) return 'is ignored; expected 1 or 0';
+  if (name === 'DEBUG' && parseBoolean(value) === undefined) return 'is ignored; expected 1 or 0';
   return /^~|\$/.test(value) ? 'is used literally; ~ and $VARIABLE are not expanded' : undefined;
 }
 
@@ -149,7 +149,7 @@ export function withOwnHost(nodes: Nodes, { id, host }: OwnHost): Nodes {
 }
 
 /** Assigns consecutive ports, starting at `first`, to the servers of each host. */
-function numbered(nodes: Nodes, first: number): Nodes {
+function assignPorts(nodes: Nodes, first: number): Nodes {
   const next = new Map<string, number>();
   const changed = Object.entries(nodes).map(([id, node]) => {
     const port = next.get(canonicalHost(node.host)) ?? first;
@@ -160,18 +160,18 @@ function numbered(nodes: Nodes, first: number): Nodes {
 }
 
 /** Resolves a path and keeps a trailing slash, which marks it as a directory. */
-const pathFrom = (folder: string, text: string): string =>
+const resolvePath = (folder: string, text: string): string =>
   `${resolve(folder, text)}${text.endsWith('/') ? '/' : ''}`;
 
-function portOf(text: string): number | undefined {
+function parsePort(text: string): number | undefined {
   const port = /^\d{1,5}$/.test(text) ? Number(text) : 0;
   return port >= 1 && port <= 65_535 ? port : undefined;
 }
 
-const flagOf = (text: string): boolean | undefined =>
+const parseBoolean = (text: string): boolean | undefined =>
   /^(?:1|true)$/i.test(text) || (/^(?:0|false)$/i.test(text) ? false : undefined);
 
-function hostOf(text: string): string | undefined {
+function resolveHost(text: string): string | undefined {
   const interfaces = networkInterfaces();
   if (!Object.hasOwn(interfaces, text)) return parseHost(text);
   // A link-local IPv6 address needs a scope ID, which differs between machines.

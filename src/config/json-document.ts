@@ -7,20 +7,20 @@ import {
 } from 'jsonc-parser';
 
 /** A 1-based position in a text file, for error messages. */
-export type TextPlace = { readonly line: number; readonly column: number };
+export type TextPosition = { readonly line: number; readonly column: number };
 
 export type JsonDocument = {
   readonly value: unknown;
   /** Duplicate keys. `JSON.parse` would silently keep only the last value. */
-  readonly repeated: readonly { readonly field: string; readonly place: TextPlace }[];
+  readonly repeated: readonly { readonly field: string; readonly position: TextPosition }[];
   /** Returns the position of a field, or of its nearest ancestor if the field is missing. */
-  placeOf(path: readonly PropertyKey[]): TextPlace;
+  locate(path: readonly PropertyKey[]): TextPosition;
 };
 export type ReadDocument =
   | ({ readonly type: 'read' } & JsonDocument)
   | {
       readonly type: 'notJson';
-      readonly place: TextPlace;
+      readonly position: TextPosition;
       readonly problem: string;
       readonly advice: string;
     };
@@ -28,22 +28,22 @@ export type ReadDocument =
 /** Parses JSON and keeps the source position of every field. */
 export function readJsonDocument(text: string): ReadDocument {
   const errors: ParseError[] = [];
-  const tree = treeOf(text, errors);
+  const tree = tryParseTree(text, errors);
   if (tree === undefined || errors.length > 0) return notJson(text, errors[0]);
-  const value = parsedValue(text);
+  const value = tryParseJson(text);
   if (value === undefined) return notJson(text, undefined);
   return {
     type: 'read',
     value: value.parsed,
-    repeated: repeatedIn(tree, '').map(({ field, node }) => ({
+    repeated: findDuplicates(tree, '').map(({ field, node }) => ({
       field,
-      place: placeAt(text, node.offset),
+      position: positionAt(text, node.offset),
     })),
-    placeOf: path => placeAt(text, nearestNode(tree, path).offset),
+    locate: path => positionAt(text, nearestNode(tree, path).offset),
   };
 }
 
-function treeOf(text: string, errors: ParseError[]): Node | undefined {
+function tryParseTree(text: string, errors: ParseError[]): Node | undefined {
   try {
     return parseTree(text, errors, { disallowComments: true, allowTrailingComma: false });
   } catch (error) {
@@ -54,7 +54,7 @@ function treeOf(text: string, errors: ParseError[]): Node | undefined {
 }
 
 /** Parses with `JSON.parse`, which is stricter than jsonc-parser. Returns undefined on failure. */
-function parsedValue(text: string): { readonly parsed: unknown } | undefined {
+function tryParseJson(text: string): { readonly parsed: unknown } | undefined {
   try {
     return { parsed: JSON.parse(text) };
   } catch {
@@ -63,10 +63,15 @@ function parsedValue(text: string): { readonly parsed: unknown } | undefined {
 }
 
 function notJson(text: string, error: ParseError | undefined): ReadDocument {
-  const words = error === undefined ? 'CannotBeRead' : printParseErrorCode(error.error);
-  const problem = words.replaceAll(/(?<=.)[A-Z]/g, letter => ` ${letter}`).toLowerCase();
+  const errorCode = error === undefined ? 'CannotBeRead' : printParseErrorCode(error.error);
+  const problem = errorCode.replaceAll(/(?<=.)[A-Z]/g, letter => ` ${letter}`).toLowerCase();
   const offset = error?.offset ?? 0;
-  return { type: 'notJson', place: placeAt(text, offset), problem, advice: advise(text, offset) };
+  return {
+    type: 'notJson',
+    position: positionAt(text, offset),
+    problem,
+    advice: advise(text, offset),
+  };
 }
 
 /** Names the common mistakes that the parser's error codes do not explain. */
@@ -80,7 +85,7 @@ function advise(text: string, offset: number): string {
 }
 
 /** Converts a character offset to a line and column. */
-export function placeAt(text: string, offset: number): TextPlace {
+export function positionAt(text: string, offset: number): TextPosition {
   const before = text.slice(0, offset).split(/\r\n|\r|\n/);
   return { line: before.length, column: (before.at(-1)?.length ?? 0) + 1 };
 }
@@ -95,14 +100,17 @@ function nearestNode(tree: Node, path: readonly PropertyKey[]): Node {
   return tree;
 }
 
-function repeatedIn(node: Node, path: string): { readonly field: string; readonly node: Node }[] {
+function findDuplicates(
+  node: Node,
+  path: string,
+): { readonly field: string; readonly node: Node }[] {
   const names = new Set<string>();
   return (node.children ?? []).flatMap(child => {
     const [key, value] = child.type === 'property' ? (child.children ?? []) : [undefined, child];
     const name = key === undefined ? path : `${path}${path === '' ? '' : '.'}${key.value}`;
     const isRepeated = key !== undefined && names.has(name);
     names.add(name);
-    const inside = value === undefined ? [] : repeatedIn(value, name);
+    const inside = value === undefined ? [] : findDuplicates(value, name);
     return isRepeated ? [{ field: name, node: child }, ...inside] : inside;
   });
 }

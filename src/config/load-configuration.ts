@@ -7,9 +7,14 @@ import { StartupError } from '../common/errors/startup-error.ts';
 import { mebibyte } from '../common/types.ts';
 import { type ClusterConfiguration, parseConfiguration } from './cluster-configuration.ts';
 import { applyClientEnvFile, findEnvWarnings, withEnvironment } from './environment.ts';
-import { type JsonDocument, placeAt, readJsonDocument, type TextPlace } from './json-document.ts';
 import {
-  completed,
+  type JsonDocument,
+  positionAt,
+  readJsonDocument,
+  type TextPosition,
+} from './json-document.ts';
+import {
+  completeConfiguration,
   isXml,
   joinXmlConfigurations,
   readXmlConfiguration,
@@ -51,65 +56,67 @@ export function loadClientConfiguration(path: string): LoadedConfiguration {
 
 function loadFile(path: string): LoadedConfiguration {
   const text = readText(path);
-  if (isXml(withoutMark(text))) return loadXml(path, withoutMark(text));
+  if (isXml(stripBom(text))) return loadXml(path, stripBom(text));
   const document = readJson(path, text);
   const parsed = parseConfiguration(document.value);
   if (parsed.type === 'invalid') {
-    const place = placeText(document.placeOf(parsed.path));
+    const position = formatPosition(document.locate(parsed.path));
     const where = parsed.field === '' ? 'the document' : `the field ${parsed.field}`;
-    throw new StartupError(`${path}: ${place}: ${where}: ${parsed.problem}; correct it`);
+    throw new StartupError(`${path}: ${position}: ${where}: ${parsed.problem}; correct it`);
   }
   const { configuration } = parsed;
   return {
     ...configuration,
     path,
     dataRoot: resolve(dirname(path), configuration.dataDirectory),
-    warnings: warningsOf(path, text, document, configuration),
+    warnings: collectWarnings(path, text, document, configuration),
   };
 }
 
 /** Loads one server's XML file, which also lists all its peers. */
 function loadXml(path: string, text: string): LoadedConfiguration {
   const read = readXmlConfiguration(path, text);
-  const configuration = completed(joinXmlConfigurations([read]), [path]);
+  const configuration = completeConfiguration(joinXmlConfigurations([read]), [path]);
   const dataRoot = resolve(dirname(path), configuration.dataDirectory);
   return { ...configuration, path, dataRoot, warnings: read.warnings, ownServer: read.own.id };
 }
 
-const placeText = ({ line, column }: TextPlace): string => `line ${line}, column ${column}`;
+const formatPosition = ({ line, column }: TextPosition): string => `line ${line}, column ${column}`;
 
 function readJson(path: string, text: string): JsonDocument {
-  const document = readJsonDocument(withoutMark(text));
+  const document = readJsonDocument(stripBom(text));
   if (document.type === 'notJson') {
-    const where = `${placeText(document.place)}: ${document.problem}`;
+    const where = `${formatPosition(document.position)}: ${document.problem}`;
     throw new StartupError(`${path} is not JSON (${where}); ${document.advice}`);
   }
   const [repeated] = document.repeated;
   if (repeated === undefined) return document;
-  const { field, place } = repeated;
+  const { field, position } = repeated;
   const reason = 'duplicate key';
-  throw new StartupError(`${path}: ${placeText(place)}: the field ${field}: ${reason}; remove one`);
+  throw new StartupError(
+    `${path}: ${formatPosition(position)}: the field ${field}: ${reason}; remove one`,
+  );
 }
 
-const withoutMark = (text: string): string => text.replace(byteOrderMark, '');
+const stripBom = (text: string): string => text.replace(byteOrderMark, '');
 
 function readText(path: string): string {
-  const refuse = (reason: string): StartupError =>
+  const loadError = (reason: string): StartupError =>
     new StartupError(
       `cannot load the configuration ${path}: ${reason}; pass one with --config FILE`,
     );
   try {
     // Reading a pipe or a device could block forever.
     const stat = statSync(path);
-    if (!stat.isFile()) throw refuse('not a regular file');
-    if (stat.size > sizeMaxBytes) throw refuse(`larger than ${sizeMaxBytes} bytes`);
+    if (!stat.isFile()) throw loadError('not a regular file');
+    if (stat.size > sizeMaxBytes) throw loadError(`larger than ${sizeMaxBytes} bytes`);
     const bytes = readFileSync(path);
     if (isUtf16(bytes)) throw new StartupError(`${path} is UTF-16; save it as UTF-8`);
     return bytes.toString('utf8');
   } catch (error) {
     if (error instanceof StartupError) throw error;
     const { code } = error as NodeJS.ErrnoException;
-    throw refuse(code === 'ENOENT' ? 'no such file' : `it cannot be read (${code})`);
+    throw loadError(code === 'ENOENT' ? 'no such file' : `it cannot be read (${code})`);
   }
 }
 
@@ -117,7 +124,7 @@ function readText(path: string): string {
 const isUtf16 = ([first, second]: Buffer): boolean =>
   (first === 0xff && second === 0xfe) || (first === 0xfe && second === 0xff);
 
-function warningsOf(
+function collectWarnings(
   path: string,
   text: string,
   document: JsonDocument,
@@ -125,16 +132,16 @@ function warningsOf(
 ): string[] {
   const warnings: string[] = [];
   const warn = (field: string | undefined, problem: string): void => {
-    const place = placeText(document.placeOf(field === undefined ? [] : [field]));
-    warnings.push(`${path}: ${place}: ${problem}`);
+    const position = formatPosition(document.locate(field === undefined ? [] : [field]));
+    warnings.push(`${path}: ${position}: ${problem}`);
   };
   const count = Object.keys(nodes).length;
   if (text.startsWith(byteOrderMark)) {
     warn(undefined, 'the byte order mark is ignored; save the file without it');
   }
   if (text.includes('\uFFFD')) {
-    const place = placeText(placeAt(text, text.indexOf('\uFFFD')));
-    warnings.push(`${path}: ${place}: invalid UTF-8 is read as U+FFFD; save the file as UTF-8`);
+    const position = formatPosition(positionAt(text, text.indexOf('\uFFFD')));
+    warnings.push(`${path}: ${position}: invalid UTF-8 is read as U+FFFD; save the file as UTF-8`);
   }
   if (num_nodes !== undefined && num_nodes !== count) {
     const servers = count === 1 ? '1 server' : `${count} servers`;
@@ -150,7 +157,7 @@ function warningsOf(
  * Hashes the member list, so that servers with different lists never bootstrap a cluster together.
  * Only names are hashed, because a server's address may differ from one peer to another.
  */
-export const membersHashOf = ({ nodes }: ClusterConfiguration): string =>
+export const hashMembers = ({ nodes }: ClusterConfiguration): string =>
   createHash('sha256')
     .update(Object.keys(nodes).toSorted(byCodeUnits).join('\n'))
     .digest('hex')

@@ -8,12 +8,12 @@ const intervalMs = 500;
 export type ConfigurationListener = {
   changed(configuration: LoadedConfiguration): void;
   /** Called with the error message when the changed file is invalid. */
-  invalid(sentence: string): void;
+  invalid(message: string): void;
 };
 
 /** Notifies the listener of every later change to the file. Returns a function to stop watching. */
 export function watchConfiguration(path: string, listener: ConfigurationListener): () => void {
-  const look = (): void => {
+  const reload = (): void => {
     let configuration: LoadedConfiguration;
     try {
       configuration = loadConfiguration(path);
@@ -24,6 +24,6 @@ export function watchConfiguration(path: string, listener: ConfigurationListener
     }
     listener.changed(configuration);
   };
-  watchFile(path, { interval: intervalMs, persistent: false }, look);
-  return () => unwatchFile(path, look);
+  watchFile(path, { interval: intervalMs, persistent: false }, reload);
+  return () => unwatchFile(path, reload);
 }

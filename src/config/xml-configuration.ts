@@ -1,13 +1,13 @@
 import { XMLParser, XMLValidator } from 'fast-xml-parser';
 import {
   type Endpoint,
+  findAddressError,
   formatAddress,
   isSameEndpoint,
   isWildcard,
   parseAddress,
-  problemOfAddress,
 } from '../common/addresses.ts';
-import { nearestName, suggestion } from '../common/errors/did-you-mean.ts';
+import { didYouMean, nearestName } from '../common/errors/did-you-mean.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
 import { serverName, serverNameRule } from '../common/server-name.ts';
 import {
@@ -77,15 +77,15 @@ export function readXmlConfiguration(file: string, text: string): XmlConfigurati
   const warnings = read.checkNames(rootElements);
   const own = { id: read.id('MyID'), ...read.address('ListenerAddress') };
   const peers = read.peers().filter(peer => !isSame(peer, own));
-  for (const [place, { id }] of [own, ...peers].entries()) {
-    if ([own, ...peers].findIndex(one => one.id === id) === place) continue;
+  for (const [index, { id }] of [own, ...peers].entries()) {
+    if ([own, ...peers].findIndex(server => server.id === id) === index) continue;
     throw read.problem('Peers', `the ID ${id} appears more than once`);
   }
   return { file, own, peers, timing: read.timing(), warnings };
 }
 
-const isSame = (one: Server, other: Server): boolean =>
-  one.id === other.id && isReachableAt(other, one);
+const isSame = (server: Server, other: Server): boolean =>
+  server.id === other.id && isReachableAt(other, server);
 
 /** A wildcard listener is reachable under any host name with its port. */
 const isReachableAt = (listener: Endpoint, address: Endpoint): boolean =>
@@ -101,8 +101,8 @@ class ElementReader {
     this.#element = element;
   }
 
-  problem(name: string, what: string): StartupError {
-    return new StartupError(`${this.#file}: the element ${name}: ${what}; correct it`);
+  problem(name: string, detail: string): StartupError {
+    return new StartupError(`${this.#file}: the element ${name}: ${detail}; correct it`);
   }
 
   id(name: string): string {
@@ -115,7 +115,7 @@ class ElementReader {
   /** Reads an address. One without a host, such as `:8081`, means localhost. */
   address(name: string): Endpoint {
     const text = this.#text(name);
-    const problem = problemOfAddress(text);
+    const problem = findAddressError(text);
     if (problem !== undefined) throw this.problem(name, problem);
     return parseAddress(text);
   }
@@ -123,11 +123,11 @@ class ElementReader {
   /** Reads the peers from `<Peers><Peer>…</Peer></Peers>`, or from one `<Peers>` per peer. */
   peers(): readonly Server[] {
     const lists = (this.#element['Peers'] ?? []).filter(list => list !== '');
-    const each = [
+    const elements = [
       ...lists.flatMap(list => this.#listPeers(list)),
       ...(this.#element['Peer'] ?? []),
     ];
-    return each.map(peer => {
+    return elements.map(peer => {
       if (typeof peer === 'string') throw this.problem('Peer', 'expected an ID and an Address');
       const reader = new ElementReader(this.#file, peer);
       const id = reader.id(reader.#chooseName('ID', 'PeerID'));
@@ -146,7 +146,7 @@ class ElementReader {
       if (nearestName(name, ['Peers']) !== undefined || (!hasPeers && /^peer/i.test(name))) {
         throw this.problem(name, 'unknown element, expected Peers');
       }
-      return `${this.#file}: the unknown element ${name} is ignored${suggestion(name, known)}`;
+      return `${this.#file}: the unknown element ${name} is ignored${didYouMean(name, known)}`;
     });
   }
 
@@ -176,11 +176,12 @@ class ElementReader {
       const text = `${heartbeatMs} ms, expected less than the ElectionTimeout of ${electionMs} ms`;
       throw this.problem('HeartbeatTimeout', text);
     }
-    const soonest = Math.min(heartbeatMs, this.#milliseconds('CommitTimeout'));
+    const requestedMs = Math.min(heartbeatMs, this.#milliseconds('CommitTimeout'));
     // Shorten the interval if necessary, so that one lost heartbeat cannot trigger an election.
-    const fitting = Math.min(soonest, Math.floor(electionMs / heartbeatsPerElection));
-    if (fitting < 1) throw this.problem('ElectionTimeout', `${electionMs} ms, expected at least 3`);
-    return { heartbeatMs: fitting, electionMs, leaseMs: electionMs };
+    const intervalMs = Math.min(requestedMs, Math.floor(electionMs / heartbeatsPerElection));
+    if (intervalMs < 1)
+      throw this.problem('ElectionTimeout', `${electionMs} ms, expected at least 3`);
+    return { heartbeatMs: intervalMs, electionMs, leaseMs: electionMs };
   }
 
   #milliseconds(name: string): number {
@@ -207,20 +208,20 @@ export function joinXmlConfigurations(all: readonly XmlConfiguration[]): {
 } {
   const [first, ...others] = all;
   if (first === undefined) throw new StartupError('pass one XML file per server');
-  for (const other of others) demandAgreement(first, other);
-  demandOwnIds(all);
+  for (const other of others) assertSameTiming(first, other);
+  assertUniqueIds(all);
   const nodes = new Map(all.map(({ own: { id, host, port } }) => [id, { host, port }]));
-  for (const one of all) {
-    for (const { id, host, port } of one.peers) {
+  for (const config of all) {
+    for (const { id, host, port } of config.peers) {
       const known = nodes.get(id);
       // A single file describes the entire cluster. With several files, every peer needs one.
       if (known === undefined && others.length > 0) {
-        throw contradiction(one, 'Peers', `no file was given for ${id}`);
+        throw conflictError(config, 'Peers', `no file was given for ${id}`);
       }
       if (known !== undefined && !isReachableAt(known, { host, port })) {
-        const told = formatAddress({ host, port });
-        const text = `${id} is at ${told} here but at ${formatAddress(known)} in another file`;
-        throw contradiction(one, 'Peers', text);
+        const listed = formatAddress({ host, port });
+        const text = `${id} is at ${listed} here but at ${formatAddress(known)} in another file`;
+        throw conflictError(config, 'Peers', text);
       }
       nodes.set(id, { host, port });
     }
@@ -229,7 +230,7 @@ export function joinXmlConfigurations(all: readonly XmlConfiguration[]): {
 }
 
 /** Validates merged XML settings and fills in the defaults. Throws a StartupError if invalid. */
-export function completed(
+export function completeConfiguration(
   joined: ReturnType<typeof joinXmlConfigurations>,
   files: readonly string[],
 ): ClusterConfiguration {
@@ -238,23 +239,23 @@ export function completed(
   throw new StartupError(`${files.join(', ')}: ${parsed.field}: ${parsed.problem}; correct it`);
 }
 
-function demandOwnIds(all: readonly XmlConfiguration[]): void {
+function assertUniqueIds(all: readonly XmlConfiguration[]): void {
   const owners = new Map<string, XmlConfiguration>();
-  for (const one of all) {
-    const known = owners.get(one.own.id);
-    if (known !== undefined) throw contradiction(one, 'MyID', `${known.file} has the same ID`);
-    owners.set(one.own.id, one);
+  for (const config of all) {
+    const known = owners.get(config.own.id);
+    if (known !== undefined) throw conflictError(config, 'MyID', `${known.file} has the same ID`);
+    owners.set(config.own.id, config);
   }
 }
 
-const contradiction = ({ file }: XmlConfiguration, element: string, what: string): StartupError =>
-  new StartupError(`${file}: the element ${element}: ${what}; correct one of them`);
+const conflictError = ({ file }: XmlConfiguration, element: string, detail: string): StartupError =>
+  new StartupError(`${file}: the element ${element}: ${detail}; correct one of them`);
 
-function demandAgreement(one: XmlConfiguration, other: XmlConfiguration): void {
+function assertSameTiming(first: XmlConfiguration, other: XmlConfiguration): void {
   const elements = { electionMs: 'ElectionTimeout', heartbeatMs: 'HeartbeatTimeout' } as const;
   for (const [field, element] of Object.entries(elements)) {
-    const [mine, theirs] = [one, other].map(({ timing }) => timing[field as keyof TimingValues]);
+    const [mine, theirs] = [first, other].map(({ timing }) => timing[field as keyof TimingValues]);
     if (mine === theirs) continue;
-    throw contradiction(other, element, `${theirs} ms here but ${mine} ms in ${one.file}`);
+    throw conflictError(other, element, `${theirs} ms here but ${mine} ms in ${first.file}`);
   }
 }

@@ -1,10 +1,10 @@
-import { createLog, holds, type Log } from './state/log.ts';
+import { createLog, hasPosition, type Log } from './state/log.ts';
 import { comparePositions, noPosition } from './state/position.ts';
 import { isMember } from './state/quorum.ts';
 import { nextBetween } from './state/random.ts';
-import { followMembers, never, type Replica } from './state/replica.ts';
-import type { LeaseDebts, Pulling, Recovery } from './state/replica-state.ts';
-import { later } from './state/time.ts';
+import { never, type Replica, syncPeers } from './state/replica.ts';
+import type { LeaseState, PullState, Recovery } from './state/replica-state.ts';
+import { addMs } from './state/time.ts';
 import type {
   ConfigId,
   Identity,
@@ -12,7 +12,7 @@ import type {
   MonotonicMs,
   PersistentState,
   Position,
-  Remembered,
+  ReplicaMetadata,
   Term,
   Timings,
 } from './state/types.ts';
@@ -28,7 +28,7 @@ export type ReplicaOptions = {
 };
 
 /** The metadata of a new data directory. */
-export const nothingRemembered: Remembered = {
+export const emptyMetadata: ReplicaMetadata = {
   leaseOwedMs: 0,
   isDeparted: false,
   isRecovering: false,
@@ -55,14 +55,14 @@ export function createReplica(options: ReplicaOptions): Replica {
     bootedAt: now,
     term: persistent.term,
     vote: persistent.vote,
-    ...membershipAtBoot(persistent, identity),
+    ...restoreMembership(persistent, identity),
     log,
-    isOutdated: persistent.remembered.isOutdated,
+    isRolledBack: persistent.remembered.isOutdated,
     knownBoots: new Map(persistent.remembered.knownBoots.map(boot => [boot.id, boot])),
     leader: undefined,
     leadership: undefined,
     heartbeatDeadline: now,
-    commit: commitAtBoot(persistent, log),
+    commit: restoreCommit(persistent, log),
     pendingCommit: noPosition,
     durableIndex: log.lastIndex,
     appliedIndex: persistent.applied.index,
@@ -74,36 +74,36 @@ export function createReplica(options: ReplicaOptions): Replica {
     earlyPullers: new Map(),
     isReportDue: false,
     readRounds: 0,
-    rarelyTold: new Map(),
-    ownFact: { sequence: 0, mustRenew: false, note: undefined },
+    lastEmittedAt: new Map(),
+    ownFact: { sequence: 0, mustRepublish: false, note: undefined },
     election: {
-      deadline: later(now, nextBetween(random, electionTimeoutMs, 2 * electionTimeoutMs)),
+      deadline: addMs(now, nextBetween(random, electionTimeoutMs, 2 * electionTimeoutMs)),
       lostCount: 0,
       tally: new Set(),
-      support: undefined,
-      supportedAt: now,
-      hadTurnAt: new Map(),
+      preVote: undefined,
+      preVotedAt: now,
+      preVoteFailedAt: new Map(),
     },
     // Start at round 0, so that the first round seen after a restart counts as new.
-    evidence: { seen: { term: persistent.term, round: 0 }, seenAt: now, goneAt: never },
-    leases: leasesAtBoot(persistent, timings, now),
+    evidence: { seen: { term: persistent.term, round: 0 }, seenAt: now, suspectedAt: never },
+    leases: restoreLeases(persistent, timings, now),
     freshness: { horizon: undefined, clockTrustedSince: never },
-    pulling: pullingAtBoot(now),
+    pulling: initPullState(now),
     disk: { unpersisted: [], isStalled: false },
-    recovery: recoveryAtBoot(persistent, log, now),
+    recovery: restoreRecovery(persistent, log, now),
   };
-  followMembers(replica);
+  syncPeers(replica);
   return replica;
 }
 
-const pullingAtBoot = (now: MonotonicMs): Pulling => ({
+const initPullState = (now: MonotonicMs): PullState => ({
   stream: undefined,
   fetchingFrom: undefined,
   sourceChangedAt: now,
   isDetour: false,
   streamCount: 0,
   deniedSources: new Map(),
-  lastAtBeats: [noPosition, noPosition],
+  lastAtHeartbeats: [noPosition, noPosition],
 });
 
 /**
@@ -111,53 +111,53 @@ const pullingAtBoot = (now: MonotonicMs): Pulling => ({
  * removed server starts in the `fresh` role and waits until a later configuration adds it again; it
  * then rejoins with its existing vote and log.
  */
-function membershipAtBoot(
+function restoreMembership(
   { config, remembered }: PersistentState,
   identity: Identity,
 ): Pick<Replica, 'config' | 'role' | 'departure' | 'newcomer'> {
-  const hasLeft = remembered.isDeparted && !isMember(config, identity);
-  const known = hasLeft ? undefined : config;
-  const leftConfig = hasLeft ? config : undefined;
+  const wasRemoved = remembered.isDeparted && !isMember(config, identity);
+  const activeConfig = wasRemoved ? undefined : config;
+  const leftConfig = wasRemoved ? config : undefined;
   return {
-    config: known,
-    role: known === undefined ? 'fresh' : 'follower',
-    departure: { state: hasLeft ? 'done' : 'none', leftConfig },
+    config: activeConfig,
+    role: activeConfig === undefined ? 'fresh' : 'follower',
+    departure: { state: wasRemoved ? 'done' : 'none', leftConfig },
     newcomer: {
       sponsor: undefined,
-      awaitedIn: leftConfig?.id ?? noConfig,
-      awaitedBy: leftConfig?.clusterId,
-      isForeignTold: false,
-      isWaitingTold: false,
-      missingTold: '',
+      pendingConfigId: leftConfig?.id ?? noConfig,
+      pendingClusterId: leftConfig?.clusterId,
+      isMismatchReported: false,
+      isWaitingReported: false,
+      reportedMissing: '',
     },
   };
 }
 
 /** Whether the log or the snapshot still covers the last saved commit position. */
-function isWholeAtBoot({ applied, remembered }: PersistentState, log: Log): boolean {
+function isLogIntactAtBoot({ applied, remembered }: PersistentState, log: Log): boolean {
   const { committed = noPosition } = remembered;
-  return committed.index <= Math.max(applied.index, log.base.index) || holds(log, committed);
+  return committed.index <= Math.max(applied.index, log.base.index) || hasPosition(log, committed);
 }
 
-function commitAtBoot(persistent: PersistentState, log: Log): Position {
+function restoreCommit(persistent: PersistentState, log: Log): Position {
   const { applied, remembered } = persistent;
   const { committed = noPosition } = remembered;
   const isAhead =
     committed.index > Math.max(applied.index, log.base.index) &&
-    holds(log, committed) &&
+    hasPosition(log, committed) &&
     comparePositions(committed, applied) > 0;
   return isAhead ? committed : applied;
 }
 
-function recoveryAtBoot(persistent: PersistentState, log: Log, now: MonotonicMs): Recovery {
+function restoreRecovery(persistent: PersistentState, log: Log, now: MonotonicMs): Recovery {
   const { committed, removedFrom, isRecovering } = persistent.remembered;
   return {
-    isRecovering: isRecovering || !isWholeAtBoot(persistent, log),
+    isRecovering: isRecovering || !isLogIntactAtBoot(persistent, log),
     target: undefined,
     removedFrom,
-    notedCommit: committed ?? noPosition,
-    commitNotedAt: now,
-    isHopelessTold: false,
+    savedCommit: committed ?? noPosition,
+    commitSavedAt: now,
+    isMajorityLossReported: false,
   };
 }
 
@@ -165,19 +165,19 @@ function recoveryAtBoot(persistent: PersistentState, log: Log, now: MonotonicMs)
  * Returns the lease state at startup. A server that saw a round before it restarted must assume
  * that the leader's full lease is still to run.
  */
-function leasesAtBoot(
+function restoreLeases(
   { remembered, term }: PersistentState,
   { leaseMs }: Timings,
   now: MonotonicMs,
-): LeaseDebts {
+): LeaseState {
   // Older data directories do not store the duration. Assume a lease if there was ever a term.
   const leaseOwedMs = remembered.leaseOwedMs ?? (term > 0 ? leaseMs : 0);
-  const isOwing = leaseOwedMs > 0;
+  const mayHaveLease = leaseOwedMs > 0;
   return {
-    seenAt: isOwing ? now : never,
+    seenAt: mayHaveLease ? now : never,
     seenMs: leaseOwedMs,
-    owedMs: leaseOwedMs,
-    olderEndsAt: isOwing ? later(now, leaseOwedMs) : never,
+    persistedMs: leaseOwedMs,
+    olderEndsAt: mayHaveLease ? addMs(now, leaseOwedMs) : never,
     isOlderReleased: false,
     deferCommitUntil: undefined,
   };

@@ -5,7 +5,7 @@
  * this.
  */
 
-export { createReplica, nothingRemembered, type ReplicaOptions } from './create-replica.ts';
+export { createReplica, emptyMetadata, type ReplicaOptions } from './create-replica.ts';
 export { step } from './step.ts';
 export { nextDeadline } from './tick.ts';
 export { type View, view } from './view.ts';

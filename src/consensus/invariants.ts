@@ -4,10 +4,10 @@ import type { Replica } from './state/replica.ts';
 import type { NodeId, Position, Role, Term } from './state/types.ts';
 
 /* Re-exported for the simulation checkers, which inspect the log. */
-export { holds, lastPosition, termAt } from './state/log.ts';
+export { hasPosition, lastPosition, termAt } from './state/log.ts';
 
 /** Checks the invariants of a single replica and returns a message for each violated one. */
-export function violationsOf(replica: Replica): string[] {
+export function findViolations(replica: Replica): string[] {
   const violations: string[] = [];
   const expect = (holds: boolean, invariant: string): void => {
     if (!holds) violations.push(invariant);
@@ -41,14 +41,14 @@ export function violationsOf(replica: Replica): string[] {
   );
   const runs = log.runs;
   expect(
-    runs.every((run, place) => place === 0 || run.term > (runs[place - 1]?.term ?? run.term)),
+    runs.every((run, index) => index === 0 || run.term > (runs[index - 1]?.term ?? run.term)),
     'I3: terms never decrease along the log',
   );
   return violations;
 }
 
 /** The replica fields that `findRegressions` compares between two points in time. */
-export type Landmarks = {
+export type ReplicaSample = {
   readonly term: Term;
   readonly vote: NodeId | undefined;
   readonly role: Role;
@@ -58,7 +58,7 @@ export type Landmarks = {
   readonly sequence: number;
 };
 
-export const landmarksOf = (replica: Replica): Landmarks => ({
+export const sampleReplica = (replica: Replica): ReplicaSample => ({
   term: replica.term,
   vote: replica.vote,
   role: replica.role,
@@ -71,7 +71,7 @@ export const landmarksOf = (replica: Replica): Landmarks => ({
 /**
  * Returns a message for each monotonicity invariant violated between two samples of the same boot.
  */
-export function regressionsBetween(before: Landmarks, after: Landmarks): string[] {
+export function findRegressions(before: ReplicaSample, after: ReplicaSample): string[] {
   const violations: string[] = [];
   const expect = (holds: boolean, invariant: string): void => {
     if (!holds) violations.push(invariant);

@@ -2,22 +2,27 @@ import { unreachable } from '../common/assert.ts';
 import { onConnectionRefused } from './election/connection-refused.ts';
 import { advanceTransfer, onTransferLeadership } from './election/leadership-transfer.ts';
 import { confirmRounds } from './election/rounds.ts';
-import { envelopeFor, hearAgain, onEnvelope } from './gossip/envelope.ts';
-import { publish } from './gossip/gossip.ts';
+import { buildEnvelope, onEnvelope, reconsiderVotes } from './gossip/envelope.ts';
+import { publishOwnFact } from './gossip/gossip.ts';
 import { onConnected, onHeartbeat, onHeartbeatReply } from './gossip/heartbeat.ts';
 import { advanceMembership, onChangeMembers } from './membership/reconfigure.ts';
-import { distrustHorizon, learnHorizon } from './reads/bounded-staleness.ts';
-import { distrustLease, endDeferral } from './reads/leader-lease.ts';
+import { invalidateHorizon, learnHorizon } from './reads/bounded-staleness.ts';
+import { endCommitDeferral, invalidateLease } from './reads/leader-lease.ts';
 import { onRead, releaseReads, startReadRound } from './reads/read-index.ts';
 import { advanceRecovery, learnRecoveryTarget } from './recovery/log-loss.ts';
-import { haltOutdated } from './recovery/rollback-detection.ts';
+import { haltAfterRollback } from './recovery/rollback-detection.ts';
 import { onPersisted } from './replication/append.ts';
 import { adoptCommit, advanceApply, advanceCommit } from './replication/commit.ts';
 import { onCompacted, onSnapshotFetched } from './replication/install-snapshot.ts';
 import { onPropose } from './replication/proposals.ts';
 import { onPullBatch, onPullRefused, openPull } from './replication/pull-entries.ts';
-import { onEntriesRead, onPullEntries, refuse, servePullers } from './replication/serve-entries.ts';
-import { chooseSource, leaveIdleSource, mayPull } from './replication/sync-source.ts';
+import {
+  onEntriesRead,
+  onPullEntries,
+  refusePull,
+  servePullers,
+} from './replication/serve-entries.ts';
+import { chooseSource, dropIdleSource, mayPull } from './replication/sync-source.ts';
 import {
   onUpdatePosition,
   onUpdatePositionReply,
@@ -26,7 +31,7 @@ import {
 import { lastPosition } from './state/log.ts';
 import type { Replica } from './state/replica.ts';
 import type { Peer } from './state/replica-state.ts';
-import { type Turn, tell } from './state/step-context.ts';
+import { emit, type StepContext } from './state/step-context.ts';
 import type { Effect, Event, Message, MonotonicMs } from './state/types.ts';
 import { onTick } from './tick.ts';
 
@@ -35,38 +40,38 @@ import { onTick } from './tick.ts';
  * and synchronous, and no input makes it throw.
  */
 export function step(replica: Replica, event: Event, now: MonotonicMs): Effect[] {
-  const turn: Turn = { now, effects: [], outbox: [] };
-  if (!replica.isOutdated) handle(replica, turn, event);
+  const context: StepContext = { now, effects: [], outbox: [] };
+  if (!replica.isRolledBack) handle(replica, context, event);
   // A rolled-back server must send nothing, because peers would trust its stale state.
-  if (replica.isOutdated) return [...turn.effects, haltOutdated(replica)];
-  settle(replica, turn);
-  seal(replica, turn);
-  return turn.effects;
+  if (replica.isRolledBack) return [...context.effects, haltAfterRollback(replica)];
+  advance(replica, context);
+  flushOutbox(replica, context);
+  return context.effects;
 }
 
-function handle(replica: Replica, turn: Turn, event: Event): void {
+function handle(replica: Replica, context: StepContext, event: Event): void {
   switch (event.type) {
     case 'message':
-      onMessage(replica, turn, event.message);
+      onMessage(replica, context, event.message);
       break;
     case 'tick':
-      onTick(replica, turn);
+      onTick(replica, context);
       break;
     case 'propose':
-      onPropose(replica, turn, event);
+      onPropose(replica, context, event);
       break;
     case 'read':
-      onRead(replica, turn, event.id);
+      onRead(replica, context, event.id);
       break;
     case 'transferLeadership':
-      onTransferLeadership(replica, turn, event);
+      onTransferLeadership(replica, context, event);
       break;
     case 'changeMembers':
-      onChangeMembers(replica, turn, event);
+      onChangeMembers(replica, context, event);
       break;
     case 'clockJumped':
-      distrustLease(replica);
-      distrustHorizon(replica, turn.now);
+      invalidateLease(replica);
+      invalidateHorizon(replica, context.now);
       break;
     case 'persisted':
       onPersisted(replica, event);
@@ -79,65 +84,71 @@ function handle(replica: Replica, turn: Turn, event: Event): void {
       replica.ownFact.note = event.note;
       break;
     case 'entriesRead':
-      onEntriesRead(replica, turn, event);
+      onEntriesRead(replica, context, event);
       break;
     case 'compacted':
       onCompacted(replica, event.baseIndex);
       break;
     case 'snapshotFetched':
-      onSnapshotFetched(replica, turn, event);
+      onSnapshotFetched(replica, context, event);
       break;
     case 'connected':
-      onConnected(replica, turn, event.peer);
+      onConnected(replica, context, event.peer);
       break;
     case 'connectionRefused':
-      onConnectionRefused(replica, turn, event.peer);
+      onConnectionRefused(replica, context, event.peer);
       break;
     default:
       unreachable(event);
   }
 }
 
-function onMessage(replica: Replica, turn: Turn, message: Message): void {
-  const standing = onEnvelope(replica, turn, message);
-  if (standing === 'stranger') return;
+function onMessage(replica: Replica, context: StepContext, message: Message): void {
+  const trust = onEnvelope(replica, context, message);
+  if (trust === 'stranger') return;
   const { envelope, body } = message;
   const { from } = envelope;
   const peer = replica.peers.get(from);
-  if (standing === 'member' && peer !== undefined) onMembersMessage(replica, turn, peer, body);
-  else if (body.type === 'heartbeat') onHeartbeat(replica, turn, from, body);
-  else if (body.type === 'pullEntries') refuse(replica, turn, from, body, 'notServing');
-  else if (body.type === 'heartbeatReply' && peer !== undefined) onHeartbeatReply(turn, peer, body);
+  if (trust === 'member' && peer !== undefined) onMemberMessage(replica, context, peer, body);
+  else if (body.type === 'heartbeat') onHeartbeat(replica, context, from, body);
+  else if (body.type === 'pullEntries') refusePull(replica, context, from, body, 'notServing');
+  else if (body.type === 'heartbeatReply' && peer !== undefined)
+    onHeartbeatReply(context, peer, body);
 }
 
-function onMembersMessage(replica: Replica, turn: Turn, peer: Peer, body: Message['body']): void {
+function onMemberMessage(
+  replica: Replica,
+  context: StepContext,
+  peer: Peer,
+  body: Message['body'],
+): void {
   switch (body.type) {
     case 'heartbeat':
-      onHeartbeat(replica, turn, peer.id, body);
+      onHeartbeat(replica, context, peer.id, body);
       break;
     case 'heartbeatReply':
-      onHeartbeatReply(turn, peer, body);
+      onHeartbeatReply(context, peer, body);
       learnHorizon(replica, body);
       learnRecoveryTarget(replica, peer.id, body);
       break;
     case 'requestVote':
-      hearAgain(replica, turn, peer);
-      turn.outbox.push({ to: peer.id, body: { type: 'requestVoteReply' } });
+      reconsiderVotes(replica, context, peer);
+      context.outbox.push({ to: peer.id, body: { type: 'requestVoteReply' } });
       break;
     case 'requestVoteReply':
-      hearAgain(replica, turn, peer);
+      reconsiderVotes(replica, context, peer);
       break;
     case 'pullEntries':
-      onPullEntries(replica, turn, peer.id, body);
+      onPullEntries(replica, context, peer.id, body);
       break;
     case 'pullBatch':
-      onPullBatch(replica, turn, peer.id, body);
+      onPullBatch(replica, context, peer.id, body);
       break;
     case 'pullRefused':
-      onPullRefused(replica, turn, peer.id, body);
+      onPullRefused(replica, context, peer.id, body);
       break;
     case 'updatePosition':
-      onUpdatePosition(replica, turn, peer.id, body);
+      onUpdatePosition(replica, context, peer.id, body);
       break;
     case 'updatePositionReply':
       onUpdatePositionReply(replica, peer.id);
@@ -150,45 +161,45 @@ function onMembersMessage(replica: Replica, turn: Turn, peer: Peer, body: Messag
 /**
  * Makes all progress that the current state allows. Each of these calls is safe after any event.
  */
-function settle(replica: Replica, turn: Turn): void {
+function advance(replica: Replica, context: StepContext): void {
   if (replica.role === 'leader') {
-    endDeferral(replica, turn);
+    endCommitDeferral(replica, context);
     // Change the membership first, so that the rest of the step uses one set of voters.
-    advanceMembership(replica, turn);
-    advanceCommit(replica, turn);
-    advanceTransfer(replica, turn);
+    advanceMembership(replica, context);
+    advanceCommit(replica, context);
+    advanceTransfer(replica, context);
     confirmRounds(replica);
-    startReadRound(replica, turn);
-    releaseReads(replica, turn);
+    startReadRound(replica, context);
+    releaseReads(replica, context);
   } else {
-    adoptCommit(replica, turn, replica.pendingCommit);
+    adoptCommit(replica, context, replica.pendingCommit);
   }
-  advanceRecovery(replica, turn);
-  advanceApply(replica, turn);
-  findSource(replica, turn);
-  servePullers(replica, turn);
-  reportPositions(replica, turn);
+  advanceRecovery(replica, context);
+  advanceApply(replica, context);
+  findSource(replica, context);
+  servePullers(replica, context);
+  reportPositions(replica, context);
 }
 
-function findSource(replica: Replica, turn: Turn): void {
-  leaveIdleSource(replica, turn);
+function findSource(replica: Replica, context: StepContext): void {
+  dropIdleSource(replica, context);
   if (replica.pulling.stream !== undefined || !mayPull(replica)) return;
-  const choice = chooseSource(replica, turn.now);
+  const choice = chooseSource(replica, context.now);
   if (choice === undefined) return;
-  replica.pulling.sourceChangedAt = turn.now;
+  replica.pulling.sourceChangedAt = context.now;
   replica.pulling.isDetour = choice.reason === 'leaderUnreachable' || choice.reason === 'noLeader';
-  tell(turn, { type: 'sourceChosen', ...choice });
-  openPull(replica, turn, choice.source, lastPosition(replica.log));
+  emit(context, { type: 'sourceChosen', ...choice });
+  openPull(replica, context, choice.source, lastPosition(replica.log));
 }
 
 /**
  * Queues messages as the step's last effects, so that the state they carry is final and persisted.
  */
-function seal(replica: Replica, turn: Turn): void {
-  if (turn.outbox.length === 0) return;
-  publish(replica, turn.now);
-  for (const { to, body } of turn.outbox) {
-    const envelope = envelopeFor(replica, turn, to, body);
-    turn.effects.push({ type: 'send', message: { envelope, body } });
+function flushOutbox(replica: Replica, context: StepContext): void {
+  if (context.outbox.length === 0) return;
+  publishOwnFact(replica, context.now);
+  for (const { to, body } of context.outbox) {
+    const envelope = buildEnvelope(replica, context, to, body);
+    context.effects.push({ type: 'send', message: { envelope, body } });
   }
 }

@@ -1,20 +1,20 @@
-import { bareEnvelope } from './gossip/envelope.ts';
+import { buildBareEnvelope } from './gossip/envelope.ts';
 import { isKnownOwner } from './gossip/gossip.ts';
 import { describe, type ReplicaDescription } from './gossip/own-fact.ts';
 import { isInstalled } from './membership/reconfigure.ts';
-import { type Objection, objectionTo, type Sender } from './membership/validate-config.ts';
-import { horizonOf, staleMsOf } from './reads/bounded-staleness.ts';
+import { type ConfigRejection, checkConfig, type Sender } from './membership/validate-config.ts';
+import { getHorizon, getStalenessMs } from './reads/bounded-staleness.ts';
 import {
   beginLeaseRead,
   type LeaseRead,
   leaseReadRemainingMs,
   leaseRemainingMs,
 } from './reads/leader-lease.ts';
-import { unnotedCommit } from './recovery/log-loss.ts';
-import { currentStamp } from './replication/timestamps.ts';
+import { getUnsavedCommit } from './recovery/log-loss.ts';
+import { peekTimestamp } from './replication/timestamps.ts';
 import type { ClusterReference } from './state/cluster-identity.ts';
 import { positionAt } from './state/log.ts';
-import { clusterOf, type Replica } from './state/replica.ts';
+import { getCluster, type Replica } from './state/replica.ts';
 import type { Horizon } from './state/replica-state.ts';
 import type {
   Config,
@@ -51,7 +51,7 @@ export type View = {
   readonly knownCommitIndex: LogIndex;
   readonly appliedIndex: LogIndex;
   /** The commit position, if its entry is durable here and the position has not been saved yet. */
-  readonly unnotedCommit: Position | undefined;
+  readonly unsavedCommit: Position | undefined;
   /** Whether this server is the leader and has uncommitted entries. */
   readonly isCommitting: boolean;
   /** The number of rounds started only to confirm reads, since startup. */
@@ -89,7 +89,7 @@ export type View = {
    * Returns why this server would reject the configuration from `sender`, or undefined if it would
    * not.
    */
-  objectionTo(config: Config, sender: Sender): Objection | undefined;
+  checkConfig(config: Config, sender: Sender): ConfigRejection | undefined;
   /**
    * Returns the members that are not known to support the feature level. With `isBeginning` (a new
    * cluster), voters that have not been heard from are assumed to support it.
@@ -122,7 +122,7 @@ class ReplicaView implements View {
   }
 
   get cluster(): ClusterReference {
-    return clusterOf(this.#replica);
+    return getCluster(this.#replica);
   }
 
   get config(): Config | undefined {
@@ -165,8 +165,8 @@ class ReplicaView implements View {
     return this.#replica.appliedIndex;
   }
 
-  get unnotedCommit(): Position | undefined {
-    return unnotedCommit(this.#replica);
+  get unsavedCommit(): Position | undefined {
+    return getUnsavedCommit(this.#replica);
   }
 
   get isCommitting(): boolean {
@@ -182,7 +182,7 @@ class ReplicaView implements View {
   }
 
   get horizon(): Horizon | undefined {
-    return horizonOf(this.#replica);
+    return getHorizon(this.#replica);
   }
 
   get isConfigInstalled(): boolean {
@@ -190,7 +190,7 @@ class ReplicaView implements View {
   }
 
   staleMs(horizon: Horizon, now: MonotonicMs): number {
-    return staleMsOf(this.#replica, horizon, now);
+    return getStalenessMs(this.#replica, horizon, now);
   }
 
   leaseRemainingMs(now: MonotonicMs): number {
@@ -206,17 +206,17 @@ class ReplicaView implements View {
   }
 
   stamp(now: MonotonicMs): WallMs | undefined {
-    return currentStamp(this.#replica, now);
+    return peekTimestamp(this.#replica, now);
   }
 
   membersBelow(commandLevel: number, { isBeginning = false } = {}): readonly NodeId[] {
     const { config, facts, identity } = this.#replica;
     const below = config?.members.filter(({ id, isVoter }) => {
       // Assume support only for the initial voters, not for learners added soon after bootstrap.
-      const unheard = isBeginning && isVoter ? commandLevel : 0;
-      const { commandLevel: known = unheard } =
+      const assumedLevel = isBeginning && isVoter ? commandLevel : 0;
+      const { commandLevel: supportedLevel = assumedLevel } =
         id === identity.id ? identity : (facts.get(id)?.fact ?? {});
-      return known < commandLevel;
+      return supportedLevel < commandLevel;
     });
     return below?.map(({ id }) => id) ?? [];
   }
@@ -242,11 +242,11 @@ class ReplicaView implements View {
   }
 
   envelopeTo(server: NodeId): Envelope {
-    return bareEnvelope(this.#replica, server);
+    return buildBareEnvelope(this.#replica, server);
   }
 
-  objectionTo(config: Config, sender: Sender): Objection | undefined {
-    return objectionTo(this.#replica, config, sender);
+  checkConfig(config: Config, sender: Sender): ConfigRejection | undefined {
+    return checkConfig(this.#replica, config, sender);
   }
 
   describe(now: MonotonicMs): ReplicaDescription {

@@ -1,8 +1,8 @@
 import { crc32 } from 'node:zlib';
 import { asBuffer } from '../common/codec/byte-string.ts';
 import { mebibyte } from '../common/types.ts';
-import { keysIn } from '../machines/runtime/snapshot-records.ts';
-import { type ArchivedBatch, batchOf, headerOf } from './journal-batch.ts';
+import { countKeysInRecord } from '../machines/runtime/snapshot-records.ts';
+import { type ArchivedBatch, decodeBatch, encodeBatchHeader } from './journal-batch.ts';
 
 /*
  * Backup items, as streamed over the network and stored in a backup file. An item is a state record
@@ -10,7 +10,7 @@ import { type ArchivedBatch, batchOf, headerOf } from './journal-batch.ts';
  * totals and compare them, so an incomplete backup is always detected.
  */
 
-export type BackupPart =
+export type BackupItem =
   | {
       readonly type: 'record';
       readonly bytes: Uint8Array;
@@ -20,8 +20,8 @@ export type BackupPart =
   | { readonly type: 'batch'; readonly batch: ArchivedBatch };
 
 /** A contiguous range of one item's bytes. */
-export type BackupPiece = {
-  readonly kind: BackupPart['type'];
+export type BackupItemChunk = {
+  readonly kind: BackupItem['type'];
   /** Zero-based index of the item in the stream or file. */
   readonly item: number;
   readonly offset: number;
@@ -30,73 +30,75 @@ export type BackupPiece = {
   readonly data: Uint8Array;
 };
 
-export const itemPieceMaxBytes = 256 * 1024;
+export const itemChunkMaxBytes = 256 * 1024;
 /** Larger than any item a server can produce, so a larger declared size means corruption. */
 const itemMaxBytes = 1024 * mebibyte;
 
 /** Thrown when backup items are out of order or do not match the declared totals. */
-export class BrokenBackup extends Error {
+export class CorruptBackupError extends Error {
   override readonly name = 'CorruptBackupError';
 }
 
-const bytesOfPart = (part: BackupPart): Buffer =>
+const encodeItem = (part: BackupItem): Buffer =>
   part.type === 'record'
     ? asBuffer(part.bytes)
-    : Buffer.concat([headerOf(part.batch), part.batch.data]);
+    : Buffer.concat([encodeBatchHeader(part.batch), part.batch.data]);
 
-export const partOf = (kind: BackupPart['type'], bytes: Buffer): BackupPart =>
+export const decodeItem = (kind: BackupItem['type'], bytes: Buffer): BackupItem =>
   kind === 'record'
-    ? { type: 'record', bytes, keys: keysIn(bytes) }
-    : { type: 'batch', batch: batchOf(bytes) };
+    ? { type: 'record', bytes, keys: countKeysInRecord(bytes) }
+    : { type: 'batch', batch: decodeBatch(bytes) };
 
-export function* piecesOf(part: BackupPart, item: number): Generator<BackupPiece> {
-  const bytes = bytesOfPart(part);
+export function* splitIntoChunks(part: BackupItem, item: number): Generator<BackupItemChunk> {
+  const bytes = encodeItem(part);
   const sizeBytes = bytes.length;
   let offset = 0;
   do {
-    const data = bytes.subarray(offset, offset + itemPieceMaxBytes);
+    const data = bytes.subarray(offset, offset + itemChunkMaxBytes);
     yield { kind: part.type, item, offset, sizeBytes, data };
     offset += data.length;
   } while (offset < sizeBytes);
 }
 
 /** Reassembles items from chunks. Throws a CorruptBackupError if a chunk is out of order. */
-export class PieceJoiner {
+export class ChunkAssembler {
   #itemCount = 0;
-  #kind: BackupPart['type'] | undefined;
+  #kind: BackupItem['type'] | undefined;
   #sizeBytes = 0;
-  #found: Uint8Array[] = [];
-  #foundBytes = 0;
+  #chunks: Uint8Array[] = [];
+  #receivedBytes = 0;
 
   /** Returns the item if this chunk completes it. */
-  add({ kind, item, offset, sizeBytes, data }: BackupPiece): BackupPart | undefined {
+  add({ kind, item, offset, sizeBytes, data }: BackupItemChunk): BackupItem | undefined {
     if (offset === 0) this.#sizeBytes = sizeBytes;
     const isNext =
       item === this.#itemCount &&
-      offset === this.#foundBytes &&
+      offset === this.#receivedBytes &&
       sizeBytes === this.#sizeBytes &&
       sizeBytes <= itemMaxBytes &&
       (offset === 0 || kind === this.#kind) &&
       offset + data.length <= sizeBytes &&
       (data.length > 0 || sizeBytes === 0);
     if (!isNext) {
-      const wanted = `byte ${this.#foundBytes} of item ${this.#itemCount}`;
-      throw new BrokenBackup(`expected ${wanted}, but found byte ${offset} of item ${item}`);
+      const expected = `byte ${this.#receivedBytes} of item ${this.#itemCount}`;
+      throw new CorruptBackupError(
+        `expected ${expected}, but found byte ${offset} of item ${item}`,
+      );
     }
     this.#kind = kind;
-    this.#found.push(data);
-    this.#foundBytes += data.length;
-    if (this.#foundBytes < sizeBytes) return undefined;
-    const bytes = Buffer.concat(this.#found);
+    this.#chunks.push(data);
+    this.#receivedBytes += data.length;
+    if (this.#receivedBytes < sizeBytes) return undefined;
+    const bytes = Buffer.concat(this.#chunks);
     this.#itemCount += 1;
-    this.#found = [];
-    this.#foundBytes = 0;
-    return partOf(kind, bytes);
+    this.#chunks = [];
+    this.#receivedBytes = 0;
+    return decodeItem(kind, bytes);
   }
 
   /** True when no item is partially assembled. */
   get isIdle(): boolean {
-    return this.#foundBytes === 0;
+    return this.#receivedBytes === 0;
   }
 }
 
@@ -114,7 +116,7 @@ export type BackupTotals = {
 };
 
 /** Accumulates backup totals. Throws a CorruptBackupError if journal batches are not contiguous. */
-export class BackupCount {
+export class BackupCounter {
   #totals: BackupTotals = {
     records: 0,
     keys: 0,
@@ -130,12 +132,12 @@ export class BackupCount {
     return this.#totals;
   }
 
-  add(part: BackupPart): void {
-    const bytes = bytesOfPart(part);
-    const { records, keys, bytes: before, checksum } = this.#totals;
+  add(part: BackupItem): void {
+    const bytes = encodeItem(part);
+    const { records, keys, bytes: previousBytes, checksum } = this.#totals;
     this.#totals = {
       ...this.#totals,
-      bytes: before + bytes.length,
+      bytes: previousBytes + bytes.length,
       checksum: crc32(bytes, checksum),
     };
     if (part.type === 'batch') this.#addBatch(part.batch);
@@ -147,7 +149,7 @@ export class BackupCount {
   #addBatch({ firstSeq, count }: ArchivedBatch): void {
     const { batches, objects, firstSeq: first, lastSeq } = this.#totals;
     if (batches > 0 && firstSeq !== lastSeq + 1) {
-      throw new BrokenBackup(`expected journal entry ${lastSeq + 1}, but found ${firstSeq}`);
+      throw new CorruptBackupError(`expected journal entry ${lastSeq + 1}, but found ${firstSeq}`);
     }
     this.#totals = {
       ...this.#totals,
@@ -160,24 +162,26 @@ export class BackupCount {
 }
 
 /** Throws a CorruptBackupError that names the first total that differs. */
-export function demandSame(found: BackupTotals, said: BackupTotals): void {
-  for (const name of Object.keys(found) as (keyof BackupTotals)[]) {
-    if (found[name] === said[name]) continue;
-    throw new BrokenBackup(`expected ${name} to be ${said[name]}, but found ${found[name]}`);
+export function assertTotalsMatch(actual: BackupTotals, expected: BackupTotals): void {
+  for (const name of Object.keys(actual) as (keyof BackupTotals)[]) {
+    if (actual[name] === expected[name]) continue;
+    throw new CorruptBackupError(
+      `expected ${name} to be ${expected[name]}, but found ${actual[name]}`,
+    );
   }
 }
 
 /** Throws a CorruptBackupError unless the keys and journal entries match the backup header. */
-export function demandWhole(
+export function assertBackupComplete(
   { keys, batches, firstSeq, lastSeq }: BackupTotals,
-  announced: { readonly keys: number; readonly firstSeq: number; readonly lastSeq: number },
+  header: { readonly keys: number; readonly firstSeq: number; readonly lastSeq: number },
 ): void {
-  if (keys !== announced.keys) {
-    throw new BrokenBackup(`expected ${announced.keys} keys, but found ${keys}`);
+  if (keys !== header.keys) {
+    throw new CorruptBackupError(`expected ${header.keys} keys, but found ${keys}`);
   }
-  if (announced.lastSeq < announced.firstSeq && batches === 0) return;
-  if (batches > 0 && firstSeq === announced.firstSeq && lastSeq === announced.lastSeq) return;
-  const found = batches === 0 ? 'none' : `${firstSeq} to ${lastSeq}`;
-  const wanted = `${announced.firstSeq} to ${announced.lastSeq}`;
-  throw new BrokenBackup(`expected journal entries ${wanted}, but found ${found}`);
+  if (header.lastSeq < header.firstSeq && batches === 0) return;
+  if (batches > 0 && firstSeq === header.firstSeq && lastSeq === header.lastSeq) return;
+  const actual = batches === 0 ? 'none' : `${firstSeq} to ${lastSeq}`;
+  const expected = `${header.firstSeq} to ${header.lastSeq}`;
+  throw new CorruptBackupError(`expected journal entries ${expected}, but found ${actual}`);
 }

@@ -12,7 +12,7 @@ export type ArchivedBatch = {
 };
 
 /** Encodes the fixed-size header that precedes a batch's data in a file. */
-export function headerOf({ index, term, wallMs, firstSeq, count }: ArchivedBatch): Buffer {
+export function encodeBatchHeader({ index, term, wallMs, firstSeq, count }: ArchivedBatch): Buffer {
   const header = Buffer.allocUnsafe(batchHeaderBytes);
   header.writeDoubleLE(index, 0);
   header.writeDoubleLE(term, 8);
@@ -22,7 +22,7 @@ export function headerOf({ index, term, wallMs, firstSeq, count }: ArchivedBatch
   return header;
 }
 
-export const batchOf = (frame: Buffer): ArchivedBatch => ({
+export const decodeBatch = (frame: Buffer): ArchivedBatch => ({
   index: frame.readDoubleLE(0),
   term: frame.readDoubleLE(8),
   wallMs: frame.readDoubleLE(16),

@@ -2,31 +2,31 @@ import type { RequestListener } from 'node:http';
 import Router from '@koa/router';
 import Koa from 'koa';
 import type { GatewayContext } from './http/context.ts';
-import { quickDoor } from './http/fast-path.ts';
-import { refuseUnknownPath } from './http/not-found.ts';
+import { createFastPath } from './http/fast-path.ts';
+import { rejectUnmatched } from './http/not-found.ts';
 import { addRoutes, type Route } from './http/route.ts';
 import { serveRequest } from './http/serve-request.ts';
 import * as listed from './routes.ts';
 
-const takesAnyPath = ({ path }: Route): number => (path.includes('*') ? 1 : 0);
+const wildcardRank = ({ path }: Route): number => (path.includes('*') ? 1 : 0);
 
 /** All routes of the gateway. Wildcard paths come last so that they do not shadow other routes. */
 export const routes: readonly Route[] = Object.values(listed)
   .flat()
-  .sort((a, b) => takesAnyPath(a) - takesAnyPath(b));
+  .sort((a, b) => wildcardRank(a) - wildcardRank(b));
 
 /** Creates the request listener, which tries the fast path and falls back to Koa. */
 export function createApp(context: GatewayContext): RequestListener {
-  const isQuick = quickDoor(routes, context);
+  const tryFastPath = createFastPath(routes, context);
   const handle = createKoaApp(context);
   return (request, response) => {
-    request.url = withoutHost(request.url);
-    if (!isQuick(request, response)) handle(request, response);
+    request.url = stripOrigin(request.url);
+    if (!tryFastPath(request, response)) handle(request, response);
   };
 }
 
 /** Reduces the absolute URL sent by a proxy (RFC 9112 §3.2.2) to its path and query. */
-function withoutHost(url = '/'): string {
+function stripOrigin(url = '/'): string {
   if (url.startsWith('/')) return url;
   const path = url.replace(/^https?:\/\/[^/?]*/i, '');
   return path.startsWith('/') || path === url ? path : `/${path}`;
@@ -45,7 +45,7 @@ export function createKoaApp(context: GatewayContext): RequestListener {
       routeName: () => (ctx as { _matchedRoute?: string })._matchedRoute ?? 'none',
     }),
   );
-  app.use(ctx => refuseUnknownPath(ctx, router.stack));
+  app.use(ctx => rejectUnmatched(ctx, router.stack));
   // Koa would otherwise log socket errors caused by clients.
   app.silent = true;
   const handle = app.callback();

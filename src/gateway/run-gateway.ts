@@ -3,10 +3,10 @@ import type { AddressInfo } from 'node:net';
 import { hostname } from 'node:os';
 import { z } from 'zod';
 import { type ClusterClient, uncheckedClient } from '../client/cluster-client.ts';
-import { checkedClientOf, serversOf } from '../client/create-client.ts';
+import { createCheckedClient, listSeedServers } from '../client/create-client.ts';
 import { JobClaims } from '../client/jobs/claims.ts';
-import { RestingJobs } from '../client/jobs/completion-waiters.ts';
-import { LockLine } from '../client/kv/lock-waiters.ts';
+import { CompletionWaiters } from '../client/jobs/completion-waiters.ts';
+import { LockWaiters } from '../client/kv/lock-waiters.ts';
 import { formatAddress, formatUrl, isWildcard, parseHost } from '../common/addresses.ts';
 import {
   assertArgument,
@@ -20,11 +20,15 @@ import type { LoadedConfiguration } from '../config/load-configuration.ts';
 import { watchConfiguration } from '../config/watch-configuration.ts';
 import type { Door } from '../transport/generated/gossipraft/Door.ts';
 import { createApp } from './app.ts';
-import { Turnstile } from './http/guards/concurrency-limiter.ts';
-import { exposureOf, namesIn, parseAllowedHost } from './http/guards/host-check.ts';
+import { ConcurrencyLimiter } from './http/guards/concurrency-limiter.ts';
+import {
+  extractHostNames,
+  getExposureWarning,
+  parseAllowedHost,
+} from './http/guards/host-check.ts';
 import { StreamLimiter } from './http/guards/stream-limiter.ts';
 import { GatewayMetrics } from './http/metrics/metrics.ts';
-import { createDoor, doorLimits } from './http/server.ts';
+import { createHttpServer, defaultHttpLimits } from './http/server.ts';
 import { WatchHub } from './watch/watch-hub.ts';
 
 export type GatewayOptions = {
@@ -45,7 +49,7 @@ export type GatewayOptions = {
    */
   readonly ownServer?: string;
   /** Receives warnings about the listen address and allowed hosts. By default they are dropped. */
-  readonly onWarning?: (sentence: string) => void;
+  readonly onWarning?: (message: string) => void;
   /** Receives internal errors with their request ID. By default they become process warnings. */
   readonly onError?: (request: string, error: Error) => void;
 };
@@ -83,44 +87,48 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
   const { configuration, port } = options;
   const host = parseHost(options.host) ?? options.host;
   const { limits } = configuration;
-  const publicClient = checkedClientOf(configuration, { connectsAtOnce: false });
+  const publicClient = createCheckedClient(configuration, { connectsAtOnce: false });
   const client = uncheckedClient(publicClient);
   const streams = new StreamLimiter(resolveStreamsMax(limits));
   const watches = new WatchHub(client, streams);
-  const lockWaiters = new LockLine(client);
+  const lockWaiters = new LockWaiters(client);
   const claims = new JobClaims(client);
-  const turnstile = new Turnstile({
+  const limiter = new ConcurrencyLimiter({
     writesMax: limits.httpConnectionsMax,
     bytesMax: limits.uncommittedMaxBytes,
     hasLeader: () => client.leader !== undefined,
   });
   const handle = createApp({
     client,
-    metrics: new GatewayMetrics({ client, watches, lockWaiters, claims, turnstile }),
+    metrics: new GatewayMetrics({ client, watches, lockWaiters, claims, limiter }),
     watches,
     streams,
     lockWaiters,
     claims,
-    jobWaiters: new RestingJobs(client),
-    turnstile,
+    jobWaiters: new CompletionWaiters(client),
+    limiter,
     clusterName: configuration.clusterName,
     bodyMaxBytes: limits.bodyMaxBytes,
-    allowedHosts: namesIn([host, ...configuration.allowedHosts, ...(options.allowedHosts ?? [])]),
+    allowedHosts: extractHostNames([
+      host,
+      ...configuration.allowedHosts,
+      ...(options.allowedHosts ?? []),
+    ]),
     workloads: configuration.workloads,
     nodes: configuration.nodes,
     ownServer: options.ownServer,
     onError: options.onError ?? ((_, error) => process.emitWarning(error)),
   });
   const connectionsMax = limits.httpConnectionsMax;
-  const server = createDoor(handle, { ...doorLimits, connectionsMax }, streams);
+  const server = createHttpServer(handle, { ...defaultHttpLimits, connectionsMax }, streams);
   const address = await listen(server, { host, port, backlog: connectionsMax }).catch(error => {
     client.close();
     throw error;
   });
-  client.registerGateway(doorAt({ ...options, host }, address.port));
+  client.registerGateway(getAdvertisedEndpoint({ ...options, host }, address.port));
   warnAboutHosts({ ...options, host });
   const unwatch = watchConfiguration(configuration.path, {
-    changed: changed => client.setSeedServers(serversOf(changed)),
+    changed: changed => client.setSeedServers(listSeedServers(changed)),
     // The servers report an invalid configuration. The gateway keeps the last valid server list.
     invalid: () => undefined,
   });
@@ -130,7 +138,7 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
     stop: async () => {
       unwatch();
       // End pending claims so that workers can switch to another gateway immediately.
-      claims.dismissAll();
+      claims.rejectAll();
       await close(server);
       await claims.drain(drainMs);
       client.close();
@@ -147,8 +155,8 @@ function warnAboutHosts({
   allowedHosts = [],
   onWarning,
 }: GatewayOptions): void {
-  const exposure = exposureOf(host);
-  if (exposure !== undefined) onWarning?.(exposure);
+  const warning = getExposureWarning(host);
+  if (warning !== undefined) onWarning?.(warning);
   for (const entry of [...configuration.allowedHosts, ...allowedHosts]) {
     if (parseAllowedHost(entry) !== undefined) continue;
     onWarning?.(`allowed host ${JSON.stringify(entry)} is ignored: use a host name or a URL`);
@@ -156,7 +164,10 @@ function warnAboutHosts({
 }
 
 /** Returns the endpoint to advertise, replacing a wildcard address with a reachable host name. */
-function doorAt({ configuration, host, ownServer }: GatewayOptions, port: number): Door {
+function getAdvertisedEndpoint(
+  { configuration, host, ownServer }: GatewayOptions,
+  port: number,
+): Door {
   const candidates = [host, configuration.nodes[ownServer ?? '']?.host ?? host];
   const url = formatUrl({ host: candidates.find(name => !isWildcard(name)) ?? hostname(), port });
   return ownServer === undefined ? { url } : { url, server: ownServer };
@@ -168,15 +179,15 @@ function doorAt({ configuration, host, ownServer }: GatewayOptions, port: number
  */
 function listen(
   server: Server,
-  place: { readonly host: string; readonly port: number; readonly backlog: number },
+  address: { readonly host: string; readonly port: number; readonly backlog: number },
 ): Promise<AddressInfo> {
   return new Promise((resolve, reject) => {
     server.once('error', ({ code, message }: NodeJS.ErrnoException) => {
       const reason =
         code === 'EADDRINUSE' ? 'the port is in use; choose another one' : `${message}`;
-      reject(new StartupError(`the gateway cannot listen on ${formatAddress(place)}: ${reason}`));
+      reject(new StartupError(`the gateway cannot listen on ${formatAddress(address)}: ${reason}`));
     });
-    server.listen(place, () => resolve(server.address() as AddressInfo));
+    server.listen(address, () => resolve(server.address() as AddressInfo));
   });
 }
 

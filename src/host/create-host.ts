@@ -7,7 +7,7 @@ import type { MetadataStore } from '../storage/log-store.ts';
 import { ApplyLoop } from './core/apply-loop.ts';
 import { Compactor } from './core/compactor.ts';
 import { createCounters } from './core/counters.ts';
-import { effectRunner } from './core/effect-runner.ts';
+import { createEffectRunner } from './core/effect-runner.ts';
 import type {
   Archive,
   Clock,
@@ -18,21 +18,21 @@ import type {
   SnapshotStore,
   Timers,
 } from './core/environment.ts';
-import { LevelRaiser } from './core/feature-level.ts';
+import { FeatureLevelManager } from './core/feature-level.ts';
 import { Host } from './core/host.ts';
 import type { HostContext } from './core/host-context.ts';
-import { Requests } from './core/pending-requests.ts';
+import { PendingRequests } from './core/pending-requests.ts';
 import { QuotaManager } from './core/quota-manager.ts';
-import { SnapshotIntake } from './core/snapshot-installer.ts';
+import { SnapshotInstaller } from './core/snapshot-installer.ts';
 import { Snapshotter } from './core/snapshotter.ts';
-import { Expiry, type LeaderSettings } from './expiry.ts';
+import { ExpiryTicker, type LeaderSettings } from './expiry.ts';
 import { JobDispatcher } from './jobs/dispatcher.ts';
 import { JobMeter } from './jobs/metrics.ts';
 import { Scheduler } from './jobs/scheduler.ts';
-import { LeaseKeeper } from './leases/lease-manager.ts';
-import { Queries } from './queries.ts';
+import { LeaseManager } from './leases/lease-manager.ts';
+import { QueryExecutor } from './queries.ts';
 import { NodeLease } from './services/node-lease.ts';
-import { NodeKeeper } from './services/node-monitor.ts';
+import { NodeMonitor } from './services/node-monitor.ts';
 
 /** The injected environment of a host, and the state loaded from disk at startup. */
 export type HostOptions = {
@@ -57,13 +57,13 @@ export type HostOptions = {
 };
 
 export type CreatedHost = HostContext & {
-  readonly queries: Queries;
+  readonly queries: QueryExecutor;
   readonly dispatcher: JobDispatcher;
   readonly meter: JobMeter;
   /** Starts the host. Pass `runStep` to intercept effects, for example to crash between two. */
-  start(runTurn?: (effects: readonly Effect[], runEffect: (effect: Effect) => void) => void): void;
+  start(runStep?: (effects: readonly Effect[], runEffect: (effect: Effect) => void) => void): void;
   /** Persists the commit position. Call it before a graceful shutdown. */
-  readonly noteLast: () => void;
+  readonly persistCommit: () => void;
   /** Cancels all timers and background tasks, and waits for work in flight to end. */
   stop(): Promise<void>;
   /** Compacts the log up to `index`. Returns false unless snapshot and archive cover it. */
@@ -71,8 +71,8 @@ export type CreatedHost = HostContext & {
 };
 
 /** Persists the commit position for the next start. Best effort: an older position is safe. */
-function noteLast(host: Host, metadata: MetadataStore): void {
-  const committed = host.view().unnotedCommit;
+function persistCommit(host: Host, metadata: MetadataStore): void {
+  const committed = host.view().unsavedCommit;
   if (committed === undefined) return;
   try {
     metadata.update({ committed });
@@ -83,9 +83,9 @@ function noteLast(host: Host, metadata: MetadataStore): void {
 
 async function stopAll(
   { host, applyLoop, snapshots, snapshotter }: HostContext,
-  duties: readonly { stop(): void }[],
+  tasks: readonly { stop(): void }[],
 ): Promise<void> {
-  for (const duty of duties) duty.stop();
+  for (const task of tasks) task.stop();
   host.stop();
   await applyLoop.stop();
   await snapshots.stop();
@@ -96,7 +96,7 @@ function runAll(effects: readonly Effect[], runEffect: (effect: Effect) => void)
   for (const effect of effects) runEffect(effect);
 }
 
-const compactorFor = (
+const createCompactor = (
   { state, log, archive, timers, clock, retention, snapshot }: HostOptions,
   host: Host,
 ): Compactor =>
@@ -109,7 +109,7 @@ const compactorFor = (
   });
 
 /** Creates a snapshotter that compacts the log after each snapshot. */
-const snapshotterFor = (
+const createSnapshotter = (
   { snapshotStore, snapshot, clock, limits, observer }: HostOptions,
   compactor: Compactor,
 ): Snapshotter =>
@@ -118,20 +118,20 @@ const snapshotterFor = (
     clock,
     intervalBytes: limits.snapshotIntervalBytes,
     lastSizeBytes: snapshot.sizeBytes,
-    onSaved: (position, saved, tookMs) => {
-      observer.snapshotSaved(position, saved, tookMs);
+    onSaved: (position, saved, durationMs) => {
+      observer.snapshotSaved(position, saved, durationMs);
       return compactor.snapshotSaved(position);
     },
     onFailure: error => observer.snapshotFailed(error),
   });
 
-const intakeFor = (
+const createInstaller = (
   { snapshotStore, observer }: HostOptions,
   host: Host,
   applyLoop: ApplyLoop,
   failed: (error: Error) => void,
-): SnapshotIntake =>
-  new SnapshotIntake({
+): SnapshotInstaller =>
+  new SnapshotInstaller({
     store: snapshotStore,
     fetched: position => host.dispatch({ type: 'snapshotFetched', position }),
     install: fetched => {
@@ -145,15 +145,15 @@ const intakeFor = (
 export function createHost(options: HostOptions): CreatedHost {
   const { replica, state, clock, timers, log, archive, observer, listener } = options;
   const host = new Host(replica, { clock, timers });
-  const requests = new Requests(host, timers);
-  const compactor = compactorFor(options, host);
-  const snapshotter = snapshotterFor(options, compactor);
+  const requests = new PendingRequests(host, timers);
+  const compactor = createCompactor(options, host);
+  const snapshotter = createSnapshotter(options, compactor);
   const meter = new JobMeter(state, clock);
   const halt = (error: Error): void => listener.onHalt(error.message);
   const applyLoop = new ApplyLoop(state, log, timers, {
     applying: () => observer.applying?.(),
     applied: (entry, items) => {
-      snapshotter.noteApplied(state, entry);
+      snapshotter.onApplied(state, entry);
       observer.applied(entry, items);
       requests.applied(entry, items);
       meter.applied(entry, items);
@@ -161,11 +161,11 @@ export function createHost(options: HostOptions): CreatedHost {
     advanced: index => {
       host.dispatch({ type: 'applied', index, commandLevel: state.level });
       requests.advanced(index);
-      meter.look();
+      meter.collect();
     },
     failed: halt,
   });
-  const snapshots = intakeFor(options, host, applyLoop, halt);
+  const snapshots = createInstaller(options, host, applyLoop, halt);
   const context: HostContext = {
     clock,
     timers,
@@ -178,26 +178,26 @@ export function createHost(options: HostOptions): CreatedHost {
     snapshots,
   };
   const { metadata, outbox } = options;
-  const runEffect = effectRunner({ context, metadata, outbox, observer, listener });
-  const leases = new LeaseKeeper(context);
-  const expiry = new Expiry(context, options.limits);
+  const runEffect = createEffectRunner({ context, metadata, outbox, observer, listener });
+  const leases = new LeaseManager(context);
+  const expiry = new ExpiryTicker(context, options.limits);
   const dispatcher = new JobDispatcher(context);
   const scheduler = new Scheduler(context, options.calendar);
   const nodeLease = new NodeLease(context);
-  const nodeKeeper = new NodeKeeper(context);
-  const clusterSettings = [expiry, new LevelRaiser(context), new QuotaManager(context)];
-  const duties = [leases, ...clusterSettings, dispatcher, scheduler, nodeKeeper];
+  const nodeMonitor = new NodeMonitor(context);
+  const clusterSettings = [expiry, new FeatureLevelManager(context), new QuotaManager(context)];
+  const tasks = [leases, ...clusterSettings, dispatcher, scheduler, nodeMonitor];
   return {
     ...context,
-    queries: new Queries({ ...context, archive, leases, nodeLease, nodeKeeper }),
+    queries: new QueryExecutor({ ...context, archive, leases, nodeLease, nodeMonitor }),
     dispatcher,
     meter,
     dropLogBefore: index => compactor.dropBefore(index),
-    start(runTurn = runAll) {
-      host.start(effects => runTurn(effects, runEffect));
-      for (const duty of duties) duty.start();
+    start(runStep = runAll) {
+      host.start(effects => runStep(effects, runEffect));
+      for (const task of tasks) task.start();
     },
-    noteLast: () => noteLast(host, metadata),
-    stop: () => stopAll(context, [...duties, nodeLease]),
+    persistCommit: () => persistCommit(host, metadata),
+    stop: () => stopAll(context, [...tasks, nodeLease]),
   };
 }

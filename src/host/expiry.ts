@@ -23,18 +23,18 @@ const retryMs = 100;
 /** Node.js timers overflow after about 24 days, so longer waits are split into days. */
 const sleepMaxMs = 24 * 60 * 60 * 1000;
 /** A due time that has always passed. */
-const atOnce = Number.NEGATIVE_INFINITY;
+const immediately = Number.NEGATIVE_INFINITY;
 
 /**
  * Advances log time when no client is writing. The leader sets one timer for the next expiry and
  * then proposes ticks until nothing is due. Followers set no timer. Only applied entries expire
  * anything, so the ticks of a deposed leader have no effect.
  */
-export class Expiry {
+export class ExpiryTicker {
   readonly #context: HostContext;
   readonly #configured: LeaderSettings;
   #timer:
-    | { readonly dueMs: number; readonly term: number; readonly callOff: () => void }
+    | { readonly dueMs: number; readonly term: number; readonly cancel: () => void }
     | undefined;
   #isProposed = false;
   #unsubscribe = (): void => undefined;
@@ -58,23 +58,23 @@ export class Expiry {
 
   start(): void {
     // This also covers elections, because a new leader first applies an entry of its own term.
-    this.#unsubscribe = this.#context.requests.onAdvance(() => this.#look());
+    this.#unsubscribe = this.#context.requests.onAdvance(() => this.#schedule());
   }
 
   stop(): void {
     this.#unsubscribe();
-    this.#callOff();
+    this.#cancelTimer();
   }
 
   /** Proposes a tick if one is due, and otherwise sets the timer for the next one. */
-  #look(): void {
+  #schedule(): void {
     if (this.#isProposed) return;
     const { term, role } = this.#context.host.view();
     // State in the 0.1 format must not change until it is upgraded.
-    const isNew = this.#context.applyLoop.state.old === undefined;
-    const dueMs = role === 'leader' && isNew ? this.#nextTickMs() : undefined;
+    const isUpgraded = this.#context.applyLoop.state.legacy === undefined;
+    const dueMs = role === 'leader' && isUpgraded ? this.#nextTickMs() : undefined;
     if (this.#timer?.dueMs === dueMs && this.#timer?.term === term) return;
-    this.#callOff();
+    this.#cancelTimer();
     if (dueMs === undefined) return;
     const delayMs = dueMs - logTimeNow(this.#context);
     if (delayMs <= 0) this.#tick();
@@ -84,26 +84,26 @@ export class Expiry {
   /** Returns the log time at which the next tick is due, or undefined if none is needed. */
   #nextTickMs(): number | undefined {
     const { idempotency, clock } = this.#context.applyLoop.state;
-    if (idempotency.maxBytes !== this.#settings.idempotencyMaxBytes) return atOnce;
-    if (this.#unsaid().length > 0) return atOnce;
+    if (idempotency.maxBytes !== this.#settings.idempotencyMaxBytes) return immediately;
+    if (this.#pendingLimitUpdates().length > 0) return immediately;
     const dueMs = nextDueMs(this.#context.applyLoop.state);
-    const doesAge = dueMs !== undefined || idempotency.uses.size > 0;
+    const hasExpiringData = dueMs !== undefined || idempotency.uses.size > 0;
     // Log time does not advance until the first command of a term.
-    const isStopped = clock.term !== this.#context.host.view().term;
-    return isStopped && doesAge ? atOnce : dueMs;
+    const isClockPaused = clock.term !== this.#context.host.view().term;
+    return isClockPaused && hasExpiringData ? immediately : dueMs;
   }
 
   /** Returns the operations that bring the replicated limits in line with the configured ones. */
-  #unsaid(): readonly Operation[] {
+  #pendingLimitUpdates(): readonly Operation[] {
     const { level, states } = this.#context.applyLoop.state;
     const { history, jobsMaxBytes } = this.#settings;
     const { limits } = states[keysSlot.name] as KeysState;
     const { bytesMax } = states[jobsSlot.name] as JobsState;
-    const isPastAsSet =
+    const historyMatches =
       limits.setsMax === history.setsMax &&
       limits.bytesMax === history.bytesMax &&
       limits.ageMs === history.ageMs;
-    const operations: Operation[] = isPastAsSet ? [] : [{ op: 'keys.limit', ...history }];
+    const operations: Operation[] = historyMatches ? [] : [{ op: 'keys.limit', ...history }];
     if (bytesMax !== jobsMaxBytes && level >= jobs.since) {
       operations.push({ op: 'jobs.limit', bytesMax: jobsMaxBytes });
     }
@@ -113,28 +113,32 @@ export class Expiry {
   #tick(): void {
     const { requests } = this.#context;
     const { idempotencyMaxBytes } = this.#settings;
-    const tick = { type: 'tick', idempotencyMaxBytes, operations: this.#unsaid() } as const;
+    const tick = {
+      type: 'tick',
+      idempotencyMaxBytes,
+      operations: this.#pendingLimitUpdates(),
+    } as const;
     this.#isProposed = true;
-    requests.propose([encodeCommand(tick)], answer => {
-      if (answer.type === 'appended') {
-        requests.appliedAt(answer.position, () => {
+    requests.propose([encodeCommand(tick)], result => {
+      if (result.type === 'appended') {
+        requests.appliedAt(result.position, () => {
           this.#isProposed = false;
         });
-      } else this.#sleep(retryMs, { dueMs: atOnce, term: this.#context.host.view().term });
+      } else this.#sleep(retryMs, { dueMs: immediately, term: this.#context.host.view().term });
     });
   }
 
   #sleep(delayMs: number, due: { readonly dueMs: number; readonly term: number }): void {
-    const callOff = this.#context.timers.after(delayMs, () => {
+    const cancel = this.#context.timers.after(delayMs, () => {
       this.#timer = undefined;
       this.#isProposed = false;
-      this.#look();
+      this.#schedule();
     });
-    this.#timer = { ...due, callOff };
+    this.#timer = { ...due, cancel };
   }
 
-  #callOff(): void {
-    this.#timer?.callOff();
+  #cancelTimer(): void {
+    this.#timer?.cancel();
     this.#timer = undefined;
   }
 }

@@ -1,20 +1,25 @@
-import { QueryRefused, type QueryView } from '../machines/contract/machine.ts';
-import { answerQuery } from '../machines/runtime/query.ts';
-import type { QueryAnswer, QueryFields, QueryName } from '../machines/runtime/registry.ts';
-import { dutiesOf } from '../machines/services/queries.ts';
+import { type QueryContext, QueryRefused } from '../machines/contract/machine.ts';
+import { executeQuery } from '../machines/runtime/query.ts';
+import type { QueryFields, QueryName, QueryResult } from '../machines/runtime/registry.ts';
+import { listAssignments } from '../machines/services/queries.ts';
 import { type ServicesState, servicesSlot } from '../machines/services/state.ts';
 import type { Archive } from './core/environment.ts';
 import type { HostContext } from './core/host-context.ts';
-import { firstKeptSeq, journalOf, readJournal, UnreadableObjects } from './core/journal-reader.ts';
+import {
+  firstRetainedSeq,
+  getJournal,
+  readJournal,
+  UnreadableJournalError,
+} from './core/journal-reader.ts';
 import { logClockNow } from './core/log-time.ts';
-import { type ConsistencyDemand, ReadGate, type Warrant } from './core/read-barrier.ts';
-import { type HostRefusal, isBehind, ofMachine } from './core/rejection.ts';
-import { Upgrading, upgradeSentence } from './core/upgrading.ts';
-import type { LeaseKeeper } from './leases/lease-manager.ts';
+import { type ConsistencyOptions, ReadBarrier, type ReadGuarantee } from './core/read-barrier.ts';
+import { behindMinIndex, fromQueryError, type ReadRejection } from './core/rejection.ts';
+import { describeUpgrade, UpgradingError } from './core/upgrading.ts';
+import type { LeaseManager } from './leases/lease-manager.ts';
 import type { NodeLease } from './services/node-lease.ts';
-import type { NodeKeeper } from './services/node-monitor.ts';
+import type { NodeMonitor } from './services/node-monitor.ts';
 
-export type QueryDemand = ConsistencyDemand & {
+export type ReadOptions = ConsistencyOptions & {
   /** The result must reflect all log entries up to this index. */
   readonly minIndex: number;
   /** How long to wait for `minIndex` to be applied. The default and maximum is 10 seconds. */
@@ -23,67 +28,68 @@ export type QueryDemand = ConsistencyDemand & {
 
 export type QueryReply<Name extends QueryName> =
   | {
-      readonly answer: QueryAnswer<Name>;
-      readonly warrant: Warrant;
+      readonly answer: QueryResult<Name>;
+      readonly guarantee: ReadGuarantee;
       /** The applied index at which the result was read. */
       readonly index: number;
     }
-  | { readonly answer: undefined; readonly refused: HostRefusal };
+  | { readonly answer: undefined; readonly refused: ReadRejection };
 
 /** Thrown when a result depends on an entry that is in flight or lost. The client retries. */
-class Undecided extends Error {
+class UndecidedError extends Error {
   override readonly name = 'UndecidedError';
 }
 
-type QueryContext = HostContext & {
+type QueryServices = HostContext & {
   readonly archive: Archive;
-  readonly leases: LeaseKeeper;
+  readonly leases: LeaseManager;
   readonly nodeLease: NodeLease;
-  readonly nodeKeeper: NodeKeeper;
+  readonly nodeMonitor: NodeMonitor;
 };
 
-const tooLate: HostRefusal = {
+const staleAfterDiskRead: ReadRejection = {
   reason: 'tooStale',
   detail: 'the data exceeded the maximum staleness while it was being read from disk',
 };
 
 /** Executes state machine queries at the requested consistency level. */
-export class Queries {
-  readonly #context: QueryContext;
-  readonly #gate: ReadGate;
+export class QueryExecutor {
+  readonly #context: QueryServices;
+  readonly #barrier: ReadBarrier;
 
-  constructor(context: QueryContext) {
+  constructor(context: QueryServices) {
     this.#context = context;
-    this.#gate = new ReadGate(context);
+    this.#barrier = new ReadBarrier(context);
   }
 
-  async ask<Name extends QueryName>(
+  async run<Name extends QueryName>(
     name: Name,
     query: QueryFields<Name>,
-    demand: QueryDemand,
+    options: ReadOptions,
   ): Promise<QueryReply<Name>> {
-    const askedAtMs = this.#context.host.now();
-    if (!(await this.#hasApplied(demand.minIndex, demand.waitMaxMs))) {
+    const receivedAtMs = this.#context.host.now();
+    if (!(await this.#hasApplied(options.minIndex, options.waitMaxMs))) {
       const { appliedIndex } = this.#context.applyLoop.state;
-      return { answer: undefined, refused: isBehind(demand.minIndex, appliedIndex) };
+      return { answer: undefined, refused: behindMinIndex(options.minIndex, appliedIndex) };
     }
-    const read = await this.#read(warranted(name, demand), () => ({
+    const read = await this.#read(effectiveConsistency(name, options), () => ({
       index: this.#context.applyLoop.state.appliedIndex,
-      answer: this.#answer(name, query, askedAtMs),
+      answer: this.#execute(name, query, receivedAtMs),
     }));
     if ('refused' in read) return { answer: undefined, refused: read.refused };
     const readAtMs = this.#context.host.now();
-    const { warrant } = read;
+    const { guarantee } = read;
     const { index, answer } = read.value;
     try {
-      const found = (await answer()) as QueryAnswer<Name>;
-      if (warrant.staleMs === undefined) return { answer: found, warrant, index };
+      const result = (await answer()) as QueryResult<Name>;
+      if (guarantee.staleMs === undefined) return { answer: result, guarantee, index };
       // Disk reads happen after the read barrier has checked staleness, so check it again.
-      const staleMs = warrant.staleMs + this.#context.host.now() - readAtMs;
-      if (staleMs > demand.maxStalenessMs) return { answer: undefined, refused: tooLate };
-      return { answer: found, warrant: { ...warrant, staleMs }, index };
+      const staleMs = guarantee.staleMs + this.#context.host.now() - readAtMs;
+      if (staleMs > options.maxStalenessMs)
+        return { answer: undefined, refused: staleAfterDiskRead };
+      return { answer: result, guarantee: { ...guarantee, staleMs }, index };
     } catch (error) {
-      return { answer: undefined, refused: refusalOf(error) };
+      return { answer: undefined, refused: toRejection(error) };
     }
   }
 
@@ -96,43 +102,45 @@ export class Queries {
 
   /** Runs `read` at the moment that the read barrier allows it. */
   #read<T>(
-    demand: ConsistencyDemand,
+    options: ConsistencyOptions,
     read: () => T,
-  ): Promise<{ readonly value: T; readonly warrant: Warrant } | { readonly refused: HostRefusal }> {
+  ): Promise<
+    { readonly value: T; readonly guarantee: ReadGuarantee } | { readonly refused: ReadRejection }
+  > {
     return new Promise(resolve => {
-      this.#gate.read(demand, read, resolve);
+      this.#barrier.read(options, read, resolve);
     });
   }
 
   /** Executes the query now, and returns a function that yields its result or throws its error. */
-  #answer<Name extends QueryName>(
+  #execute<Name extends QueryName>(
     name: Name,
     query: QueryFields<Name>,
-    askedAtMs: number,
+    receivedAtMs: number,
   ): () => unknown {
-    const notYet = upgradeSentence(this.#context);
-    if (notYet !== undefined) {
+    const upgradeMessage = describeUpgrade(this.#context);
+    if (upgradeMessage !== undefined) {
       return () => {
-        throw new Upgrading(notYet);
+        throw new UpgradingError(upgradeMessage);
       };
     }
     if (name === 'journal.entries') {
-      return this.#entries(query as QueryFields<'journal.entries'>);
+      return this.#readJournal(query as QueryFields<'journal.entries'>);
     }
     if (name === 'services.duties') {
-      const duties = this.#duties(query as QueryFields<'services.duties'>);
-      return () => duties;
+      const assignments = this.#readAssignments(query as QueryFields<'services.duties'>);
+      return () => assignments;
     }
     if (name === 'services.ballot') {
-      const { nodeKeeper } = this.#context;
-      return () => nodeKeeper.sayNow().then(() => ({}));
+      const { nodeMonitor } = this.#context;
+      return () => nodeMonitor.renewNow().then(() => ({}));
     }
     if (name === 'leases.keepAlive') {
-      return this.#keepAlive(query as QueryFields<'leases.keepAlive'>, askedAtMs);
+      return this.#keepAlive(query as QueryFields<'leases.keepAlive'>, receivedAtMs);
     }
     try {
       const { states } = this.#context.applyLoop.state;
-      const answer = answerQuery(states, name, query, this.view());
+      const answer = executeQuery(states, name, query, this.view());
       return () => answer;
     } catch (error) {
       return () => {
@@ -145,25 +153,25 @@ export class Queries {
    * Reports a lease as expired only after the expiry is applied. If that entry were lost in a
    * leader change, the lease would live on although its holder had already abandoned it.
    */
-  #keepAlive({ leases }: QueryFields<'leases.keepAlive'>, askedAtMs: number) {
-    const kept = this.#context.leases.keepAlive(leases, askedAtMs);
-    const replicated = this.#context.leases.replicate(kept);
-    const over = kept
+  #keepAlive({ leases }: QueryFields<'leases.keepAlive'>, receivedAtMs: number) {
+    const results = this.#context.leases.keepAlive(leases, receivedAtMs);
+    const replicated = this.#context.leases.replicate(results);
+    const expired = results
       .filter(({ ttlMs }) => ttlMs === 0)
-      .map(({ lease }) => ({ lease, endsAt: this.#context.leases.endingAt(lease) }));
-    return async (): Promise<QueryAnswer<'leases.keepAlive'>> => {
+      .map(({ lease }) => ({ lease, endsAt: this.#context.leases.expiryIndex(lease) }));
+    return async (): Promise<QueryResult<'leases.keepAlive'>> => {
       if (replicated !== undefined && !(await replicated)) {
-        throw new Undecided('the leader could not replicate the keep-alive; try again');
+        throw new UndecidedError('the leader could not replicate the keep-alive; try again');
       }
-      for (const { lease, endsAt } of over) {
-        const isPassed = endsAt === undefined || (await this.#hasApplied(endsAt));
+      for (const { lease, endsAt } of expired) {
+        const isApplied = endsAt === undefined || (await this.#hasApplied(endsAt));
         // A lease that is no longer tracked but still in the replicated state has an unknown
         // outcome.
-        if (!isPassed || !this.#context.leases.isOver(lease)) {
-          throw new Undecided(`the expiry of lease ${lease} is not committed yet; try again`);
+        if (!isApplied || !this.#context.leases.hasEnded(lease)) {
+          throw new UndecidedError(`the expiry of lease ${lease} is not committed yet; try again`);
         }
       }
-      return { leases: kept };
+      return { leases: results };
     };
   }
 
@@ -171,20 +179,23 @@ export class Queries {
    * Reads a node's assignments and its lease together, so that a newer lease cannot keep an
    * instance running that has since been reassigned.
    */
-  #duties({ node, standing }: QueryFields<'services.duties'>): QueryAnswer<'services.duties'> {
+  #readAssignments({
+    node,
+    standing: status,
+  }: QueryFields<'services.duties'>): QueryResult<'services.duties'> {
     const { applyLoop, host } = this.#context;
     const state = applyLoop.state.states[servicesSlot.name] as ServicesState;
-    const isHere = host.view().identity.id === node;
-    if (isHere) this.#context.nodeLease.say(standing);
+    const isLocalNode = host.view().identity.id === node;
+    if (isLocalNode) this.#context.nodeLease.reportStatus(status);
     return {
-      duties: isHere ? dutiesOf(state, node) : [],
-      leaseMs: isHere ? this.#context.nodeLease.remainingMs() : 0,
+      duties: isLocalNode ? listAssignments(state, node) : [],
+      leaseMs: isLocalNode ? this.#context.nodeLease.remainingMs() : 0,
       changes: state.changes,
     };
   }
 
   /** Returns the unreplicated inputs of a query: the current time and the remaining lease times. */
-  view(): QueryView {
+  view(): QueryContext {
     const { nowMs, wallMs } = logClockNow(this.#context);
     return {
       nowMs,
@@ -196,15 +207,15 @@ export class Queries {
   /**
    * Fixes the range now and reads it later, which is safe because journal entries are immutable.
    */
-  #entries({ from, limit }: QueryFields<'journal.entries'>) {
+  #readJournal({ from, limit }: QueryFields<'journal.entries'>) {
     const { applyLoop, log, archive, timers } = this.#context;
     const { state } = applyLoop;
-    const { lastSeq } = journalOf(state);
+    const { lastSeq } = getJournal(state);
     const range = { from, limit, throughSeq: lastSeq };
-    return async (): Promise<QueryAnswer<'journal.entries'>> => ({
+    return async (): Promise<QueryResult<'journal.entries'>> => ({
       entries: await readJournal({ state, log, archive, timers }, range),
       lastSeq,
-      firstKept: firstKeptSeq({ archive }),
+      firstKept: firstRetainedSeq({ archive }),
     });
   }
 }
@@ -213,18 +224,19 @@ export class Queries {
  * Raises the consistency of queries that need proof of leadership. Only the leader tracks lease
  * deadlines, so a keep-alive confirmed by any other server would promise time that does not count.
  */
-function warranted(name: QueryName, demand: ConsistencyDemand): ConsistencyDemand {
+function effectiveConsistency(name: QueryName, options: ConsistencyOptions): ConsistencyOptions {
   // The quorum round is the purpose of this query: its responses carry each member's load.
-  if (name === 'services.ballot') return { ...demand, consistency: 'quorum' };
-  const isOfLeader = demand.consistency === 'lease' || demand.consistency === 'quorum';
-  if (name !== 'leases.keepAlive' || isOfLeader) return demand;
-  return { ...demand, consistency: 'lease' };
+  if (name === 'services.ballot') return { ...options, consistency: 'quorum' };
+  const provesLeadership = options.consistency === 'lease' || options.consistency === 'quorum';
+  if (name !== 'leases.keepAlive' || provesLeadership) return options;
+  return { ...options, consistency: 'lease' };
 }
 
-function refusalOf(error: unknown): HostRefusal {
-  if (error instanceof QueryRefused) return ofMachine(error);
-  if (error instanceof UnreadableObjects) return { reason: 'unreadable', detail: error.message };
-  if (error instanceof Undecided) return { reason: 'notLeader', detail: error.message };
-  if (error instanceof Upgrading) return { reason: 'level', detail: error.message };
+function toRejection(error: unknown): ReadRejection {
+  if (error instanceof QueryRefused) return fromQueryError(error);
+  if (error instanceof UnreadableJournalError)
+    return { reason: 'unreadable', detail: error.message };
+  if (error instanceof UndecidedError) return { reason: 'notLeader', detail: error.message };
+  if (error instanceof UpgradingError) return { reason: 'level', detail: error.message };
   throw error;
 }

@@ -5,8 +5,8 @@ import { createLogger, format, type Logger, transports } from 'winston';
 import { StartupError } from '../common/errors/startup-error.ts';
 import type { ClusterEvent } from '../common/events/cluster-event.ts';
 import { escapeControls, escapeMultiline } from '../common/events/control-characters.ts';
-import { type Level, sentenceFor } from '../common/events/messages.ts';
-import { makeFolder } from '../common/platform/make-directory.ts';
+import { type EventLevel, toEventMessage } from '../common/events/messages.ts';
+import { makeDirectories } from '../common/platform/make-directory.ts';
 import { mebibyte } from '../common/types.ts';
 
 export type LogFormat = 'text' | 'json';
@@ -47,10 +47,10 @@ export class EventLog {
     this.#logger = createEventLogger(options);
   }
 
-  tell(event: ClusterEvent): void {
+  emit(event: ClusterEvent): void {
     if (this.#options.isDebug === true) {
-      const { level, text } = sentenceFor(event);
-      this.say(level, text);
+      const { level, text } = toEventMessage(event);
+      this.log(level, text);
       return;
     }
     // These can occur on every heartbeat, so they are logged only in debug mode.
@@ -63,28 +63,28 @@ export class EventLog {
       this.#committed = event;
       this.#summarizeSoon();
     } else {
-      const { level, text } = sentenceFor(event);
-      this.#once(event.type, level, text);
+      const { level, text } = toEventMessage(event);
+      this.#logRateLimited(event.type, level, text);
     }
   }
 
   /** Logs a rejected message. Rate limited. */
   refused(address: string, reason: string): void {
-    this.#once('refused', 'warn', `rejected a message from ${address}: ${reason}`);
+    this.#logRateLimited('refused', 'warn', `rejected a message from ${address}: ${reason}`);
   }
 
   /** Logs an unexpected error that failed one request. Rate limited. */
   requestFailed(error: unknown): void {
     const cause = error instanceof Error ? error.stack : error;
-    this.#once('requestFailed', 'error', `a request failed: ${cause}`);
+    this.#logRateLimited('requestFailed', 'error', `a request failed: ${cause}`);
   }
 
-  say(level: Level, text: string): void {
+  log(level: EventLevel, text: string): void {
     this.#logger.log(level, text);
   }
 
   /** Logs a fatal error synchronously. The asynchronous logger would not flush before the exit. */
-  sayLast(text: string): void {
+  logFatal(text: string): void {
     const { name, file } = this.#options;
     const line = `${new Date().toISOString()} error ${name}  ${text}\n`;
     writeSync(process.stderr.fd, line);
@@ -92,20 +92,20 @@ export class EventLog {
   }
 
   /** Logs a final message and flushes. The process may exit once this resolves. */
-  close(lastWords: string): Promise<void> {
+  close(finalMessage: string): Promise<void> {
     clearInterval(this.#timer);
     this.#summarize();
-    this.say('info', lastWords);
+    this.log('info', finalMessage);
     return new Promise(resolve => {
       this.#logger.once('finish', resolve);
       this.#logger.end();
     });
   }
 
-  #once(kind: string, level: Level, text: string): void {
+  #logRateLimited(kind: string, level: EventLevel, text: string): void {
     const count = (this.#lines.get(kind) ?? 0) + 1;
     this.#lines.set(kind, count);
-    if (count <= linesPerKindMax) this.say(level, text);
+    if (count <= linesPerKindMax) this.log(level, text);
     this.#timer ??= this.#startTimer();
   }
 
@@ -113,7 +113,7 @@ export class EventLog {
   #summarizeSoon(): void {
     if (this.#timer !== undefined) return;
     this.#timer = this.#startTimer();
-    this.#tellProgress();
+    this.#logProgress();
   }
 
   #startTimer(): NodeJS.Timeout {
@@ -123,10 +123,10 @@ export class EventLog {
   #summarize(): void {
     const isQuiet =
       this.#pulled === undefined && this.#committed === undefined && this.#lines.size === 0;
-    this.#tellProgress();
+    this.#logProgress();
     for (const [kind, count] of this.#lines) {
-      const more = count - linesPerKindMax;
-      if (more > 0) this.say('info', `suppressed ${more} more "${kind}" lines`);
+      const suppressed = count - linesPerKindMax;
+      if (suppressed > 0) this.log('info', `suppressed ${suppressed} more "${kind}" lines`);
     }
     this.#lines = new Map();
     if (!isQuiet) return;
@@ -134,11 +134,11 @@ export class EventLog {
     this.#timer = undefined;
   }
 
-  #tellProgress(): void {
+  #logProgress(): void {
     for (const event of [this.#pulled, this.#committed]) {
       if (event === undefined) continue;
-      const { level, text } = sentenceFor(event);
-      this.say(level, text);
+      const { level, text } = toEventMessage(event);
+      this.log(level, text);
     }
     this.#pulled = undefined;
     this.#committed = undefined;
@@ -151,12 +151,12 @@ const colors: Readonly<Record<string, (text: string) => string>> = {
 };
 
 function createEventLogger({ name, format: lineFormat, file }: EventLogOptions): Logger {
-  const line = (paint: boolean) =>
+  const line = (useColor: boolean) =>
     format.printf(({ timestamp, level, message }) => {
       // Errors carry stack traces, which keep their line breaks.
       const sanitize = level === 'error' ? escapeMultiline : escapeControls;
       const text = `${timestamp} ${level.padEnd(5)} ${name}  ${sanitize(String(message))}`;
-      return paint ? (colors[level]?.(text) ?? text) : text;
+      return useColor ? (colors[level]?.(text) ?? text) : text;
     });
   const json = format.printf(({ timestamp, level, message }) =>
     JSON.stringify({ time: timestamp, level, server: name, message }),
@@ -184,7 +184,7 @@ function createEventLogger({ name, format: lineFormat, file }: EventLogOptions):
 
 function createFolder(path: string): void {
   try {
-    makeFolder(path);
+    makeDirectories(path);
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     throw new StartupError(

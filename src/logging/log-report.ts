@@ -1,12 +1,12 @@
 /* Summarizes server logs for `gossip-raft loganalyze`. */
 
 type Count = readonly [kind: string, count: number];
-const mostFirst = (counts: Iterable<Count>): readonly Count[] =>
-  [...counts].sort(([, one], [, other]) => other - one);
+const sortByCount = (counts: Iterable<Count>): readonly Count[] =>
+  [...counts].sort(([, a], [, b]) => b - a);
 
 /** Formats the shutdown line that `loganalyze` parses: `has sent heartbeat 120, pullEntries 7`. */
-export const sentMessagesText = (byKind: Readonly<Record<string, number>>): string => {
-  const kinds = mostFirst(Object.entries(byKind));
+export const formatSentMessages = (byKind: Readonly<Record<string, number>>): string => {
+  const kinds = sortByCount(Object.entries(byKind));
   return `has sent ${kinds.map(([kind, count]) => `${kind} ${count}`).join(', ') || 'nothing'}`;
 };
 
@@ -24,7 +24,7 @@ const sent = /^has sent (.+)$/;
 type Line = { readonly name: string; readonly message: string };
 
 /** Parses a text or JSON log line. Returns undefined if the line is not recognized. */
-function lineOf(line: string): Line | undefined {
+function parseLine(line: string): Line | undefined {
   if (!line.startsWith('{')) return textLine.exec(line)?.groups as Line | undefined;
   try {
     const { name, message } = JSON.parse(line);
@@ -38,29 +38,29 @@ function lineOf(line: string): Line | undefined {
  * Reports each server's ports and terms as leader, and the total message counts. Returns undefined
  * if the input has no server log lines.
  */
-export function reportOf(logs: string): string | undefined {
+export function buildLogReport(logs: string): string | undefined {
   const servers = new Map<string, ServerReport>();
   for (const text of logs.split('\n')) {
-    const line = lineOf(text);
-    if (line !== undefined) note(servers, line);
+    const line = parseLine(text);
+    if (line !== undefined) recordLine(servers, line);
   }
   if (servers.size === 0) return undefined;
-  const all = [...servers].sort(([one], [other]) => one.localeCompare(other, 'en'));
+  const all = [...servers].sort(([a], [b]) => a.localeCompare(b, 'en'));
   const names = all.map(([name]) => name);
   const ports = all.map(([name, report]) => `${name} ${report.ports.join(' and ') || 'unknown'}`);
   return [
     '========== Report ==========',
     `servers   ${names.length}: ${names.join(', ')}`,
     `ports     ${ports.join(', ')}`,
-    ...all.map(([name, { termsLed }]) => `led       ${name} ${ledText(termsLed)}`),
+    ...all.map(([name, { termsLed }]) => `led       ${name} ${formatTermsLed(termsLed)}`),
     ...messageLines(all.map(([, { messages }]) => messages)),
     '',
   ].join('\n');
 }
 
-function note(servers: Map<string, ServerReport>, { name, message }: Line): void {
-  const unknown: ServerReport = { ports: [], termsLed: [], messages: new Map() };
-  const report = servers.get(name) ?? unknown;
+function recordLine(servers: Map<string, ServerReport>, { name, message }: Line): void {
+  const emptyReport: ServerReport = { ports: [], termsLed: [], messages: new Map() };
+  const report = servers.get(name) ?? emptyReport;
   servers.set(name, report);
   const [, port] = listening.exec(message) ?? [];
   if (port !== undefined && !report.ports.includes(port)) report.ports.push(port);
@@ -72,7 +72,7 @@ function note(servers: Map<string, ServerReport>, { name, message }: Line): void
   }
 }
 
-const ledText = (terms: readonly number[]): string => {
+const formatTermsLed = (terms: readonly number[]): string => {
   if (terms.length === 0) return 'never';
   return terms.length === 1
     ? `once (term ${terms[0]})`
@@ -86,5 +86,5 @@ function messageLines(counts: readonly ReadonlyMap<string, number>[]): readonly 
     for (const [kind, count] of messages) sums.set(kind, (sums.get(kind) ?? 0) + count);
   }
   if (sums.size === 0) return ['messages  unknown: counts are logged only on a clean shutdown'];
-  return mostFirst(sums).map(([kind, count]) => `messages  ${kind} ${count}`);
+  return sortByCount(sums).map(([kind, count]) => `messages  ${kind} ${count}`);
 }

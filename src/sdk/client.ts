@@ -13,7 +13,7 @@
  */
 import { resolve } from 'node:path';
 import type { ClusterClient } from '../client/cluster-client.ts';
-import { checkedClientOf } from '../client/create-client.ts';
+import { createCheckedClient } from '../client/create-client.ts';
 import { assertArgument, optionsSchema, stringSchema } from '../common/errors/arguments.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
 import { loadClientConfiguration } from '../config/load-configuration.ts';
@@ -25,42 +25,42 @@ export {
   type TransactOptions,
 } from '../client/cluster-client.ts';
 export {
-  byteStringOf as toByteString,
-  /** @deprecated Use `toByteString`. */
-  byteStringOf,
-  bytesOf as toBuffer,
-  /** @deprecated Use `toBuffer`. */
-  bytesOf,
+  encodeUtf8,
+  /** @deprecated Use `encodeUtf8`. */
+  encodeUtf8 as utf8BytesOf,
   endOfKey,
   endOfPrefix,
   keyRange,
-  utf8BytesOf as encodeUtf8,
-  /** @deprecated Use `encodeUtf8`. */
-  utf8BytesOf,
+  toBuffer,
+  /** @deprecated Use `toBuffer`. */
+  toBuffer as bytesOf,
+  toByteString,
+  /** @deprecated Use `toByteString`. */
+  toByteString as byteStringOf,
 } from '../client/kv/key-helpers.ts';
 export {
-  type KeyRangeChoice as KeySelector,
+  type KeySelector,
   /** @deprecated Use `KeySelector`. */
-  type KeyRangeChoice,
+  type KeySelector as KeyRangeChoice,
+  KeyValueError,
+  /** @deprecated Use `KeyValueError`. */
+  KeyValueError as UnfitKey,
   type TextItem,
   TextKeys,
-  UnfitKey as KeyValueError,
-  /** @deprecated Use `KeyValueError`. */
-  UnfitKey,
 } from '../client/kv/text-keys.ts';
 export type { JournalPage } from '../client/read/journal-page.ts';
 export type {
   Read,
-  ReadDemand as ReadOptions,
+  ReadOptions,
   /** @deprecated Use `ReadOptions`. */
-  ReadDemand,
+  ReadOptions as ReadDemand,
   ReadView,
 } from '../client/read/query.ts';
 export type { ClusterWatch, WatchOptions } from '../client/watch/cluster-watch.ts';
 export type {
-  TransactAnswer as TransactResponse,
+  TransactResponse,
   /** @deprecated Use `TransactResponse`. */
-  TransactAnswer,
+  TransactResponse as TransactAnswer,
 } from '../client/write/transact-response.ts';
 export type { ByteString } from '../common/codec/byte-string.ts';
 export { InvalidArgumentError } from '../common/errors/arguments.ts';
@@ -74,12 +74,12 @@ export { StartupError } from '../common/errors/startup-error.ts';
 export type { KeyRangeQuery } from '../machines/kv/key-range.ts';
 export type { Idempotency } from '../machines/runtime/command.ts';
 export type {
-  Answer,
   Condition,
   Operation,
-  QueryAnswer,
+  OperationResult as Answer,
   QueryFields,
   QueryName,
+  QueryResult as QueryAnswer,
   WatchChange,
   WatchFilter,
   WatchName,
@@ -113,5 +113,5 @@ export function connect(options: ConnectOptions = {}): ClusterClient {
   }
   assertArgument('connect', 'options', connectSchema, options);
   const { config = process.env['GOSSIP_RAFT_CONFIG'] ?? 'cluster-configuration.json' } = options;
-  return checkedClientOf(loadClientConfiguration(resolve(config)), { connectsAtOnce: false });
+  return createCheckedClient(loadClientConfiguration(resolve(config)), { connectsAtOnce: false });
 }

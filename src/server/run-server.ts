@@ -1,55 +1,59 @@
 import { join } from 'node:path';
 import { formatAddress, type PeerAddress } from '../common/addresses.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
-import type { Level } from '../common/events/messages.ts';
+import type { EventLevel } from '../common/events/messages.ts';
 import { assertPosixPlatform } from '../common/platform/supported-platform.ts';
 import { type LogIndex, mebibyte, type NodeId } from '../common/types.ts';
 import { type View, view } from '../consensus/index.ts';
 import type { SnapshotStore } from '../host/core/environment.ts';
 import { type CreatedHost, createHost } from '../host/create-host.ts';
 import { EventLog } from '../logging/event-log.ts';
-import { sentMessagesText } from '../logging/log-report.ts';
+import { formatSentMessages } from '../logging/log-report.ts';
 import { nodeFileSystem } from '../storage/fs/file-system.ts';
 import { resolveOutputRoot } from '../storage/fs/output-root.ts';
 import { openServerStorage, type ServerStorage } from '../storage/server-storage.ts';
 import { writeSnapshot } from '../storage/snapshot/snapshot-file.ts';
 import { type GrpcServer, startGrpcServer } from '../transport/grpc/grpc-server.ts';
-import { type TroubleCounts, troubledTransport } from '../transport/peer/fault-injection.ts';
+import { type InjectedFaultCounts, withFaultInjection } from '../transport/peer/fault-injection.ts';
 import { createGrpcTransport } from '../transport/peer/grpc-transport.ts';
 import type { Transport, TransportListener } from '../transport/peer/transport.ts';
-import { Foreigners } from './core/foreign-peers.ts';
+import { ForeignPeerTracker } from './core/foreign-peers.ts';
 import { memoryWarnings, tailBudgetBytes } from './core/memory-budget.ts';
 import type { ServerContext } from './core/server-context.ts';
 import { assertServerOptions, type ServerOptions, throwUncaught } from './core/server-options.ts';
 import { bootReplica } from './lifecycle/boot-replica.ts';
-import { textRecordsFor } from './lifecycle/create-text-mirror.ts';
-import { diskSentence } from './lifecycle/disk-error-message.ts';
-import { diskStanding, tellWhatWasFound, watchSpace } from './lifecycle/disk-events.ts';
-import { processTimers, realWorld } from './lifecycle/environment.ts';
-import { hostListenerFor, listenerFor, observerFor } from './lifecycle/event-handlers.ts';
-import { hostLimits } from './lifecycle/host-limits.ts';
-import { ListeningPlaces } from './lifecycle/listen-addresses.ts';
+import { createTextMirror } from './lifecycle/create-text-mirror.ts';
+import { formatDiskError } from './lifecycle/disk-error-message.ts';
+import { createDiskStatus, logRecovery, monitorDiskSpace } from './lifecycle/disk-events.ts';
+import { systemEnvironment, systemTimers } from './lifecycle/environment.ts';
+import {
+  createHostListener,
+  createObserver,
+  createTransportListener,
+} from './lifecycle/event-handlers.ts';
+import { toHostLimits } from './lifecycle/host-limits.ts';
+import { ListenAddresses } from './lifecycle/listen-addresses.ts';
 import { peerAddresses } from './lifecycle/peer-addresses.ts';
-import { leave, silence } from './lifecycle/shutdown.ts';
-import { takeUpOldData } from './lifecycle/upgrade-events.ts';
-import { DatabaseRecords } from './mirrors/sqlite-mirror.ts';
-import type { TextRecords } from './mirrors/text-mirror.ts';
+import { handOverLeadership, stopConsensus } from './lifecycle/shutdown.ts';
+import { prepareUpgrade } from './lifecycle/upgrade-events.ts';
+import { SqliteMirror } from './mirrors/sqlite-mirror.ts';
+import type { TextMirror } from './mirrors/text-mirror.ts';
 import { createClientServices } from './rpc/client-service.ts';
 import { serveClient } from './rpc/serve-client.ts';
-import { ServiceRecords } from './services/service-records.ts';
+import { ServiceReporter } from './services/service-records.ts';
 import { type LoadedState, loadState } from './snapshot/load-state.ts';
-import { FileKeeper } from './snapshot/scrubber.ts';
+import { Scrubber } from './snapshot/scrubber.ts';
 import { SnapshotFetcher } from './snapshot/snapshot-fetcher.ts';
 import { SnapshotSource } from './snapshot/snapshot-source.ts';
 
 /** Handle of a server started by `runServer`. */
 export type RunningServer = {
   /** Writes a line into the server's log. */
-  say(level: Level, text: string): void;
+  say(level: EventLevel, text: string): void;
   /** Returns the addresses of this server and its known peers. */
   addresses(): readonly PeerAddress[];
   /** Sets the descriptions of pending membership changes that this server reports in its status. */
-  showOpenChanges(sentences: readonly string[]): void;
+  showOpenChanges(descriptions: readonly string[]): void;
   /**
    * Stops taking part in consensus. Call it on every server before stopping a whole cluster, so
    * that none logs lost peers or waits for a leadership transfer.
@@ -71,15 +75,15 @@ export async function runServer(options: ServerOptions): Promise<RunningServer> 
   assertPosixPlatform('running a server');
   assertServerOptions(options);
   const { configuration, dataRoot, nodeId, logFormat = 'text' } = options;
-  const endpoint = endpointOf(options);
+  const endpoint = findEndpoint(options);
   const file = join(resolveOutputRoot(dataRoot, nodeId), 'logs', `${nodeId}.log`);
   const { isDebug } = options.settings;
   const eventLog = new EventLog({ name: nodeId, format: logFormat, file, isDebug });
-  for (const warning of configuration.warnings) eventLog.say('warn', warning);
-  for (const warning of memoryWarnings(configuration.limits)) eventLog.say('warn', warning);
+  for (const warning of configuration.warnings) eventLog.log('warn', warning);
+  for (const warning of memoryWarnings(configuration.limits)) eventLog.log('warn', warning);
 
   const fatal = fatalHandler(options, eventLog);
-  let server: Wired | undefined;
+  let server: Components | undefined;
   const storage = await openServerStorage({
     dataDirectory: join(dataRoot, nodeId),
     clusterName: configuration.clusterName,
@@ -88,36 +92,39 @@ export async function runServer(options: ServerOptions): Promise<RunningServer> 
     segmentMaxBytes: Math.min(segmentMaxBytes, configuration.limits.snapshotIntervalBytes),
     reserveBytes: configuration.limits.diskReserveBytes,
     listener: {
-      persisted: (logGeneration, index) => notePersisted(server?.context, logGeneration, index),
-      failed: error => fatal(diskSentence(error, join(dataRoot, nodeId))),
+      persisted: (logGeneration, index) => onPersisted(server?.context, logGeneration, index),
+      failed: error => fatal(formatDiskError(error, join(dataRoot, nodeId))),
     },
-    load: directory => loadState(directory, text => eventLog.say('warn', text)),
+    load: directory => loadState(directory, text => eventLog.log('warn', text)),
   });
-  const places = new ListeningPlaces(nodeId as NodeId, eventLog);
+  const addresses = new ListenAddresses(nodeId as NodeId, eventLog);
   const closeStorage = (): Promise<void> => storage.close();
-  const tellWhenUpgraded = await orClose(() => takeUp(storage, eventLog), closeStorage);
-  const wired = await orClose(() => wire(options, storage, eventLog, fatal, places), closeStorage);
-  server = wired;
+  const logWhenUpgraded = await orClose(() => prepare(storage, eventLog), closeStorage);
+  const parts = await orClose(
+    () => assemble(options, storage, eventLog, fatal, addresses),
+    closeStorage,
+  );
+  server = parts;
   const listen = (): Promise<GrpcServer> =>
-    startGrpcServer(endpoint, wired.services, {
+    startGrpcServer(endpoint, parts.services, {
       retryMs: listenRetryMs,
-      waiting: text => eventLog.say('warn', text),
+      waiting: text => eventLog.log('warn', text),
       refused: (address, reason) => eventLog.refused(address, reason),
     });
-  const grpc = await orClose(listen, () => close(wired, undefined, storage));
+  const grpc = await orClose(listen, () => close(parts, undefined, storage));
   grpc.setHealth('SERVING');
-  eventLog.say('info', `listens on ${formatAddress(endpoint)}, data in ${dataRoot}/${nodeId}`);
-  const { context, keeper } = wired;
-  places.start(context.host.view(), grpc, endpoint);
-  tellWhenUpgraded(context);
+  eventLog.log('info', `listens on ${formatAddress(endpoint)}, data in ${dataRoot}/${nodeId}`);
+  const { context, scrubber } = parts;
+  addresses.start(context.host.view(), grpc, endpoint);
+  logWhenUpgraded(context);
   context.start();
-  keeper.start();
-  const stopAll = (): Promise<void> => stop(wired, grpc, storage, eventLog);
-  const database = await orClose(() => databaseFor(options, wired, eventLog), stopAll);
+  scrubber.start();
+  const stopAll = (): Promise<void> => stop(parts, grpc, storage, eventLog);
+  const database = await orClose(() => openSqlite(options, parts, eventLog), stopAll);
   return {
-    ...doorsOf(context, endpoint, eventLog),
+    ...createHandle(context, endpoint, eventLog),
     stop: once(async () => {
-      await leave(context);
+      await handOverLeadership(context);
       await database?.close();
       await stopAll();
     }),
@@ -137,7 +144,7 @@ async function orClose<Started>(
   }
 }
 
-function notePersisted(
+function onPersisted(
   context: ServerContext | undefined,
   logGeneration: number,
   index: LogIndex,
@@ -148,40 +155,40 @@ function notePersisted(
   context.host.dispatch({ type: 'persisted', logGeneration, index });
 }
 
-const doorsOf = (
+const createHandle = (
   context: ServerContext,
   endpoint: PeerAddress,
   eventLog: EventLog,
 ): Omit<RunningServer, 'stop'> => ({
-  say: (level, text) => eventLog.say(level, text),
+  say: (level, text) => eventLog.log(level, text),
   addresses: () => [endpoint, ...peerAddresses(context.host.view())],
-  showOpenChanges: sentences => {
-    context.openChanges = sentences;
+  showOpenChanges: descriptions => {
+    context.openChanges = descriptions;
   },
-  silence: () => silence(context),
+  silence: () => stopConsensus(context),
 });
 
 /** Opens the SQLite mirror if enabled. It reads the log, so close it before the storage. */
-async function databaseFor(
+async function openSqlite(
   { hasDatabase, dataRoot, nodeId }: ServerOptions,
-  { context: { applyLoop, log }, standing }: Wired,
+  { context: { applyLoop, log }, raftView }: Components,
   eventLog: EventLog,
-): Promise<DatabaseRecords | undefined> {
+): Promise<SqliteMirror | undefined> {
   if (hasDatabase !== true) return undefined;
-  return DatabaseRecords.open({
+  return SqliteMirror.open({
     path: join(dataRoot, nodeId, 'raft.db'),
-    sources: { applyLoop, log, standing },
-    onFailure: problem => eventLog.say('warn', `stopped writing raft.db: ${problem}`),
+    sources: { applyLoop, log, view: raftView },
+    onFailure: problem => eventLog.log('warn', `stopped writing raft.db: ${problem}`),
   });
 }
 
-async function takeUp(storage: Storage, eventLog: EventLog): ReturnType<typeof takeUpOldData> {
-  tellWhatWasFound(storage, eventLog);
-  await watchSpace(storage, eventLog);
-  return takeUpOldData(storage, eventLog);
+async function prepare(storage: Storage, eventLog: EventLog): ReturnType<typeof prepareUpgrade> {
+  logRecovery(storage, eventLog);
+  await monitorDiskSpace(storage, eventLog);
+  return prepareUpgrade(storage, eventLog);
 }
 
-function endpointOf({ configuration, nodeId }: ServerOptions): PeerAddress {
+function findEndpoint({ configuration, nodeId }: ServerOptions): PeerAddress {
   const node = configuration.nodes[nodeId];
   if (node !== undefined) return { ...node, id: nodeId as NodeId };
   const known = Object.keys(configuration.nodes).join(', ');
@@ -192,131 +199,139 @@ function endpointOf({ configuration, nodeId }: ServerOptions): PeerAddress {
 
 type Storage = ServerStorage<LoadedState>;
 
-type Wired = {
+type Components = {
   readonly context: ServerContext;
   readonly services: Parameters<typeof startGrpcServer>[1];
   /** Cancels snapshot and journal downloads in flight. */
-  readonly breakOff: () => void;
-  readonly keeper: FileKeeper;
-  readonly standing: View;
-  readonly serviceRecords: ServiceRecords;
+  readonly cancelFetches: () => void;
+  readonly scrubber: Scrubber;
+  readonly raftView: View;
+  readonly serviceReporter: ServiceReporter;
 };
 
-function wire(
+function assemble(
   options: ServerOptions,
   storage: Storage,
   eventLog: EventLog,
-  fatal: (sentence: string) => void,
-  places: ListeningPlaces,
-): Wired {
+  fatal: (message: string) => void,
+  addresses: ListenAddresses,
+): Components {
   const { configuration } = options;
   const { log, archive, loaded } = storage;
   const nodeId = options.nodeId as NodeId;
   const replica = bootReplica(configuration, nodeId, storage);
-  const standing = view(replica);
-  const textRecords = textRecordsFor(options, storage, standing, eventLog);
-  const serviceRecords = new ServiceRecords(options, loaded.state, log.lastIndex, eventLog);
-  const foreigners = new Foreigners();
-  const listener = listenerFor(event => host.host.dispatch(event), foreigners, eventLog);
-  const { transport, service, troubles } = transportFor(options, storage, standing, listener);
-  const snapshotStore = snapshotStoreFor(options, storage, standing, eventLog, textRecords);
-  const followMembers = (): void => useAddresses(standing, transport, places);
+  const raftView = view(replica);
+  const textMirror = createTextMirror(options, storage, raftView, eventLog);
+  const serviceReporter = new ServiceReporter(options, loaded.state, log.lastIndex, eventLog);
+  const foreignPeers = new ForeignPeerTracker();
+  const listener = createTransportListener(
+    event => host.host.dispatch(event),
+    foreignPeers,
+    eventLog,
+  );
+  const {
+    transport,
+    service,
+    troubles: faults,
+  } = openTransport(options, storage, raftView, listener);
+  const snapshotStore = createSnapshotStore(options, storage, raftView, eventLog, textMirror);
+  const onConfig = (): void => updateAddresses(raftView, transport, addresses);
   const host = createHost({
     replica,
     state: loaded.state,
     snapshot: loaded,
-    ...realWorld,
+    ...systemEnvironment,
     log,
     metadata: storage.metadata,
     archive,
     snapshotStore,
     outbox: transport,
-    observer: observerFor(standing, eventLog, textRecords, serviceRecords),
-    listener: hostListenerFor(options, followMembers, fatal, eventLog),
-    ...hostLimits(configuration),
+    observer: createObserver(raftView, eventLog, textMirror, serviceReporter),
+    listener: createHostListener(options, onConfig, fatal, eventLog),
+    ...toHostLimits(configuration),
   });
-  followMembers();
-  const keeper = keeperFor(options, storage, host, snapshotStore.fetcher, eventLog);
+  onConfig();
+  const scrubber = createScrubber(options, storage, host, snapshotStore.fetcher, eventLog);
   const context: ServerContext = {
     ...host,
-    cluster: () => standing.cluster,
-    foreigners,
+    cluster: () => raftView.cluster,
+    foreignPeers,
     nodeId,
     startedAtWallMs: Date.now(),
     archive,
     transport,
-    troubles,
-    textRecords,
-    requestTimes: serviceRecords.times,
+    faults,
+    textMirror,
+    requestTimes: serviceReporter.times,
     onRequestError: error => eventLog.requestFailed(error),
     callers: new Set(),
     openChanges: [],
-    ...diskStanding(storage, keeper),
+    ...createDiskStatus(storage, scrubber),
   };
-  const forClients = createClientServices(context, text => eventLog.say('warn', text));
+  const clientServices = createClientServices(context, text => eventLog.log('warn', text));
   return {
     context,
-    services: [service, ...forClients, ...serveClient(context, configuration.limits)],
-    breakOff: () => snapshotStore.fetcher.cancel(),
-    keeper,
-    standing,
-    serviceRecords,
+    services: [service, ...clientServices, ...serveClient(context, configuration.limits)],
+    cancelFetches: () => snapshotStore.fetcher.cancel(),
+    scrubber,
+    raftView,
+    serviceReporter,
   };
 }
 
 /** Updates peer connections and listen addresses after a membership change. */
-function useAddresses(standing: View, transport: Transport, places: ListeningPlaces): void {
-  transport.follow(peerAddresses(standing));
-  places.follow(standing);
+function updateAddresses(raftView: View, transport: Transport, addresses: ListenAddresses): void {
+  transport.setPeers(peerAddresses(raftView));
+  addresses.update(raftView);
 }
 
-function transportFor(
-  { dataRoot, nodeId, troubles }: ServerOptions,
+function openTransport(
+  { dataRoot, nodeId, troubles: faults }: ServerOptions,
   { loaded: { state }, log, archive }: Storage,
-  standing: View,
+  raftView: View,
   listener: TransportListener,
-): ReturnType<typeof createGrpcTransport> & { readonly troubles: TroubleCounts } {
-  const isMember: View['isKnown'] = server => standing.isKnown(server);
+): ReturnType<typeof createGrpcTransport> & { readonly troubles: InjectedFaultCounts } {
+  const isMember: View['isKnown'] = server => raftView.isKnown(server);
   const directory = join(dataRoot, nodeId);
-  const sources = { state, log, archive, timers: processTimers };
+  const sources = { state, log, archive, timers: systemTimers };
   const snapshotSource = new SnapshotSource({ isMember, directory, sources });
   const { transport, service } = createGrpcTransport({
-    cluster: () => standing.cluster,
+    cluster: () => raftView.cluster,
     isMember,
     self: nodeId as NodeId,
-    silenceMs: silenceTimeouts * standing.timings.electionTimeoutMs,
+    silenceMs: silenceTimeouts * raftView.timings.electionTimeoutMs,
     listener,
     fetchSnapshot: (call, envelope) => snapshotSource.serve(call, envelope),
   });
-  if (troubles === undefined) return { transport, service, troubles: { dropped: 0, delayed: 0 } };
-  const troubled = troubledTransport(transport, troubles, {
-    leads: () => standing.role === 'leader',
-    electionTimeoutMs: () => standing.timings.electionTimeoutMs,
+  if (faults === undefined) return { transport, service, troubles: { dropped: 0, delayed: 0 } };
+  const faulty = withFaultInjection(transport, faults, {
+    leads: () => raftView.role === 'leader',
+    electionTimeoutMs: () => raftView.timings.electionTimeoutMs,
   });
-  return { transport: troubled.transport, service, troubles: troubled.counts };
+  return { transport: faulty.transport, service, troubles: faulty.counts };
 }
 
 /** Creates a store that saves snapshots to files and fetches them from peers over gRPC. */
-function snapshotStoreFor(
+function createSnapshotStore(
   { dataRoot, nodeId }: ServerOptions,
   { archive, loaded }: Storage,
-  standing: View,
+  raftView: View,
   eventLog: EventLog,
-  textRecords: TextRecords | undefined,
+  textMirror: TextMirror | undefined,
 ): SnapshotStore & { readonly fetcher: SnapshotFetcher } {
   const directory = join(dataRoot, nodeId);
   const fetcher = new SnapshotFetcher({
-    envelope: source => standing.envelopeTo(source),
+    envelope: source => raftView.envelopeTo(source),
     directory,
     archive,
-    addressOf: source => peerAddresses(standing).find(({ id }) => id === source),
-    say: text => eventLog.say('info', text),
+    addressOf: source => peerAddresses(raftView).find(({ id }) => id === source),
+    log: text => eventLog.log('info', text),
   });
   return {
     save: (position, records, isStopped) => {
       // Entries in the snapshot are not replayed after a crash, so their lines must be written now.
-      textRecords?.flush();
-      const header = { ...standing.cluster, position, commandLevel: loaded.state.level };
+      textMirror?.flush();
+      const header = { ...raftView.cluster, position, commandLevel: loaded.state.level };
       return writeSnapshot(nodeFileSystem, directory, header, records, isStopped);
     },
     fetch: source => fetcher.fetch(source),
@@ -324,34 +339,34 @@ function snapshotStoreFor(
   };
 }
 
-const keeperFor = (
+const createScrubber = (
   { dataRoot, nodeId, configuration }: ServerOptions,
   { archive, log, metadata, loaded: { state } }: Storage,
   { host, dropLogBefore }: CreatedHost,
   fetcher: SnapshotFetcher,
   eventLog: EventLog,
-): FileKeeper =>
-  new FileKeeper({
+): Scrubber =>
+  new Scrubber({
     directory: join(dataRoot, nodeId),
     log,
     archive,
     metadata,
     sources: { state, log, archive },
     bytesPerSecond: configuration.limits.checkBytesPerSecond,
-    others: () => [...host.view().peers],
-    fill: (source, gap, keep) => fetcher.fill(source, gap, keep),
+    peers: () => [...host.view().peers],
+    fill: (source, gap, store) => fetcher.fill(source, gap, store),
     dropLogBefore,
-    say: (level, text) => eventLog.say(level, text),
+    report: (level, text) => eventLog.log(level, text),
   });
 
 /** Reports only the first fatal error, because later ones are consequences of it. */
-function fatalHandler(options: ServerOptions, eventLog: EventLog): (sentence: string) => void {
-  let isOver = false;
-  return sentence => {
-    if (isOver) return;
-    isOver = true;
-    eventLog.sayLast(sentence);
-    (options.onFatal ?? throwUncaught)(sentence);
+function fatalHandler(options: ServerOptions, eventLog: EventLog): (message: string) => void {
+  let hasFailed = false;
+  return message => {
+    if (hasFailed) return;
+    hasFailed = true;
+    eventLog.logFatal(message);
+    (options.onFatal ?? throwUncaught)(message);
   };
 }
 
@@ -364,31 +379,31 @@ function once(run: () => Promise<void>): () => Promise<void> {
 }
 
 async function stop(
-  server: Wired,
+  server: Components,
   grpc: GrpcServer,
   storage: ServerStorage,
   eventLog: EventLog,
 ): Promise<void> {
   await close(server, grpc, storage);
-  eventLog.say('info', sentMessagesText(server.context.counters.messagesByKind));
+  eventLog.log('info', formatSentMessages(server.context.counters.messagesByKind));
   await eventLog.close('stopped');
 }
 
 async function close(
-  { context, breakOff, keeper, serviceRecords }: Wired,
+  { context, cancelFetches, scrubber, serviceReporter }: Components,
   grpc: GrpcServer | undefined,
   storage: ServerStorage,
 ): Promise<void> {
   context.host.stop();
-  const kept = keeper.stop();
-  breakOff();
+  const scrubberStopped = scrubber.stop();
+  cancelFetches();
   // Close the network first: a client that connected to the stopped host would get no response.
   await context.transport.close();
   await grpc?.close();
-  await kept;
-  context.noteLast();
+  await scrubberStopped;
+  context.persistCommit();
   await context.stop();
-  context.textRecords?.close();
-  await serviceRecords.close();
+  context.textMirror?.close();
+  await serviceReporter.close();
   await storage.close();
 }

@@ -1,39 +1,39 @@
-import { usualLimits } from '../machines/kv/state.ts';
-import { bytesPerUse } from '../machines/runtime/idempotency-table.ts';
+import { defaultHistoryLimits } from '../machines/kv/state.ts';
+import { bytesPerRecord } from '../machines/runtime/idempotency-table.ts';
 import { stateLimits } from '../machines/runtime/replicated-state.ts';
 import {
   clockKinds,
-  drawnApart,
   faultKinds,
+  independentKinds,
   type SimulationOptions,
   type Workload,
 } from './core/options.ts';
 import { mix, Random } from './core/random.ts';
 
 /** Returns whether the seed is tuned to expose stale lease reads from a deposed leader. */
-export const isAimedAtLeases = (seed: number): boolean =>
-  optionsFor(seed).faultKinds[0] === 'changeSides';
+export const targetsLeaderLeases = (seed: number): boolean =>
+  optionsForSeed(seed).faultKinds[0] === 'changeSides';
 
-export function optionsFor(seed: number): SimulationOptions {
+export function optionsForSeed(seed: number): SimulationOptions {
   // Separate random streams let an option be added without changing the rest of a seed's options.
-  const later = new Random(mix(seed, 8));
-  const options = plainOptions(seed, later);
-  const plain = later.chance(0.3) ? aimedAtLeases(options, later) : options;
-  const changing = later.chance(0.35) ? withChangingMembers(plain, later) : plain;
-  const compactionKeeps = later.pick([undefined, 0, 0, 10] as const);
+  const extraRandom = new Random(mix(seed, 8));
+  const options = baseOptions(seed, extraRandom);
+  const base = extraRandom.chance(0.3) ? tuneForLeaderLeases(options, extraRandom) : options;
+  const changing = extraRandom.chance(0.35) ? withChangingMembers(base, extraRandom) : base;
+  const compactionKeeps = extraRandom.pick([undefined, 0, 0, 10] as const);
   const clocks = new Random(mix(seed, 17));
   const kinds = [...changing.faultKinds, ...clockKinds.filter(() => clocks.chance(0.25))];
-  const drawn = { ...changing, faultKinds: kinds, compactionKeeps };
+  const chosen = { ...changing, faultKinds: kinds, compactionKeeps };
   // Configure the servers with the actual bound on clock drift.
-  const timings = { ...drawn.timings, clockDriftMax: drawn.clockDrift };
-  const damaged = withOlderDisk(withNeighbour(withDamage({ ...drawn, timings })));
+  const timings = { ...chosen.timings, clockDriftMax: chosen.clockDrift };
+  const withDiskFaults = withDiskRollback(withForeignCluster(withLogLoss({ ...chosen, timings })));
   return withServices(
-    withJobs(withStore(withUpgrades(withLittleRoom(withLostSnapshots(damaged))))),
+    withJobs(withStore(withUpgrades(withSmallIdempotencyTable(withLostSnapshots(withDiskFaults))))),
   );
 }
 
 /** Chooses the base options. Reordering the random calls would change every seed. */
-function plainOptions(seed: number, later: Random): SimulationOptions {
+function baseOptions(seed: number, extraRandom: Random): SimulationOptions {
   const random = new Random(mix(seed, 1));
   const electionTimeoutMs = random.pick([150, 300, 1000] as const);
   const delayMs = random.pick([0.1, 1, 5, electionTimeoutMs / 12] as const);
@@ -44,7 +44,7 @@ function plainOptions(seed: number, later: Random): SimulationOptions {
     timings: {
       electionTimeoutMs,
       heartbeatIntervalMs: electionTimeoutMs / random.pick([5, 10] as const),
-      leaseMs: electionTimeoutMs * later.pick([0, 0.5, 1, 1, 2] as const),
+      leaseMs: electionTimeoutMs * extraRandom.pick([0, 0.5, 1, 1, 2] as const),
       clockDriftMax: 0,
     },
     limits: {
@@ -55,7 +55,7 @@ function plainOptions(seed: number, later: Random): SimulationOptions {
       depthMax: random.pick([1, 2, 3, 7] as const),
     },
     faultKinds: faultKinds
-      .filter(kind => !drawnApart.includes(kind))
+      .filter(kind => !independentKinds.includes(kind))
       .filter(kind => random.chance(kind === 'wipe' ? 0.1 : 0.5)),
     faultIntervalMs: electionTimeoutMs * random.pick([0.3, 1, 3] as const),
     outageTimeouts: random.pick([0.3, 1, 3] as const),
@@ -71,10 +71,10 @@ function plainOptions(seed: number, later: Random): SimulationOptions {
       latencyMs: random.pick([0, 0.5, 5, electionTimeoutMs / 10] as const),
       jitterMs: random.pick([0, 2, electionTimeoutMs / 10] as const),
     },
-    snapshotInterval: later.pick([0, 7, 50] as const),
+    snapshotInterval: extraRandom.pick([0, 7, 50] as const),
     compactionKeeps: undefined,
     clockDrift: random.pick([0, 0.01, 0.1] as const),
-    workload: workloadFor(seed, electionTimeoutMs),
+    workload: chooseWorkload(seed, electionTimeoutMs),
     upgradesAtMs: [],
     hasUnequalLeases: new Random(mix(seed, 9)).chance(0.3),
     neighbour: 'none',
@@ -88,7 +88,7 @@ function plainOptions(seed: number, later: Random): SimulationOptions {
   };
 }
 
-function workloadFor(seed: number, electionTimeoutMs: number): Workload {
+function chooseWorkload(seed: number, electionTimeoutMs: number): Workload {
   const random = new Random(mix(seed, 11));
   return {
     ttlMs: Math.round(electionTimeoutMs * random.pick([0, 0, 0.3, 1, 3] as const)),
@@ -101,23 +101,23 @@ function workloadFor(seed: number, electionTimeoutMs: number): Workload {
     hasJobs: false,
     hasServices: false,
     holderCount: random.pick([0, 1, 2] as const),
-    historySetsMax: random.pick([usualLimits.setsMax, 30, 100] as const),
+    historySetsMax: random.pick([defaultHistoryLimits.setsMax, 30, 100] as const),
   };
 }
 
 /** Sometimes enables log loss. Membership must be fixed, or a majority could be lost. */
-function withDamage(options: SimulationOptions): SimulationOptions {
-  const isDamaged = options.spareCount === 0 && new Random(mix(options.seed, 18)).chance(0.25);
-  return isDamaged ? { ...options, faultKinds: [...options.faultKinds, 'loseLog'] } : options;
+function withLogLoss(options: SimulationOptions): SimulationOptions {
+  const isChosen = options.spareCount === 0 && new Random(mix(options.seed, 18)).chance(0.25);
+  return isChosen ? { ...options, faultKinds: [...options.faultKinds, 'loseLog'] } : options;
 }
 
 /** Sometimes enables one data directory rollback, after which that server is replaced. */
-function withOlderDisk(options: SimulationOptions): SimulationOptions {
+function withDiskRollback(options: SimulationOptions): SimulationOptions {
   const { spareCount, neighbour, serverCount, faultKinds: kinds } = options;
-  const isApart = spareCount > 0 || neighbour !== 'none' || serverCount < 3;
+  const isIncompatible = spareCount > 0 || neighbour !== 'none' || serverCount < 3;
   // The stream number is chosen so that regression seeds are not selected.
   const isChosen = new Random(mix(options.seed, 75)).chance(0.12);
-  if (isApart || kinds.includes('wipe') || !isChosen) return options;
+  if (isIncompatible || kinds.includes('wipe') || !isChosen) return options;
   return { ...options, faultKinds: [...kinds, 'olderDisk'] };
 }
 
@@ -161,8 +161,9 @@ function withServices(options: SimulationOptions): SimulationOptions {
   const { workload, seed, spareCount, neighbour } = options;
   // The stream number is chosen so that regression seeds are not selected.
   const isChosen = seed > 2000 && new Random(mix(seed, 82)).chance(0.25);
-  const isApart = workload.hasJobs || workload.hasStore || spareCount > 0 || neighbour !== 'none';
-  if (isApart || !isChosen) return options;
+  const isIncompatible =
+    workload.hasJobs || workload.hasStore || spareCount > 0 || neighbour !== 'none';
+  if (isIncompatible || !isChosen) return options;
   const electionTimeoutMs = 1000;
   // Favour faults that make a server unreachable for longer than the grace period.
   const others = options.faultKinds.filter(kind => !['wipe', 'olderDisk', 'sleep'].includes(kind));
@@ -179,10 +180,10 @@ function withServices(options: SimulationOptions): SimulationOptions {
 }
 
 /** Sometimes limits the idempotency table to about five keys. */
-function withLittleRoom(options: SimulationOptions): SimulationOptions {
+function withSmallIdempotencyTable(options: SimulationOptions): SimulationOptions {
   const isChosen = new Random(mix(options.seed, 23)).chance(0.2);
   if (!options.workload.hasIdempotencyKeys || !isChosen) return options;
-  return { ...options, workload: { ...options.workload, idempotencyMaxBytes: 5 * bytesPerUse } };
+  return { ...options, workload: { ...options.workload, idempotencyMaxBytes: 5 * bytesPerRecord } };
 }
 
 /** Sometimes enables the fault that makes a server's snapshot unreadable. */
@@ -194,7 +195,7 @@ function withLostSnapshots(options: SimulationOptions): SimulationOptions {
 }
 
 /** Sometimes adds a foreign cluster with the same names, if the membership is fixed. */
-function withNeighbour(options: SimulationOptions): SimulationOptions {
+function withForeignCluster(options: SimulationOptions): SimulationOptions {
   const random = new Random(mix(options.seed, 19));
   if (options.spareCount > 0 || !random.chance(0.15)) return options;
   const neighbour = random.pick(['alive', 'dead'] as const);
@@ -204,18 +205,18 @@ function withNeighbour(options: SimulationOptions): SimulationOptions {
 /** Enables adding, removing, replacing and moving servers alongside the other faults. */
 function withChangingMembers(options: SimulationOptions, random: Random): SimulationOptions {
   const kinds = options.faultKinds.filter(kind => kind !== 'wipe');
-  const often = kinds.slice(0, random.between(1, 4)).map(() => 'changeMembers' as const);
+  const extraChanges = kinds.slice(0, random.between(1, 4)).map(() => 'changeMembers' as const);
   const changing: SimulationOptions = {
     ...options,
     serverCount: random.pick([1, 2, 3, 3, 3, 4, 5] as const),
     spareCount: random.pick([1, 2, 3] as const),
-    faultKinds: [...kinds, 'changeMembers', ...often],
+    faultKinds: [...kinds, 'changeMembers', ...extraChanges],
   };
-  return random.chance(0.6) ? aimedAtMembers(changing, random) : changing;
+  return random.chance(0.6) ? tuneForMembership(changing, random) : changing;
 }
 
 /** Tunes the options to provoke conflicting membership changes by two leaders. */
-function aimedAtMembers(options: SimulationOptions, random: Random): SimulationOptions {
+function tuneForMembership(options: SimulationOptions, random: Random): SimulationOptions {
   const { electionTimeoutMs } = options.timings;
   const kinds = [
     'isolateLeader',
@@ -253,7 +254,7 @@ function aimedAtMembers(options: SimulationOptions, random: Random): SimulationO
  * Tunes the options to provoke lease reads on an old leader while a new one commits: long leases,
  * short write timeouts, many readers and voters that restart immediately.
  */
-function aimedAtLeases(options: SimulationOptions, random: Random): SimulationOptions {
+function tuneForLeaderLeases(options: SimulationOptions, random: Random): SimulationOptions {
   const { electionTimeoutMs } = options.timings;
   const kinds = [
     'kill',

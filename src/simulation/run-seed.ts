@@ -1,8 +1,8 @@
 import { InvariantViolation } from '../common/assert.ts';
 import { SimulationFailure } from './core/failure.ts';
 import type { SimulationOptions } from './core/options.ts';
-import { type Fault, planFor } from './faults/fault-plan.ts';
-import { optionsFor } from './options-for-seed.ts';
+import { createFaultPlan, type Fault } from './faults/fault-plan.ts';
+import { optionsForSeed } from './options-for-seed.ts';
 import { World, type WorldReport } from './world.ts';
 
 export type SeedOutcome =
@@ -17,14 +17,14 @@ export async function runSeed(
   plan?: readonly Fault[],
   trace?: (text: string) => void,
 ): Promise<SeedOutcome> {
-  const options = optionsFor(seed);
+  const options = optionsForSeed(seed);
   const world = new World(options, trace);
   try {
-    const report = await world.run(plan ?? planFor(options));
+    const report = await world.run(plan ?? createFaultPlan(options));
     return { type: 'passed', report };
   } catch (error) {
-    const isFound = error instanceof SimulationFailure || error instanceof InvariantViolation;
-    if (!isFound) throw error;
+    const isViolation = error instanceof SimulationFailure || error instanceof InvariantViolation;
+    if (!isViolation) throw error;
     for (const line of world.describe()) trace?.(line);
     return { type: 'failed', violation: error.message };
   }
@@ -40,22 +40,22 @@ export type FailedSeed = {
 
 /** Removes the faults that are not needed to reproduce a failure, in at most `runsMax` runs. */
 export async function shrink(seed: number, violation: string, runsMax = 200): Promise<FailedSeed> {
-  const options = optionsFor(seed);
-  const whole = planFor(options);
-  let plan: readonly Fault[] = whole;
-  let found = violation;
+  const options = optionsForSeed(seed);
+  const fullPlan = createFaultPlan(options);
+  let plan: readonly Fault[] = fullPlan;
+  let lastViolation = violation;
   let runs = 0;
   for (let size = Math.ceil(plan.length / 2); size >= 1; size = Math.floor(size / 2)) {
     let start = 0;
     while (start < plan.length && runs < runsMax) {
-      const candidate = plan.filter((_, place) => place < start || place >= start + size);
+      const candidate = plan.filter((_, index) => index < start || index >= start + size);
       const outcome = await runSeed(seed, candidate);
       runs += 1;
       if (outcome.type === 'failed') {
         plan = candidate;
-        found = outcome.violation;
+        lastViolation = outcome.violation;
       } else start += size;
     }
   }
-  return { options, violation: found, planned: whole.length, plan };
+  return { options, violation: lastViolation, planned: fullPlan.length, plan };
 }

@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { Worker } from 'node:worker_threads';
-import { Marks } from './core/coverage.ts';
+import { Coverage } from './core/coverage.ts';
 import type { SeedOutcome } from './run-seed.ts';
 import type { WorldReport } from './world.ts';
 
@@ -9,14 +9,14 @@ export type SeedMessage =
   | { readonly seed: number; readonly outcome: SeedOutcome }
   | {
       readonly seed: number;
-      readonly report: Omit<WorldReport, 'marks'> & {
-        readonly marks: readonly (readonly [name: string, count: number])[];
+      readonly report: Omit<WorldReport, 'coverage'> & {
+        readonly coverage: readonly (readonly [name: string, count: number])[];
       };
     };
 
 /** Returns `count` consecutive seeds starting at `from`. */
-export const seedsFrom = ({ from, count }: { from: number; count: number }): readonly number[] =>
-  Array.from({ length: count }, (_, place) => from + place);
+export const seedRange = ({ from, count }: { from: number; count: number }): readonly number[] =>
+  Array.from({ length: count }, (_, index) => from + index);
 
 /**
  * Runs seeds on all cores and calls `onOutcome` as each finishes. Starts no more seeds once the
@@ -27,14 +27,14 @@ export async function runSeeds(
   onOutcome: (seed: number, outcome: SeedOutcome) => boolean,
 ): Promise<void> {
   let next = 0;
-  let isOver = false;
+  let isStopped = false;
   const threads = Math.min(seeds.length, availableParallelism());
   const runThread = (): Promise<void> =>
     new Promise((resolve, reject) => {
       const worker = new Worker(new URL('./seed-worker.js', import.meta.url));
-      const give = (): void => {
+      const sendNextSeed = (): void => {
         const seed = seeds[next];
-        if (isOver || seed === undefined) {
+        if (isStopped || seed === undefined) {
           worker.terminate().then(() => resolve(), reject);
           return;
         }
@@ -42,21 +42,21 @@ export async function runSeeds(
         next += 1;
       };
       worker.on('message', (message: SeedMessage) => {
-        if (!onOutcome(message.seed, outcomeOf(message))) isOver = true;
-        give();
+        if (!onOutcome(message.seed, toOutcome(message))) isStopped = true;
+        sendNextSeed();
       });
       worker.on('error', error => {
-        isOver = true;
+        isStopped = true;
         reject(error);
       });
-      give();
+      sendNextSeed();
     });
   await Promise.all(Array.from({ length: threads }, runThread));
 }
 
-function outcomeOf(message: SeedMessage): SeedOutcome {
+function toOutcome(message: SeedMessage): SeedOutcome {
   if ('outcome' in message) return message.outcome;
-  const marks = new Marks();
-  for (const [name, count] of message.report.marks) marks.note(name, count);
-  return { type: 'passed', report: { ...message.report, marks } };
+  const coverage = new Coverage();
+  for (const [name, count] of message.report.coverage) coverage.increment(name, count);
+  return { type: 'passed', report: { ...message.report, coverage } };
 }

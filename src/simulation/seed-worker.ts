@@ -9,6 +9,6 @@ parentPort?.on('message', async (seed: number) => {
   const message: SeedMessage =
     outcome.type === 'failed'
       ? { seed, outcome }
-      : { seed, report: { ...outcome.report, marks: outcome.report.marks.sorted() } };
+      : { seed, report: { ...outcome.report, coverage: outcome.report.coverage.sorted() } };
   parentPort?.postMessage(message);
 });

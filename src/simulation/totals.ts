@@ -1,4 +1,4 @@
-import { Marks } from './core/coverage.ts';
+import { Coverage } from './core/coverage.ts';
 import type { WorldReport } from './world.ts';
 
 /** Statistics summed over many seeds. */
@@ -12,7 +12,7 @@ export type SimulationTotals = {
   sent: number;
   lost: number;
   duplicated: number;
-  readonly marks: Marks;
+  readonly coverage: Coverage;
   add(report: WorldReport): void;
 };
 
@@ -26,7 +26,7 @@ export const createTotals = (): SimulationTotals => ({
   sent: 0,
   lost: 0,
   duplicated: 0,
-  marks: new Marks(),
+  coverage: new Coverage(),
   add(report) {
     this.seeds += 1;
     this.events += report.events;
@@ -37,6 +37,6 @@ export const createTotals = (): SimulationTotals => ({
     this.sent += report.network.sent;
     this.lost += report.network.lost;
     this.duplicated += report.network.duplicated;
-    this.marks.add(report.marks);
+    this.coverage.add(report.coverage);
   },
 });

@@ -1,5 +1,5 @@
 import type { LogIndex, NodeId, Position, Term } from '../common/types.ts';
-import type { Config, Entry, PersistentState, Remembered } from '../consensus/state/types.ts';
+import type { Config, Entry, PersistentState, ReplicaMetadata } from '../consensus/state/types.ts';
 
 /**
  * Storage for one server's Raft log.
@@ -43,18 +43,18 @@ export type LogStoreListener = {
 };
 
 /** Raft's persistent state other than the log. It must be durable before a message reveals it. */
-export type DurableFacts = Remembered & {
+export type HardState = ReplicaMetadata & {
   readonly term: Term;
   readonly vote: NodeId | undefined;
   readonly config: Config | undefined;
 };
 
 /** Stores the hard state. Writes are synchronous and durable when they return. */
-export type MetadataStore = DurableFacts & {
+export type MetadataStore = HardState & {
   persistVote(term: Term, vote: NodeId | undefined): void;
   persistConfig(config: Config): void;
   /** Atomically updates the given fields. */
-  update(patch: Partial<DurableFacts>): void;
+  update(patch: Partial<HardState>): void;
 };
 
 /** The log summary that a store passes to the consensus core at startup. */

@@ -2,15 +2,15 @@ import { StartupError } from '../common/errors/startup-error.ts';
 import { JournalArchive } from './archive/journal-archive.ts';
 import { DiskSpace } from './fs/disk-space.ts';
 import { type FileSystem, nodeFileSystem } from './fs/file-system.ts';
-import { setAside } from './fs/quarantine.ts';
-import type { SnapshotMark } from './log/log-base.ts';
+import { quarantineFiles } from './fs/quarantine.ts';
+import type { SnapshotInfo } from './log/log-base.ts';
 import { type OpenedLog, WriteAheadLog } from './log/write-ahead-log.ts';
 import type { LogStoreListener, RecoveredLog } from './log-store.ts';
 import { openDataDirectory } from './metadata/data-directory.ts';
 import type { Metadata } from './metadata/metadata.ts';
 
 /** The newest valid snapshot, and the paths of any newer corrupt ones. */
-type LoadedSnapshot = SnapshotMark & { readonly damaged: readonly string[] };
+type LoadedSnapshot = SnapshotInfo & { readonly damaged: readonly string[] };
 
 export type ServerStorage<Loaded extends LoadedSnapshot = LoadedSnapshot> = OpenedLog & {
   readonly metadata: Metadata;
@@ -46,7 +46,7 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
       path,
       { clusterName: options.clusterName, nodeId: options.nodeId },
       fileSystem,
-      () => space.makeRoomToStart(),
+      () => space.freeSpaceForStartup(),
     );
     const open = async () => {
       const loaded = await options.load(path);
@@ -56,18 +56,18 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
       const opened = await WriteAheadLog.open({
         directory: path,
         directoryId: directory.metadata.directoryId,
-        floorStore: directory.metadata,
-        canRebuild: canOthersGoOn(directory.metadata),
+        watermarkStore: directory.metadata,
+        canRebuild: hasQuorumWithoutSelf(directory.metadata),
         fileSystem,
         listener: options.listener,
         segmentMaxBytes: options.segmentMaxBytes,
         tailMaxBytes: options.tailMaxBytes,
         snapshot: loaded,
       });
-      demandNewest(directory.metadata, opened.recovered, path);
+      assertMetadataCurrent(directory.metadata, opened.recovered, path);
       // Quarantine corrupt snapshots, so that they are neither served nor preferred over a new one.
-      const damaged = loaded.damaged.map(one => ({ path: one, isCopied: false }));
-      if (damaged.length > 0) await setAside(fileSystem, path, damaged);
+      const corrupt = loaded.damaged.map(file => ({ path: file, isCopied: false }));
+      if (corrupt.length > 0) await quarantineFiles(fileSystem, path, corrupt);
       return { loaded, archive, ...opened };
     };
     const { log, ...rest } = await open().catch((error: unknown) => {
@@ -89,18 +89,18 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
 /**
  * A term is persisted before any entry of that term, so a lower term means that votes were lost.
  */
-function demandNewest({ term }: Metadata, { runs }: RecoveredLog, path: string): void {
-  const last = runs.at(-1)?.term ?? 0;
-  if (last <= term) return;
+function assertMetadataCurrent({ term }: Metadata, { runs }: RecoveredLog, path: string): void {
+  const lastLogTerm = runs.at(-1)?.term ?? 0;
+  if (lastLogTerm <= term) return;
   throw new StartupError(
     `${path}/metadata.json is older than the log (term ${term}, but the log has entries of ` +
-      `term ${last}), so this server could vote twice; restore the latest file, or replace ` +
+      `term ${lastLogTerm}), so this server could vote twice; restore the latest file, or replace ` +
       'this server with one that has an empty data directory (member replace)',
   );
 }
 
 /** Returns true if the other voters form a majority and can elect a leader without this server. */
-function canOthersGoOn({ config, directoryId }: Metadata): boolean {
+function hasQuorumWithoutSelf({ config, directoryId }: Metadata): boolean {
   const voters = config?.members.filter(({ isVoter }) => isVoter) ?? [];
   const others = voters.filter(voter => voter.directoryId !== directoryId);
   return others.length > voters.length / 2;

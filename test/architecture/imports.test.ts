@@ -2,11 +2,11 @@ import { dirname, join } from 'node:path';
 import test from 'ava';
 import ts from 'typescript';
 import { allowedImports } from './modules.ts';
-import { type Source, sourcesIn } from './sources.ts';
+import { readSources, type Source } from './sources.ts';
 
 type Import = { readonly from: string; readonly to: string; readonly isTypeOnly: boolean };
 
-const sources = sourcesIn('src');
+const sources = readSources('src');
 const imports = sources.flatMap(listImports);
 const internalImports = imports.filter(({ to }) => to.startsWith('src/'));
 

@@ -1,8 +1,8 @@
 import test from 'ava';
 import { mutants } from '../mutants/mutants.ts';
-import { edited } from '../mutants/plant.ts';
+import { applyEdits } from '../mutants/plant.ts';
 
 test('every mutant has a unique name, and each of its edits matches exactly once', t => {
   t.is(new Set(mutants.map(({ name }) => name)).size, mutants.length);
-  for (const mutant of mutants) t.notThrows(() => edited(mutant));
+  for (const mutant of mutants) t.notThrows(() => applyEdits(mutant));
 });

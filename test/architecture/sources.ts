@@ -4,7 +4,7 @@ import { join } from 'node:path';
 export type Source = { readonly path: string; readonly text: string };
 
 /** Reads all TypeScript files below a directory, except generated ones. */
-export const sourcesIn = (directory: string): Source[] =>
+export const readSources = (directory: string): Source[] =>
   readdirSync(directory, { recursive: true, encoding: 'utf8' })
     .filter(path => path.endsWith('.ts') && !path.includes('generated'))
     .map(path => ({

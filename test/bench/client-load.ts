@@ -1,6 +1,6 @@
 import type { TextKeys } from '../../src/sdk/client.ts';
-import type { HttpLoad, LoadFigures } from './http-load.ts';
-import { type KeyWork, value } from './side.ts';
+import type { HttpLoad, LoadResult } from './http-load.ts';
+import { type KeyWorkload, value } from './side.ts';
 
 const key = 'bench';
 
@@ -8,29 +8,29 @@ const key = 'bench';
  * Sends the load through `gossip-raft/client` from this process. The SDK uses more CPU than h2load,
  * which discards the responses. Throws if any request fails.
  */
-export async function sendByClient(
+export async function sendWithSdk(
   keys: TextKeys,
-  { type }: KeyWork,
+  { type }: KeyWorkload,
   { clients, count }: HttpLoad,
-): Promise<LoadFigures> {
+): Promise<LoadResult> {
   const send = type === 'write' ? () => keys.set(key, value) : () => keys.get(key);
-  const took = new Float64Array(count);
+  const latenciesUs = new Float64Array(count);
   let next = 0;
   const startedAt = performance.now();
   await Promise.all(
     Array.from({ length: clients }, async () => {
       while (next < count) {
-        const place = next;
+        const index = next;
         next += 1;
         const sentAt = performance.now();
         await send();
-        took[place] = 1000 * (performance.now() - sentAt);
+        latenciesUs[index] = 1000 * (performance.now() - sentAt);
       }
     }),
   );
   return {
     seconds: (performance.now() - startedAt) / 1000,
-    microseconds: took.sort(),
+    microseconds: latenciesUs.sort(),
     command: `TextKeys from gossip-raft/client: ${type}, concurrency ${clients}, ${count} requests`,
   };
 }

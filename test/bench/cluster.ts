@@ -12,7 +12,7 @@ import { benchServices } from './services.ts';
  * 1000000`, `-- moves 20`, `-- services 20`, `-- failover 20 etcd`, `-- zones` and `-- report`.
  */
 
-const benches: Readonly<Record<string, (...words: string[]) => Promise<void>>> = {
+const benchmarks: Readonly<Record<string, (...args: string[]) => Promise<void>>> = {
   failover: benchFailover,
   jobs: benchJobs,
   'many-jobs': benchManyJobs,
@@ -21,9 +21,9 @@ const benches: Readonly<Record<string, (...words: string[]) => Promise<void>>> =
   services: benchServices,
   zones: benchZones,
 };
-const [, , wanted = '', ...words] = process.argv;
-const bench = Object.hasOwn(benches, wanted) ? benches[wanted] : undefined;
+const [, , name = '', ...args] = process.argv;
+const bench = Object.hasOwn(benchmarks, name) ? benchmarks[name] : undefined;
 if (bench === undefined) {
-  console.error(`npm run bench -- NAME: expected one of ${Object.keys(benches).join(', ')}`);
+  console.error(`npm run bench -- NAME: expected one of ${Object.keys(benchmarks).join(', ')}`);
   process.exitCode = 2;
-} else await bench(...words).catch(fail);
+} else await bench(...args).catch(fail);

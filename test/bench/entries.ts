@@ -10,7 +10,7 @@ import type { Operation } from '../../src/machines/runtime/registry.ts';
 import { applyEntry, createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
 import { decodeResult, encodeResult, type Result } from '../../src/machines/runtime/result.ts';
 import { putKey } from '../fixtures/commands.ts';
-import { cpuOf, measured, print, told } from './measured.ts';
+import { formatMedian, measureCpuUs, measureRounds, print } from './measured.ts';
 
 /*
  * Measures the CPU cost of a write: encoding the entry at the gateway, decoding and applying it on
@@ -28,7 +28,7 @@ const write = (number: number): Operation =>
     String(number).padEnd(valueBytes, 'v'),
   );
 
-type Work = {
+type Workload = {
   readonly what: string;
   readonly operations: (number: number) => readonly Operation[];
   /** Transactions per log entry. */
@@ -43,42 +43,43 @@ const keyWrite = {
   operations: (number: number) => [write(number)],
   count: 16_000,
 };
-const hundred = {
+const largeTransaction = {
   what: 'transaction of 100 writes',
-  operations: (number: number) => Array.from({ length: 100 }, (_, at) => write(100 * number + at)),
+  operations: (number: number) =>
+    Array.from({ length: 100 }, (_, offset) => write(100 * number + offset)),
   count: 200,
 };
-const works: readonly Work[] = [
+const workloads: readonly Workload[] = [
   { ...put, callers: 1 },
   { ...put, callers: 64 },
   { ...keyWrite, callers: 1 },
   { ...keyWrite, callers: 64 },
-  { ...hundred, callers: 1 },
+  { ...largeTransaction, callers: 1 },
 ];
 
 export function measureEntries(): void {
   print('us of CPU per transaction', 'median (range)');
-  for (const work of works) {
-    const { encode, apply, decode, answer } = measured(roundsOf(work));
-    const what = `${work.what}, ${work.callers} per entry`;
-    print(what, `encode ${told(encode)}, apply ${told(apply)}`);
-    print('', `of which decode ${told(decode)}; result codec ${told(answer)}`);
+  for (const workload of workloads) {
+    const { encode, apply, decode, answer } = measureRounds(createRound(workload));
+    const label = `${workload.what}, ${workload.callers} per entry`;
+    print(label, `encode ${formatMedian(encode)}, apply ${formatMedian(apply)}`);
+    print('', `of which decode ${formatMedian(decode)}; result codec ${formatMedian(answer)}`);
   }
 }
 
 type Costs = Readonly<Record<'encode' | 'apply' | 'decode' | 'answer', number>>;
 
 /** Returns a function that runs one round. Rounds share one state, so bounded histories fill up. */
-function roundsOf({ operations, callers, count }: Work): () => Costs {
+function createRound({ operations, callers, count }: Workload): () => Costs {
   const state = createReplicatedState();
-  const applied = (payload: Uint8Array): readonly Result[] => {
+  const applyPayload = (payload: Uint8Array): readonly Result[] => {
     const index = state.appliedIndex + 1;
     const entry = { index, term: 1, wallMs: 1, kind: 'command', payload } as const;
     return applyEntry(state, entry).map(({ result }) => result);
   };
-  applied(encodeCommand({ type: 'openSession', nonce: '' }));
+  applyPayload(encodeCommand({ type: 'openSession', nonce: '' }));
   let sequence = 0;
-  const entryOf = (requests: readonly TransactRequest[]): Uint8Array => {
+  const buildEntry = (requests: readonly TransactRequest[]): Uint8Array => {
     const ackedBelow = sequence + 1;
     const items = requests.map(request => {
       sequence += 1;
@@ -96,21 +97,26 @@ function roundsOf({ operations, callers, count }: Work): () => Costs {
     let payloads: Uint8Array[] = [];
     let last: readonly Result[] = [];
     const costs = {
-      encode: cpuOf(() => {
-        payloads = entries.map(entryOf);
+      encode: measureCpuUs(() => {
+        payloads = entries.map(buildEntry);
       }),
-      decode: cpuOf(() => payloads.forEach(decodeCommand)),
-      apply: cpuOf(() => {
-        for (const payload of payloads) last = applied(payload);
+      decode: measureCpuUs(() => payloads.forEach(decodeCommand)),
+      apply: measureCpuUs(() => {
+        for (const payload of payloads) last = applyPayload(payload);
       }),
-      answer: cpuOf(() => {
-        for (let time = 0; time < count / callers; time += 1) {
+      answer: measureCpuUs(() => {
+        for (let iteration = 0; iteration < count / callers; iteration += 1) {
           for (const result of last) decodeResult(encodeResult(result));
         }
       }),
     };
     const { encode, decode, apply, answer } = costs;
-    const each = (sum: number): number => sum / count;
-    return { encode: each(encode), decode: each(decode), apply: each(apply), answer: each(answer) };
+    const perTransaction = (sum: number): number => sum / count;
+    return {
+      encode: perTransaction(encode),
+      decode: perTransaction(decode),
+      apply: perTransaction(apply),
+      answer: perTransaction(answer),
+    };
   };
 }

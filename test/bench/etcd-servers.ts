@@ -26,71 +26,71 @@ export class EtcdServers {
 
   static async start(count = 3): Promise<EtcdServers> {
     const servers = new EtcdServers(await freePorts(2 * count));
-    for (const place of servers.places) servers.startServer(place);
+    for (const index of servers.indexes) servers.startServer(index);
     return servers;
   }
 
-  get places(): readonly number[] {
-    return Array.from({ length: this.#ports.length / 2 }, (_, place) => place);
+  get indexes(): readonly number[] {
+    return Array.from({ length: this.#ports.length / 2 }, (_, index) => index);
   }
 
   get processes(): readonly ChildProcess[] {
     return this.#processes;
   }
 
-  startServer(place: number): void {
-    const servers = this.places.map(one => ({
-      clientUrl: this.urlOf(one),
-      peerUrl: this.#peerUrlOf(one),
+  startServer(index: number): void {
+    const servers = this.indexes.map(peer => ({
+      clientUrl: this.clientUrl(peer),
+      peerUrl: this.#peerUrl(peer),
     }));
     const flags = [
-      ...etcdFlags(place, servers, join(this.#folder, `e${place}`)),
+      ...etcdFlags(index, servers, join(this.#folder, `e${index}`)),
       ...['--log-level', 'error', '--max-txn-ops', String(operationsMax)],
       ...['--quota-backend-bytes', String(storeMaxBytes)],
     ];
-    this.#processes[place] = spawn('etcd', flags, { stdio: 'ignore' });
+    this.#processes[index] = spawn('etcd', flags, { stdio: 'ignore' });
   }
 
-  async kill(place: number): Promise<void> {
-    const child = this.#processes[place];
+  async kill(index: number): Promise<void> {
+    const child = this.#processes[index];
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
-    const ended = once(child, 'exit');
+    const exited = once(child, 'exit');
     child.kill('SIGKILL');
-    await ended;
+    await exited;
   }
 
   /** Returns the client URL of a server. */
-  urlOf(place: number): string {
-    return `http://127.0.0.1:${this.#ports[place]}`;
+  clientUrl(index: number): string {
+    return `http://127.0.0.1:${this.#ports[index]}`;
   }
 
   leader(): Promise<number> {
     return until('etcd to elect a leader', async () => {
-      for (const place of this.places) {
-        const { leader, header } = (await etcdStatus(this.urlOf(place))) ?? {};
+      for (const index of this.indexes) {
+        const { leader, header } = (await etcdStatus(this.clientUrl(index))) ?? {};
         // Wrapped in an object so that index 0 is not mistaken for "no result".
-        if (leader !== undefined && leader === header?.member_id) return { place };
+        if (leader !== undefined && leader === header?.member_id) return { place: index };
       }
       return undefined;
-    }).then(({ place }) => place);
+    }).then(({ place: index }) => index);
   }
 
   /** Waits until every server is running and knows the leader. */
-  async areWell(): Promise<void> {
-    for (const place of this.places) {
-      await until(`etcd server ${place} to know the leader`, async () => {
-        const { leader = '0' } = (await etcdStatus(this.urlOf(place))) ?? {};
+  async waitUntilHealthy(): Promise<void> {
+    for (const index of this.indexes) {
+      await until(`etcd server ${index} to know the leader`, async () => {
+        const { leader = '0' } = (await etcdStatus(this.clientUrl(index))) ?? {};
         return leader !== '0';
       });
     }
   }
 
   async stop(): Promise<void> {
-    for (const place of this.places) await this.kill(place);
+    for (const index of this.indexes) await this.kill(index);
     rmSync(this.#folder, { recursive: true });
   }
 
-  #peerUrlOf(place: number): string {
-    return `http://127.0.0.1:${this.#ports[this.#ports.length / 2 + place]}`;
+  #peerUrl(index: number): string {
+    return `http://127.0.0.1:${this.#ports[this.#ports.length / 2 + index]}`;
   }
 }

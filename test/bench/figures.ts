@@ -1,7 +1,7 @@
 import { percentile } from '../../src/cli/tools/evaluation/verdict.ts';
 
 /** The metrics that a report can show, with their column titles and decimal places. */
-export const figures = {
+export const metricFormats = {
   rate: { title: 'requests/s', digits: 0 },
   p50: { title: 'median, ms', digits: 2 },
   p90: { title: 'p90, ms', digits: 2 },
@@ -39,8 +39,8 @@ export const figures = {
   catchUp: { title: 'catch-up of a wiped server, s', digits: 2 },
 } as const satisfies Readonly<Record<string, { readonly title: string; readonly digits: number }>>;
 
-export type FigureName = keyof typeof figures;
-export type Figures = Readonly<Partial<Record<FigureName, number>>>;
+export type MetricName = keyof typeof metricFormats;
+export type Metrics = Readonly<Partial<Record<MetricName, number>>>;
 
 /** The metrics of one row on one target, for each run. */
 export type Result = {
@@ -49,27 +49,27 @@ export type Result = {
   readonly side: string;
   /** The command that generated the load. */
   readonly command: string;
-  readonly runs: readonly Figures[];
+  readonly runs: readonly Metrics[];
   /** Set if the row failed or found an anomaly. */
   readonly problem?: string;
 };
 
 /** Returns a metric's value from each run that measured it. */
-export const valuesOf = ({ runs }: Pick<Result, 'runs'>, name: FigureName): readonly number[] =>
+export const metricValues = ({ runs }: Pick<Result, 'runs'>, name: MetricName): readonly number[] =>
   runs.flatMap(run => {
     const value = run[name];
     return value === undefined || !Number.isFinite(value) ? [] : [value];
   });
 
 /** Returns a percentile in milliseconds, or NaN if there are too few samples for it. */
-const partOf = (sorted: Float64Array, percent: number): number =>
+const percentileMs = (sorted: Float64Array, percent: number): number =>
   sorted.length * (1 - percent / 100) >= 1 ? percentile(sorted, percent) / 1000 : Number.NaN;
 
 /** Converts latencies in microseconds, sorted ascending, to percentiles in milliseconds. */
-export const latenciesOf = (sorted: Float64Array): Figures => ({
-  p50: partOf(sorted, 50),
-  p90: partOf(sorted, 90),
-  p99: partOf(sorted, 99),
-  p999: partOf(sorted, 99.9),
+export const summarizeLatencies = (sorted: Float64Array): Metrics => ({
+  p50: percentileMs(sorted, 50),
+  p90: percentileMs(sorted, 90),
+  p99: percentileMs(sorted, 99),
+  p999: percentileMs(sorted, 99.9),
   max: (sorted.at(-1) ?? Number.NaN) / 1000,
 });

@@ -1,9 +1,9 @@
 import test from 'ava';
-import { sinceDue } from './http-load.ts';
+import { correctCoordinatedOmission } from './http-load.ts';
 
 test('fixed-rate latency is measured from the scheduled send time', t => {
   // Two clients each send every 10 ms. The server stalls from 11 ms to 40 ms.
-  const sent = [
+  const samples = [
     { beganAt: 0, took: 1000 },
     { beganAt: 5000, took: 1000 },
     { beganAt: 10_000, took: 30_000 },
@@ -11,6 +11,6 @@ test('fixed-rate latency is measured from the scheduled send time', t => {
     { beganAt: 40_000, took: 1000 },
     { beganAt: 40_000, took: 1000 },
   ];
-  const took = sinceDue(sent, { clients: 2, perSecond: 200 });
-  t.deepEqual(took, [1000, 1000, 30_000, 25_000, 21_000, 16_000]);
+  const latenciesUs = correctCoordinatedOmission(samples, { clients: 2, perSecond: 200 });
+  t.deepEqual(latenciesUs, [1000, 1000, 30_000, 25_000, 21_000, 16_000]);
 });

@@ -25,7 +25,7 @@ export type HttpLoad = {
   readonly perSecond?: number;
 };
 
-export type LoadFigures = {
+export type LoadResult = {
   readonly seconds: number;
   /**
    * Request latencies in ascending order. At a fixed rate, they start at the scheduled send time.
@@ -36,7 +36,7 @@ export type LoadFigures = {
 };
 
 /** The send time and latency of one request, in microseconds. */
-export type Answered = { readonly beganAt: number; readonly took: number };
+export type RequestSample = { readonly beganAt: number; readonly took: number };
 
 const run = promisify(execFile);
 
@@ -47,18 +47,21 @@ const run = promisify(execFile);
 export async function sendAll(
   requests: readonly HttpRequest[],
   load: HttpLoad,
-): Promise<LoadFigures> {
+): Promise<LoadResult> {
   const sent = await Promise.all(requests.map(request => send(request, load)));
-  const all = sent.flatMap(({ answered }) => answered);
+  const samples = sent.flatMap(({ answered }) => answered);
   let [beganAt, endedAt] = [Number.POSITIVE_INFINITY, 0];
-  for (const one of all) {
-    beganAt = Math.min(beganAt, one.beganAt);
-    endedAt = Math.max(endedAt, one.beganAt + one.took);
+  for (const sample of samples) {
+    beganAt = Math.min(beganAt, sample.beganAt);
+    endedAt = Math.max(endedAt, sample.beganAt + sample.took);
   }
-  const took = load.perSecond === undefined ? all.map(one => one.took) : sinceDue(all, load);
+  const latenciesUs =
+    load.perSecond === undefined
+      ? samples.map(sample => sample.took)
+      : correctCoordinatedOmission(samples, load);
   return {
     seconds: (endedAt - beganAt) / 1e6,
-    microseconds: Float64Array.from(took).sort(),
+    microseconds: Float64Array.from(latenciesUs).sort(),
     command: sent.map(({ command }) => command).join(' & '),
   };
 }
@@ -71,34 +74,38 @@ export async function sendAll(
  * identify clients, so the n-th request sent is matched with the n-th scheduled time. This
  * preserves the total wait.
  */
-export function sinceDue(
-  all: readonly Answered[],
+export function correctCoordinatedOmission(
+  samples: readonly RequestSample[],
   { clients, perSecond = 1 }: Pick<HttpLoad, 'clients' | 'perSecond'>,
 ): number[] {
-  const sent = all.toSorted((a, b) => a.beganAt - b.beganAt);
+  const sent = samples.toSorted((a, b) => a.beganAt - b.beganAt);
   const interval = (1e6 * clients) / perSecond;
-  const turns = Array.from({ length: Math.ceil(all.length / clients) }, (_, turn) => turn);
+  const slots = Array.from({ length: Math.ceil(samples.length / clients) }, (_, slot) => slot);
   const due = sent
     .slice(0, clients)
-    .flatMap(first => turns.map(turn => first.beganAt + turn * interval))
+    .flatMap(first => slots.map(slot => first.beganAt + slot * interval))
     .sort((a, b) => a - b);
-  return sent.map(({ beganAt, took }, place) =>
-    Math.max(took, beganAt + took - (due[place] ?? beganAt)),
+  return sent.map(({ beganAt, took }, index) =>
+    Math.max(took, beganAt + took - (due[index] ?? beganAt)),
   );
 }
 
 async function send(
   request: HttpRequest,
   { clients, count, perSecond }: HttpLoad,
-): Promise<{ readonly answered: readonly Answered[]; readonly command: string }> {
+): Promise<{ readonly answered: readonly RequestSample[]; readonly command: string }> {
   const { share = 1, method, url, body, headers, paths } = request;
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-load-'));
   const [bodyFile, pathFile, logFile] = ['body', 'paths', 'log'].map(name => join(folder, name));
-  const own = Math.max(1, Math.round(share * count));
+  const requestCount = Math.max(1, Math.round(share * count));
   const flags = [
-    ...['-t1', `-c${Math.min(own, Math.max(1, Math.round(share * clients)))}`, `-n${own}`],
+    ...[
+      '-t1',
+      `-c${Math.min(requestCount, Math.max(1, Math.round(share * clients)))}`,
+      `-n${requestCount}`,
+    ],
     ...(request.isHttp2 === true ? [] : ['--h1']),
-    ...(perSecond === undefined ? [] : paceOf(perSecond, clients)),
+    ...(perSecond === undefined ? [] : pacingFlags(perSecond, clients)),
     ...(body === undefined ? [] : ['-d', bodyFile ?? '']),
     ...Object.entries(headers).flatMap(([name, value]) => ['-H', `${name}: ${value}`]),
     ...['-H', `:method: ${method}`],
@@ -110,10 +117,10 @@ async function send(
     writeFileSync(pathFile ?? '', urls.join('\n'));
     const { stdout } = await run('h2load', [...flags, `--log-file=${logFile}`]);
     const succeeded = Number(/ (\d+) succeeded/.exec(stdout)?.[1]);
-    if (succeeded !== own) throw new Error(`${method} ${url}: ${stdout.slice(0, 2000)}`);
-    const shown = flags.map(flag => (/[ ;&]/.test(flag) ? `'${flag}'` : flag)).join(' ');
-    const command = `h2load ${shown.replaceAll(`${folder}/`, '')}`;
-    return { answered: answeredIn(readFileSync(logFile ?? '', 'utf8')), command };
+    if (succeeded !== requestCount) throw new Error(`${method} ${url}: ${stdout.slice(0, 2000)}`);
+    const quotedFlags = flags.map(flag => (/[ ;&]/.test(flag) ? `'${flag}'` : flag)).join(' ');
+    const command = `h2load ${quotedFlags.replaceAll(`${folder}/`, '')}`;
+    return { answered: parseRequestLog(readFileSync(logFile ?? '', 'utf8')), command };
   } finally {
     rmSync(folder, { recursive: true });
   }
@@ -124,8 +131,8 @@ const stepsMaxMs = 8;
 /**
  * Returns h2load flags that stagger the connections, so that requests are spread evenly over time.
  */
-function paceOf(perSecond: number, clients: number): string[] {
-  const steps = Array.from({ length: stepsMaxMs }, (_, place) => place + 1)
+function pacingFlags(perSecond: number, clients: number): string[] {
+  const steps = Array.from({ length: stepsMaxMs }, (_, index) => index + 1)
     .map(ms => ({ ms, count: Math.ceil((perSecond * ms) / 1000) }))
     .sort((a, b) => a.count / a.ms - b.count / b.ms);
   const { ms = 1, count = 1 } = steps[0] ?? {};
@@ -133,7 +140,7 @@ function paceOf(perSecond: number, clients: number): string[] {
 }
 
 /** Parses the h2load log, which has one line per request: start time, status and latency. */
-const answeredIn = (log: string): Answered[] =>
+const parseRequestLog = (log: string): RequestSample[] =>
   log
     .trimEnd()
     .split('\n')

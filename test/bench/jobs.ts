@@ -1,6 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { Owner } from '../fixtures/owner.ts';
-import { type Peer, startBullMq, startOurs } from './job-peers.ts';
+import { TeardownScope } from '../fixtures/owner.ts';
+import { type QueueTarget, startBullMq, startGossipRaft } from './job-peers.ts';
 import { median } from './measured.ts';
 import { startNats } from './nats-peer.ts';
 
@@ -14,103 +14,109 @@ const seconds = 4;
 const workerStartMs = 3000;
 const rounds = 3;
 
-type Measured = { readonly perSecond: number; readonly cpuUs: number };
-type Work = { readonly what: string; run(peer: Peer): Promise<Measured> };
+type Measurement = { readonly perSecond: number; readonly cpuUs: number };
+type Workload = { readonly label: string; run(target: QueueTarget): Promise<Measurement> };
 
 /** Measures a counter's rate and the CPU time per increment, for the servers and this process. */
-async function counted(peer: Peer, happened: () => number): Promise<Measured> {
-  const [before, ownBefore, countBefore] = [peer.cpuUs(), process.cpuUsage(), happened()];
+async function measureRate(target: QueueTarget, readCount: () => number): Promise<Measurement> {
+  const [before, ownBefore, countBefore] = [target.cpuUs(), process.cpuUsage(), readCount()];
   const startedAt = performance.now();
   await wait(1000 * seconds);
-  const count = happened() - countBefore;
+  const count = readCount() - countBefore;
   const { user, system } = process.cpuUsage(ownBefore);
   const perSecond = (1000 * count) / (performance.now() - startedAt);
-  return { perSecond, cpuUs: (peer.cpuUs() - before + user + system) / Math.max(1, count) };
+  return { perSecond, cpuUs: (target.cpuUs() - before + user + system) / Math.max(1, count) };
 }
 
 /** Adds jobs from concurrent clients until `stop()`. `count()` returns the number added so far. */
-function adding(peer: Peer, clients: number, perRequest: number) {
+function startProducers(target: QueueTarget, clients: number, perRequest: number) {
   let count = 0;
-  let isOver = false;
+  let isStopped = false;
   const add = async (): Promise<void> => {
-    while (!isOver) {
-      await peer.add(perRequest);
+    while (!isStopped) {
+      await target.add(perRequest);
       count += perRequest;
     }
   };
-  const all = Promise.all(Array.from({ length: clients }, add));
+  const producers = Promise.all(Array.from({ length: clients }, add));
   const stop = async (): Promise<void> => {
-    isOver = true;
-    await all;
+    isStopped = true;
+    await producers;
   };
   return { count: () => count, stop };
 }
 
-const addWork = (clients: number, perRequest: number): Work => ({
-  what: `add in batches of ${perRequest}, ${clients} clients`,
-  run: async peer => {
-    const load = adding(peer, clients, perRequest);
+const addWorkload = (clients: number, perRequest: number): Workload => ({
+  label: `add in batches of ${perRequest}, ${clients} clients`,
+  run: async target => {
+    const load = startProducers(target, clients, perRequest);
     await wait(500);
-    const measured = await counted(peer, load.count);
+    const measured = await measureRate(target, load.count);
     await load.stop();
     return measured;
   },
 });
 
-const processWork = (slots: number): Work => ({
-  what: `process a backlog, concurrency ${slots}`,
-  run: async peer => {
-    for (let added = 0; added < 20_000; added += 1000) await peer.add(1000);
+const processWorkload = (concurrency: number): Workload => ({
+  label: `process a backlog, concurrency ${concurrency}`,
+  run: async target => {
+    for (let added = 0; added < 20_000; added += 1000) await target.add(1000);
     let done = 0;
-    const close = peer.work(slots, () => {
+    const close = target.work(concurrency, () => {
       done += 1;
     });
     await wait(workerStartMs);
-    const measured = await counted(peer, () => done);
+    const measured = await measureRate(target, () => done);
     await close();
     return measured;
   },
 });
 
-const bothWork: Work = {
-  what: 'add and process together, 32 clients, concurrency 50',
-  run: async peer => {
+const combinedWorkload: Workload = {
+  label: 'add and process together, 32 clients, concurrency 50',
+  run: async target => {
     let done = 0;
-    const close = peer.work(50, () => {
+    const close = target.work(50, () => {
       done += 1;
     });
-    const load = adding(peer, 32, 1);
+    const load = startProducers(target, 32, 1);
     await wait(workerStartMs);
-    const measured = await counted(peer, () => done);
+    const measured = await measureRate(target, () => done);
     await load.stop();
     await close();
     return measured;
   },
 };
 
-const works = [addWork(64, 1), addWork(8, 100), processWork(1), processWork(50), bothWork];
+const workloads = [
+  addWorkload(64, 1),
+  addWorkload(8, 100),
+  processWorkload(1),
+  processWorkload(50),
+  combinedWorkload,
+];
 
 /** Returns the median time from adding a job to its start on an idle queue, in milliseconds. */
-async function startLatencyMs(peer: Peer): Promise<number> {
-  let begun = (): void => undefined;
-  const close = peer.work(1, () => begun());
+async function startLatencyMs(target: QueueTarget): Promise<number> {
+  let onStart = (): void => undefined;
+  const close = target.work(1, () => onStart());
   // Let the worker drain any leftover jobs first.
   await wait(3000);
-  const all: number[] = [];
-  for (let time = 0; time < 200; time += 1) {
+  const latenciesMs: number[] = [];
+  for (let iteration = 0; iteration < 200; iteration += 1) {
     const started = new Promise<void>(resolve => {
-      begun = resolve;
+      onStart = resolve;
     });
     const addedAt = performance.now();
-    await Promise.all([peer.add(1), started]);
-    all.push(performance.now() - addedAt);
+    await Promise.all([target.add(1), started]);
+    latenciesMs.push(performance.now() - addedAt);
     await wait(5);
   }
   await close();
-  return all.sort((a, b) => a - b)[all.length >> 1] ?? 0;
+  return latenciesMs.sort((a, b) => a - b)[latenciesMs.length >> 1] ?? 0;
 }
 
-const others = [
+const baselines = [
   ['redis-server', startBullMq],
   ['nats-server', startNats],
 ] as const;
@@ -118,34 +124,37 @@ const others = [
 const print = (text: string): void => void process.stdout.write(`${text}\n`);
 
 export async function benchJobs(): Promise<void> {
-  const owner = new Owner();
-  const peers: Peer[] = [];
+  const scope = new TeardownScope();
+  const targets: QueueTarget[] = [];
   try {
-    peers.push(await startOurs(owner));
-    for (const [name, start] of others) {
-      const peer = await start(owner);
-      if (peer === undefined) print(`skipping ${name}: not installed`);
-      else peers.push(peer);
+    targets.push(await startGossipRaft(scope));
+    for (const [name, start] of baselines) {
+      const target = await start(scope);
+      if (target === undefined) print(`skipping ${name}: not installed`);
+      else targets.push(target);
     }
-    print(`| jobs of 256 B, median of ${rounds} | ${peers.map(({ name }) => name).join(' | ')} |`);
-    print(`|---|${peers.map(() => '---|').join('')}`);
+    print(
+      `| jobs of 256 B, median of ${rounds} | ${targets.map(({ name }) => name).join(' | ')} |`,
+    );
+    print(`|---|${targets.map(() => '---|').join('')}`);
     const latencies: number[] = [];
-    for (const peer of peers) latencies.push(await startLatencyMs(peer));
-    const told = latencies.map(ms => `${ms.toFixed(2)} ms`);
-    print(`| latency from add to start, idle queue | ${told.join(' | ')} |`);
-    for (const work of works) {
-      const results = peers.map((): Measured[] => []);
+    for (const target of targets) latencies.push(await startLatencyMs(target));
+    const latencyCells = latencies.map(ms => `${ms.toFixed(2)} ms`);
+    print(`| latency from add to start, idle queue | ${latencyCells.join(' | ')} |`);
+    for (const workload of workloads) {
+      const results = targets.map((): Measurement[] => []);
       for (let round = 0; round < rounds; round += 1) {
-        for (const [place, peer] of peers.entries()) results[place]?.push(await work.run(peer));
+        for (const [index, target] of targets.entries())
+          results[index]?.push(await workload.run(target));
       }
       const cells = results.map(measured => {
-        const perSecond = median(measured.map(one => one.perSecond));
-        const cpuUs = median(measured.map(one => one.cpuUs));
+        const perSecond = median(measured.map(result => result.perSecond));
+        const cpuUs = median(measured.map(result => result.cpuUs));
         return `${Math.round(perSecond).toLocaleString('en')}/s, ${Math.round(cpuUs)} us of CPU`;
       });
-      print(`| ${work.what} | ${cells.join(' | ')} |`);
+      print(`| ${workload.label} | ${cells.join(' | ')} |`);
     }
   } finally {
-    await owner.end();
+    await scope.end();
   }
 }

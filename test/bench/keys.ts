@@ -1,25 +1,25 @@
-import { type ByteString, endOfKey, utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import { type ByteString, encodeUtf8, endOfKey } from '../../src/common/codec/byte-string.ts';
 import type { Draft } from '../../src/machines/contract/draft.ts';
 import { keyRange } from '../../src/machines/kv/key-range.ts';
 import { keys } from '../../src/machines/kv/machine.ts';
 import { leases } from '../../src/machines/leases/machine.ts';
-import { blindView, Stage } from '../machines/stage.ts';
-import { cpuOf, few, measured, print, told } from './measured.ts';
+import { followerContext, MachineHarness } from '../machines/stage.ts';
+import { fewRounds, formatMedian, measureCpuUs, measureRounds, print } from './measured.ts';
 
 /* Measures the CPU cost of key writes, historical reads and lease revocation, without the log. */
 
 const { operations, queries } = keys;
 const revisions = 10_000;
-const hangingKeys = 100_000;
-const hot = utf8BytesOf('hot');
+const leasedKeyCount = 100_000;
+const hotKey = encodeUtf8('hot');
 
 /**
  * Returns keys in scattered order, so that consecutive writes touch different parts of the tree.
  */
-const nameOf = (number: number, count: number): ByteString =>
-  utf8BytesOf(`key-${String((number * 7919) % count).padStart(9, '0')}`);
+const keyName = (number: number, count: number): ByteString =>
+  encodeUtf8(`key-${String((number * 7919) % count).padStart(9, '0')}`);
 /** Allocates a new string each time, as decoding a log entry does. */
-const valueFor = (number: number): ByteString => utf8BytesOf(String(number).padEnd(256, 'v'));
+const valueFor = (number: number): ByteString => encodeUtf8(String(number).padEnd(256, 'v'));
 
 const put = (draft: Draft, key: ByteString, number: number, lease?: number): object =>
   operations.put.apply(draft, {
@@ -34,55 +34,60 @@ const remove = (draft: Draft, key: ByteString): object =>
   operations.delete.apply(draft, { start: key, end: endOfKey(key), wantsPrevious: false });
 
 /** Calls `run` `count` times and returns the mean CPU time in microseconds. */
-function each(count: number, run: (number: number) => void): number {
-  const sum = cpuOf(() => {
+function measureMeanUs(count: number, run: (number: number) => void): number {
+  const sum = measureCpuUs(() => {
     for (let number = 0; number < count; number += 1) run(number);
   });
   return sum / count;
 }
 
 export function measureKeys(count: number): void {
-  const writes = measured(() => roundOfWrites(count), few);
-  print(`${count} keys of 256 bytes, us of CPU each`, `create ${told(writes.made)}`);
-  print('', `overwrite ${told(writes.written)}, delete ${told(writes.deleted)}`);
-  const past = stageWithPast();
-  const { oldest } = measured(() => ({ oldest: each(1000, () => readOldest(past)) }));
-  print(`read the oldest of ${revisions} revisions, us of CPU`, told(oldest));
-  const { end } = measured(() => ({ end: endOfLease() / 1000 }), few);
-  print(`revoke a lease with ${hangingKeys} keys, ms of CPU`, told(end, 0));
+  const writes = measureRounds(() => runWriteRound(count), fewRounds);
+  print(`${count} keys of 256 bytes, us of CPU each`, `create ${formatMedian(writes.made)}`);
+  print('', `overwrite ${formatMedian(writes.written)}, delete ${formatMedian(writes.deleted)}`);
+  const history = createHistory();
+  const { oldest } = measureRounds(() => ({
+    oldest: measureMeanUs(1000, () => readOldest(history)),
+  }));
+  print(`read the oldest of ${revisions} revisions, us of CPU`, formatMedian(oldest));
+  const { end } = measureRounds(() => ({ end: measureRevoke() / 1000 }), fewRounds);
+  print(`revoke a lease with ${leasedKeyCount} keys, ms of CPU`, formatMedian(end, 0));
 }
 
-function roundOfWrites(count: number): Readonly<Record<'made' | 'written' | 'deleted', number>> {
-  const stage = new Stage();
+function runWriteRound(count: number): Readonly<Record<'made' | 'written' | 'deleted', number>> {
+  const harness = new MachineHarness();
   const write = (number: number): void =>
-    void stage.do(draft => put(draft, nameOf(number, count), number));
+    void harness.do(draft => put(draft, keyName(number, count), number));
   return {
-    made: each(count, write),
-    written: each(count, write),
-    deleted: each(count, number => void stage.do(draft => remove(draft, nameOf(number, count)))),
+    made: measureMeanUs(count, write),
+    written: measureMeanUs(count, write),
+    deleted: measureMeanUs(
+      count,
+      number => void harness.do(draft => remove(draft, keyName(number, count))),
+    ),
   };
 }
 
-function stageWithPast(): Stage {
-  const stage = new Stage();
+function createHistory(): MachineHarness {
+  const harness = new MachineHarness();
   for (let number = 0; number < revisions; number += 1) {
-    stage.do(draft => put(draft, hot, number));
+    harness.do(draft => put(draft, hotKey, number));
   }
-  return stage;
+  return harness;
 }
 
-function readOldest({ keys }: Stage): void {
-  const wanted = keyRange({ start: hot, end: endOfKey(hot), limit: 1, revision: 1 });
-  queries.range.answer?.(keys, wanted, blindView);
+function readOldest({ keys }: MachineHarness): void {
+  const request = keyRange({ start: hotKey, end: endOfKey(hotKey), limit: 1, revision: 1 });
+  queries.range.execute?.(keys, request, followerContext);
 }
 
-function endOfLease(): number {
-  const stage = new Stage();
-  const { lease } = stage.do(draft => leases.operations.grant.apply(draft, { ttlMs: 1000 }));
-  for (let number = 0; number < hangingKeys; number += 1) {
-    stage.do(draft => put(draft, nameOf(number, hangingKeys), number, lease));
+function measureRevoke(): number {
+  const harness = new MachineHarness();
+  const { lease } = harness.do(draft => leases.operations.grant.apply(draft, { ttlMs: 1000 }));
+  for (let number = 0; number < leasedKeyCount; number += 1) {
+    harness.do(draft => put(draft, keyName(number, leasedKeyCount), number, lease));
   }
-  return cpuOf(
-    () => void stage.do(draft => leases.operations.revoke.apply(draft, { leases: [lease] })),
+  return measureCpuUs(
+    () => void harness.do(draft => leases.operations.revoke.apply(draft, { leases: [lease] })),
   );
 }

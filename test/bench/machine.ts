@@ -4,28 +4,31 @@ import { cpus, release, tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { packageRoot, version } from '../../src/common/platform/package.ts';
 import { etcdVersion } from './etcd-servers.ts';
-import { told } from './measured.ts';
+import { formatMedian } from './measured.ts';
 
 const syncCount = 300;
 const blockBytes = 4096;
 
 /** Describes the hardware and software versions, so that readers can compare results. */
 export function describeMachine(): readonly (readonly [what: string, text: string])[] {
-  const [{ model = 'unknown' } = {}, ...others] = cpus();
+  const [{ model = 'unknown' } = {}, ...otherCores] = cpus();
   return [
-    ['Program', `gossip-raft ${version}, commit ${commit()}, Node.js ${process.version}`],
+    ['Program', `gossip-raft ${version}, commit ${describeCommit()}, Node.js ${process.version}`],
     ['Beside it', `etcd ${etcdVersion() ?? 'is not installed'}`],
     ['Date', new Date().toISOString().slice(0, 16).replace('T', ' ')],
-    ['CPU', `${model}, ${others.length + 1} cores, shared by servers, clients and load generator`],
+    [
+      'CPU',
+      `${model}, ${otherCores.length + 1} cores, shared by servers, clients and load generator`,
+    ],
     ['Memory', `${(totalmem() / 1024 ** 3).toFixed(1)} GiB`],
     ['Kernel', release()],
-    ['Disk', `4 KiB write and fsync: ${told(syncTimesMs())} ms, median and range`],
+    ['Disk', `4 KiB write and fsync: ${formatMedian(syncTimesMs())} ms, median and range`],
   ];
 }
 
-function commit(): string {
-  const git = (...words: string[]): string =>
-    spawnSync('git', words, { cwd: packageRoot, encoding: 'utf8' }).stdout?.trim() ?? '';
+function describeCommit(): string {
+  const git = (...args: string[]): string =>
+    spawnSync('git', args, { cwd: packageRoot, encoding: 'utf8' }).stdout?.trim() ?? '';
   const changed =
     git('status', '--porcelain', '--', 'src') === '' ? '' : ', with uncommitted changes';
   return `${git('rev-parse', '--short', 'HEAD') || 'unknown'}${changed}`;
@@ -39,9 +42,9 @@ function syncTimesMs(): readonly number[] {
   try {
     writeSync(file, Buffer.alloc(syncCount * blockBytes));
     fdatasyncSync(file);
-    return Array.from({ length: syncCount }, (_, place) => {
+    return Array.from({ length: syncCount }, (_, index) => {
       const startedAt = performance.now();
-      writeSync(file, block, 0, blockBytes, place * blockBytes);
+      writeSync(file, block, 0, blockBytes, index * blockBytes);
       fdatasyncSync(file);
       return performance.now() - startedAt;
     });

@@ -5,11 +5,11 @@
  */
 
 /** Round counts for benchmarks whose rounds take seconds and need little warm-up. */
-export const few = { warmUp: 1, rounds: 3 };
-const usual = { warmUp: 3, rounds: 9 };
+export const fewRounds = { warmUp: 1, rounds: 3 };
+const defaultRounds = { warmUp: 3, rounds: 9 };
 
 /** Returns the CPU time that `run` uses, in microseconds. */
-export function cpuOf(run: () => void): number {
+export function measureCpuUs(run: () => void): number {
   const before = process.cpuUsage();
   run();
   const { user, system } = process.cpuUsage(before);
@@ -17,32 +17,32 @@ export function cpuOf(run: () => void): number {
 }
 
 /** Runs `round` repeatedly after a warm-up, and collects the cost it returns for each part. */
-export function measured<Part extends string>(
+export function measureRounds<Part extends string>(
   round: () => Readonly<Record<Part, number>>,
-  { warmUp, rounds } = usual,
+  { warmUp, rounds } = defaultRounds,
 ): Readonly<Record<Part, readonly number[]>> {
   for (let warm = 0; warm < warmUp; warm += 1) round();
-  const all = {} as Record<Part, number[]>;
-  for (let turn = 0; turn < rounds; turn += 1) {
+  const samples = {} as Record<Part, number[]>;
+  for (let iteration = 0; iteration < rounds; iteration += 1) {
     // Do not charge this round for the previous round's garbage.
     global.gc?.();
     for (const [part, cost] of Object.entries(round()) as [Part, number][]) {
-      all[part] ??= [];
-      all[part].push(cost);
+      samples[part] ??= [];
+      samples[part].push(cost);
     }
   }
-  return all;
+  return samples;
 }
 
 export const median = (values: readonly number[]): number =>
   values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
 
 /** Formats the median and the range, for example `4.2 (3.9 to 5.0)`. */
-export function told(values: readonly number[], digits = 2): string {
+export function formatMedian(values: readonly number[], digits = 2): string {
   const sorted = values.toSorted((a, b) => a - b);
-  const shown = (value: number | undefined): string => (value ?? Number.NaN).toFixed(digits);
-  return `${shown(median(values))} (${shown(sorted[0])} to ${shown(sorted.at(-1))})`;
+  const format = (value: number | undefined): string => (value ?? Number.NaN).toFixed(digits);
+  return `${format(median(values))} (${format(sorted[0])} to ${format(sorted.at(-1))})`;
 }
 
-export const print = (what: string, figures: string): void =>
-  void process.stdout.write(`${what.padEnd(44)} ${figures}\n`);
+export const print = (label: string, result: string): void =>
+  void process.stdout.write(`${label.padEnd(44)} ${result}\n`);

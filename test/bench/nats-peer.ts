@@ -2,9 +2,16 @@ import { spawn, spawnSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts } from '../fixtures/free-ports.ts';
-import type { Owner } from '../fixtures/owner.ts';
+import type { TeardownScope } from '../fixtures/owner.ts';
 import { until } from '../fixtures/until.ts';
-import { cpuOfProcesses, fetched, folderOf, killWith, type Peer, payload } from './job-peers.ts';
+import {
+  createTempDirectory,
+  installLibrary,
+  killOnTeardown,
+  payload,
+  type QueueTarget,
+  readCpuTimeUs,
+} from './job-peers.ts';
 
 /* A NATS JetStream work queue with three replicas and file storage. */
 
@@ -30,35 +37,35 @@ const [stream, workers] = ['bench', 'workers'];
 const data = Buffer.from(payload);
 
 /** Starts a NATS cluster. Returns undefined if `nats-server` is not installed. */
-export async function startNats(owner: Owner): Promise<Peer | undefined> {
+export async function startNats(scope: TeardownScope): Promise<QueueTarget | undefined> {
   const version = /v(\d+)\.(\d+)[\d.]*/.exec(
     spawnSync('nats-server', ['--version']).stdout?.toString() ?? '',
   );
   if (version === null) return undefined;
   // NATS before 2.10 cannot fsync every write, so its durability is weaker than ours.
   const syncsAlways = Number(version[1]) > 2 || Number(version[2]) >= 10;
-  const folder = folderOf(owner);
-  const { connect } = fetched<Nats>('nats', 2, folder);
+  const folder = createTempDirectory(scope);
+  const { connect } = installLibrary<Nats>('nats', 2, folder);
   const ports = await freePorts(2 * serverCount);
   const servers = startServers(folder, ports, syncsAlways);
-  for (const server of servers) killWith(owner, server);
+  for (const server of servers) killOnTeardown(scope, server);
   const connection = await until('NATS', () => connect({ port: ports[0] }).catch(() => undefined));
-  owner.teardown(() => connection.close());
+  scope.teardown(() => connection.close());
   const manager = await connection.jetstreamManager({ checkAPI: false });
   const settings = { name: stream, subjects: [stream], retention: 'workqueue' };
-  const isMade = (making: Promise<unknown>) => making.then(() => true).catch(() => false);
+  const succeeds = (promise: Promise<unknown>) => promise.then(() => true).catch(() => false);
   await until('NATS to elect a leader', () =>
-    isMade(manager.streams.add({ ...settings, num_replicas: serverCount })),
+    succeeds(manager.streams.add({ ...settings, num_replicas: serverCount })),
   );
   const jetstream = connection.jetstream();
-  const work = async (slots: number, begun: () => void): Promise<Messages> => {
+  const work = async (concurrency: number, onStart: () => void): Promise<Messages> => {
     const consumer = { durable_name: workers, ack_policy: 'explicit' };
     await manager.consumers.add(stream, consumer);
-    const found = await jetstream.consumers.get(stream, workers);
-    const messages = await found.consume({ max_messages: slots });
+    const handle = await jetstream.consumers.get(stream, workers);
+    const messages = await handle.consume({ max_messages: concurrency });
     void (async () => {
       for await (const message of messages) {
-        begun();
+        onStart();
         message.ack();
       }
     })();
@@ -69,26 +76,26 @@ export async function startNats(owner: Owner): Promise<Peer | undefined> {
     add: async count => {
       await Promise.all(Array.from({ length: count }, () => jetstream.publish(stream, data)));
     },
-    work: (slots, begun) => {
-      const working = work(slots, begun);
-      return async () => void (await (await working).close());
+    work: (concurrency, onStart) => {
+      const consuming = work(concurrency, onStart);
+      return async () => void (await (await consuming).close());
     },
-    cpuUs: () => cpuOfProcesses(servers),
+    cpuUs: () => readCpuTimeUs(servers),
   };
 }
 
 function startServers(folder: string, ports: readonly number[], syncsAlways: boolean) {
-  const places = Array.from({ length: serverCount }, (_, place) => place);
-  const routes = places.map(place => `nats://127.0.0.1:${ports[serverCount + place]}`);
-  return places.map(place => {
-    const file = join(folder, `n${place}.json`);
+  const indexes = Array.from({ length: serverCount }, (_, index) => index);
+  const routes = indexes.map(index => `nats://127.0.0.1:${ports[serverCount + index]}`);
+  return indexes.map(index => {
+    const file = join(folder, `n${index}.json`);
     const configuration = {
-      ...{ server_name: `n${place}`, host: '127.0.0.1', port: ports[place] },
+      ...{ server_name: `n${index}`, host: '127.0.0.1', port: ports[index] },
       jetstream: {
-        store_dir: join(folder, `n${place}`),
+        store_dir: join(folder, `n${index}`),
         ...(syncsAlways && { sync_interval: 'always' }),
       },
-      cluster: { name: 'bench', host: '127.0.0.1', port: ports[serverCount + place], routes },
+      cluster: { name: 'bench', host: '127.0.0.1', port: ports[serverCount + index], routes },
     };
     writeFileSync(file, JSON.stringify(configuration));
     return spawn('nats-server', ['--config', file], { stdio: 'ignore' });

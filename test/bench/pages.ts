@@ -14,10 +14,10 @@ export type Block =
     }
   | { readonly type: 'picture'; readonly title: string; readonly file: string };
 
-export const inMarkdown = (blocks: readonly Block[]): string =>
-  `${blocks.map(markdownOf).join('\n\n')}\n`;
+export const renderMarkdown = (blocks: readonly Block[]): string =>
+  `${blocks.map(blockToMarkdown).join('\n\n')}\n`;
 
-function markdownOf(block: Block): string {
+function blockToMarkdown(block: Block): string {
   switch (block.type) {
     case 'heading':
       return `${'#'.repeat(block.level)} ${block.text}`;
@@ -29,8 +29,8 @@ function markdownOf(block: Block): string {
     }
     case 'table': {
       const [head = '', ...rows] = block.rows.map(row => `| ${row.join(' | ')} |`);
-      const figureCount = (block.rows[0]?.length ?? 0) - block.names;
-      const rule = `|${'---|'.repeat(block.names)}${'--:|'.repeat(figureCount)}`;
+      const numberColumns = (block.rows[0]?.length ?? 0) - block.names;
+      const rule = `|${'---|'.repeat(block.names)}${'--:|'.repeat(numberColumns)}`;
       return [head, rule, ...rows].join('\n');
     }
     case 'picture':
@@ -47,41 +47,41 @@ img { max-width: 100%; margin: 1em 0 }
 pre { overflow: auto; background: #f6f6f6; padding: 1em; font-size: 12px }`;
 
 /** Renders a self-contained HTML page with the plots embedded. */
-export const inHtml = (
+export const renderHtml = (
   title: string,
   blocks: readonly Block[],
   folder: string,
 ): string => `<!doctype html>
-<html lang="en"><meta charset="utf-8"><title>${escaped(title)}</title>
+<html lang="en"><meta charset="utf-8"><title>${escapeHtml(title)}</title>
 <style>${style}
 </style>
-${blocks.map(block => htmlOf(block, folder)).join('\n')}
+${blocks.map(block => blockToHtml(block, folder)).join('\n')}
 </html>
 `;
 
-function htmlOf(block: Block, folder: string): string {
+function blockToHtml(block: Block, folder: string): string {
   switch (block.type) {
     case 'heading':
-      return `<h${block.level}>${escaped(block.text)}</h${block.level}>`;
+      return `<h${block.level}>${escapeHtml(block.text)}</h${block.level}>`;
     case 'text':
-      return `<p>${escaped(block.text)}</p>`;
+      return `<p>${escapeHtml(block.text)}</p>`;
     case 'commands': {
-      const code = `<pre>${escaped(block.lines.join('\n'))}</pre>`;
-      return `<details><summary>${escaped(block.title)}</summary>${code}</details>`;
+      const code = `<pre>${escapeHtml(block.lines.join('\n'))}</pre>`;
+      return `<details><summary>${escapeHtml(block.title)}</summary>${code}</details>`;
     }
     case 'table': {
       const [head = [], ...rows] = block.rows;
-      const rowOf = (cells: readonly string[], tag: string): string =>
-        `<tr>${cells.map((cell, place) => `<${tag}${place < block.names ? '' : ' class=figure'}>${escaped(cell)}</${tag}>`).join('')}</tr>`;
-      return `<table>${rowOf(head, 'th')}${rows.map(cells => rowOf(cells, 'td')).join('\n')}</table>`;
+      const renderRow = (cells: readonly string[], tag: string): string =>
+        `<tr>${cells.map((cell, column) => `<${tag}${column < block.names ? '' : ' class=figure'}>${escapeHtml(cell)}</${tag}>`).join('')}</tr>`;
+      return `<table>${renderRow(head, 'th')}${rows.map(cells => renderRow(cells, 'td')).join('\n')}</table>`;
     }
     case 'picture': {
       const bytes = readFileSync(join(folder, block.file)).toString('base64');
-      return `<img alt="${escaped(block.title)}" src="data:image/svg+xml;base64,${bytes}">`;
+      return `<img alt="${escapeHtml(block.title)}" src="data:image/svg+xml;base64,${bytes}">`;
     }
   }
 }
 
 const entities: Readonly<Record<string, string>> = { '&': '&amp;', '<': '&lt;', '"': '&quot;' };
-const escaped = (text: string): string =>
-  text.replaceAll(/[&<"]/g, letter => entities[letter] ?? '');
+const escapeHtml = (text: string): string =>
+  text.replaceAll(/[&<"]/g, character => entities[character] ?? '');

@@ -11,12 +11,12 @@ export function residentMiB(pid: number): number {
 }
 
 /** Returns the resident memory of a server or the gateway, in MiB. */
-export const memoryOf = (cluster: TestCluster, id: string): number =>
+export const processMemoryMiB = (cluster: TestCluster, id: string): number =>
   residentMiB(cluster.process(id).pid ?? 0);
 
 type Socket = {
-  readonly own: string;
-  readonly other: string;
+  readonly local: string;
+  readonly remote: string;
   readonly pid: number;
   readonly bytesSent: number;
 };
@@ -31,19 +31,19 @@ export function bytesSent(from: number, to: ReadonlySet<number>): number {
     maxBuffer: 64 * 1024 * 1024,
   });
   if (status !== 0) return Number.NaN;
-  const sockets = stdout.split('\n').flatMap(socketOf);
-  const owners = new Map(sockets.map(({ own, pid }) => [own, pid]));
+  const sockets = stdout.split('\n').flatMap(parseSocket);
+  const owners = new Map(sockets.map(({ local, pid }) => [local, pid]));
   return sockets
-    .filter(({ pid, other }) => pid === from && to.has(owners.get(other) ?? 0))
+    .filter(({ pid, remote }) => pid === from && to.has(owners.get(remote) ?? 0))
     .reduce((sum, socket) => sum + socket.bytesSent, 0);
 }
 
 /** Parses a line of `ss` output, normalising `[::ffff:127.0.0.1]:80` to `127.0.0.1:80`. */
-function socketOf(line: string): Socket[] {
-  const [, , own = '', other = ''] = line.replaceAll(/\[::ffff:([\d.]+)\]/g, '$1').split(/\s+/);
+function parseSocket(line: string): Socket[] {
+  const [, , local = '', remote = ''] = line.replaceAll(/\[::ffff:([\d.]+)\]/g, '$1').split(/\s+/);
   const pid = /pid=(\d+)/.exec(line)?.[1];
   if (pid === undefined) return [];
   return [
-    { own, other, pid: Number(pid), bytesSent: Number(/bytes_sent:(\d+)/.exec(line)?.[1] ?? 0) },
+    { local, remote, pid: Number(pid), bytesSent: Number(/bytes_sent:(\d+)/.exec(line)?.[1] ?? 0) },
   ];
 }

@@ -1,4 +1,4 @@
-import { type FigureName, figures, type Result, valuesOf } from './figures.ts';
+import { type MetricName, metricFormats, metricValues, type Result } from './figures.ts';
 import { median } from './measured.ts';
 import type { Plot } from './suites.ts';
 
@@ -9,57 +9,61 @@ export type Chart = { readonly option: object; readonly heightPx: number };
 const colours = ['#2563eb', '#f59e0b', '#10b981', '#8b5cf6', '#ef4444'];
 const [headPx, footPx, rowPx, lineChartPx] = [95, 65, 46, 480];
 const text = { fontSize: 13, color: '#222' };
-const faint = { lineStyle: { color: '#e5e5e5' } };
+const gridLineStyle = { lineStyle: { color: '#e5e5e5' } };
 /** A chart uses a log scale when its largest value is at least this many times its smallest. */
-const evenScaleMax = 20;
+const linearScaleRatioMax = 20;
 
 /** Legend labels for the ratio chart. */
-const ratioNames: Readonly<Partial<Record<FigureName, string>>> = {
+const ratioNames: Readonly<Partial<Record<MetricName, string>>> = {
   rate: 'requests per second (higher is better)',
   cpu: 'CPU per request (lower is better)',
   p50: 'median latency (lower is better)',
 };
 
 const unique = (names: readonly string[]): readonly string[] => [...new Set(names)];
-export const rowsOf = (results: readonly Result[]): readonly string[] =>
+export const listRows = (results: readonly Result[]): readonly string[] =>
   unique(results.map(({ row }) => row));
 
 /** Returns the ratio of our metric to the baseline's for each pair of interleaved runs. */
-export function ratiosOf(
+export function computeRatios(
   results: readonly Result[],
   row: string,
-  name: FigureName,
+  name: MetricName,
 ): readonly number[] {
-  const [ours = [], others = []] = results
+  const [ours = [], baseline = []] = results
     .filter(result => result.row === row)
-    .map(result => valuesOf(result, name));
-  return others.length === ours.length ? ours.map((value, run) => value / (others[run] ?? 1)) : [];
+    .map(result => metricValues(result, name));
+  return baseline.length === ours.length
+    ? ours.map((value, run) => value / (baseline[run] ?? 1))
+    : [];
 }
 
-export function chartOf(plot: Plot, results: readonly Result[]): Chart {
-  const sides = unique(results.map(({ side }) => side));
+export function buildChart(plot: Plot, results: readonly Result[]): Chart {
+  const targets = unique(results.map(({ side }) => side));
   switch (plot.type) {
     case 'ratios': {
-      const rows = rowsOf(results).filter(row => ratiosOf(results, row, 'rate').length > 0);
-      const lines = plot.figures.map(name => ({
-        name: ratioNames[name] ?? figures[name].title,
-        values: new Map(rows.map(row => [row, ratiosOf(results, row, name)])),
+      const rows = listRows(results).filter(row => computeRatios(results, row, 'rate').length > 0);
+      const lines = plot.metrics.map(name => ({
+        name: ratioNames[name] ?? metricFormats[name].title,
+        values: new Map(rows.map(row => [row, computeRatios(results, row, name)])),
       }));
-      return pointChart(plot.title, rows, lines, `ratio to ${sides[1] ?? ''}`);
+      return pointChart(plot.title, rows, lines, `ratio to ${targets[1] ?? ''}`);
     }
     case 'points': {
-      const lines = sides.flatMap(side =>
-        plot.figures.map(name => ({
-          name: plot.figures.length === 1 ? side : figures[name].title,
+      const lines = targets.flatMap(side =>
+        plot.metrics.map(name => ({
+          name: plot.metrics.length === 1 ? side : metricFormats[name].title,
           values: new Map(
-            results.filter(one => one.side === side).map(one => [one.row, valuesOf(one, name)]),
+            results
+              .filter(result => result.side === side)
+              .map(result => [result.row, metricValues(result, name)]),
           ),
         })),
       );
-      return pointChart(plot.title, rowsOf(results), lines);
+      return pointChart(plot.title, listRows(results), lines);
     }
     case 'percentiles':
-      return percentileChart(plot, results, sides);
+      return percentileChart(plot, results, targets);
   }
 }
 
@@ -70,17 +74,22 @@ function pointChart(
   title: string,
   rows: readonly string[],
   lines: readonly Line[],
-  timesWhom?: string,
+  ratioLabel?: string,
 ): Chart {
-  const all = lines.flatMap(({ values }) => [...values.values()].flat());
-  const isEven = timesWhom === undefined && Math.max(...all) < evenScaleMax * Math.min(...all);
-  const scale = isEven ? { type: 'value', min: 0 } : { type: 'log', logBase: timesWhom ? 2 : 10 };
-  const label = timesWhom === undefined ? {} : { formatter: '{value}×' };
-  const atOne = {
+  const samples = lines.flatMap(({ values }) => [...values.values()].flat());
+  const isLinear =
+    ratioLabel === undefined && Math.max(...samples) < linearScaleRatioMax * Math.min(...samples);
+  const scale = isLinear
+    ? { type: 'value', min: 0 }
+    : { type: 'log', logBase: ratioLabel ? 2 : 10 };
+  const label = ratioLabel === undefined ? {} : { formatter: '{value}×' };
+  const parityLine = {
     ...{ silent: true, symbol: 'none', data: [{ xAxis: 1 }], label: { show: false } },
     lineStyle: { color: '#111', type: 'solid', width: 1.5 },
   };
-  const series = lines.flatMap((line, place) => seriesOf(line, rows, { place, of: lines.length }));
+  const series = lines.flatMap((line, index) =>
+    buildSeries(line, rows, { place: index, of: lines.length }),
+  );
   return {
     heightPx: headPx + footPx + rowPx * rows.length,
     option: {
@@ -88,48 +97,50 @@ function pointChart(
       legend: { top: 38, itemGap: 45, textStyle: text, data: lines.map(({ name }) => name) },
       grid: { left: 305, right: 40, top: headPx, bottom: footPx },
       xAxis: {
-        ...{ ...scale, name: timesWhom ?? '', nameLocation: 'middle', nameGap: 32 },
-        ...{ axisLabel: { ...text, ...label }, nameTextStyle: text, splitLine: faint },
+        ...{ ...scale, name: ratioLabel ?? '', nameLocation: 'middle', nameGap: 32 },
+        ...{ axisLabel: { ...text, ...label }, nameTextStyle: text, splitLine: gridLineStyle },
       },
       yAxis: {
         ...{ type: 'value', min: 0, max: rows.length, interval: 1, inverse: true },
         axisLabel: {
           ...{ ...text, customValues: rows.map((_, row) => row + 0.5) },
-          formatter: (at: number) => rows[Math.floor(at)] ?? '',
+          formatter: (position: number) => rows[Math.floor(position)] ?? '',
         },
-        ...{ splitLine: faint, axisTick: { show: false } },
+        ...{ splitLine: gridLineStyle, axisTick: { show: false } },
       },
       series:
-        timesWhom === undefined ? series : [{ ...series[0], markLine: atOne }, ...series.slice(1)],
+        ratioLabel === undefined
+          ? series
+          : [{ ...series[0], markLine: parityLine }, ...series.slice(1)],
     },
   };
 }
 
-function seriesOf(
+function buildSeries(
   { name, values }: Line,
   rows: readonly string[],
-  { place, of }: { readonly place: number; readonly of: number },
+  { place: index, of: count }: { readonly place: number; readonly of: number },
 ): readonly object[] {
-  const color = colours[place % colours.length];
-  const points = rows.flatMap((row, at) => {
-    const all = values.get(row) ?? [];
-    const y = at + 0.5 + ((place - (of - 1) / 2) * 0.66) / of;
-    return all.length === 0 ? [] : [{ y, all }];
+  const color = colours[index % colours.length];
+  const points = rows.flatMap((row, position) => {
+    const samples = values.get(row) ?? [];
+    const y = position + 0.5 + ((index - (count - 1) / 2) * 0.66) / count;
+    return samples.length === 0 ? [] : [{ y, all: samples }];
   });
-  const whiskers = points.map(({ y, all }) => ({
+  const whiskers = points.map(({ y, all: samples }) => ({
     ...{ name, type: 'line', showSymbol: false, lineStyle: { color, width: 3, opacity: 0.45 } },
-    data: [Math.min(...all), Math.max(...all)].map(value => [value, y]),
+    data: [Math.min(...samples), Math.max(...samples)].map(value => [value, y]),
   }));
-  const data = points.map(({ y, all }) => [median(all), y]);
+  const data = points.map(({ y, all: samples }) => [median(samples), y]);
   return [{ name, type: 'scatter', symbolSize: 11, itemStyle: { color }, data }, ...whiskers];
 }
 
 function percentileChart(
-  { title, figures: names }: Plot,
+  { title, metrics: names }: Plot,
   results: readonly Result[],
-  sides: readonly string[],
+  targets: readonly string[],
 ): Chart {
-  const rows = rowsOf(results);
+  const rows = listRows(results);
   return {
     heightPx: lineChartPx,
     option: {
@@ -137,23 +148,29 @@ function percentileChart(
       legend: { top: 38, itemGap: 45, textStyle: text, itemWidth: 45 },
       grid: { left: 80, right: 40, top: 130, bottom: 45 },
       xAxis: {
-        ...{ type: 'category', data: names.map(name => figures[name].title.replace(', ms', '')) },
+        ...{
+          type: 'category',
+          data: names.map(name => metricFormats[name].title.replace(', ms', '')),
+        },
         axisLabel: text,
       },
       yAxis: {
         ...{ type: 'log', name: 'milliseconds', nameLocation: 'middle', nameGap: 50 },
-        ...{ axisLabel: text, nameTextStyle: text, splitLine: faint },
+        ...{ axisLabel: text, nameTextStyle: text, splitLine: gridLineStyle },
       },
-      series: results.map(one => ({
-        ...{ name: sides.length === 1 ? one.row : `${one.side}, ${one.row}`, type: 'line' },
+      series: results.map(result => ({
+        ...{
+          name: targets.length === 1 ? result.row : `${result.side}, ${result.row}`,
+          type: 'line',
+        },
         ...{
           connectNulls: true,
           symbolSize: 7,
-          itemStyle: { color: colours[rows.indexOf(one.row) % colours.length] },
+          itemStyle: { color: colours[rows.indexOf(result.row) % colours.length] },
         },
-        lineStyle: { width: 2, type: sides.indexOf(one.side) === 0 ? 'solid' : 'dashed' },
+        lineStyle: { width: 2, type: targets.indexOf(result.side) === 0 ? 'solid' : 'dashed' },
         data: names.map(name => {
-          const values = valuesOf(one, name);
+          const values = metricValues(result, name);
           return values.length === 0 ? '-' : median(values);
         }),
       })),

@@ -1,68 +1,68 @@
-import { Owner } from '../fixtures/owner.ts';
+import { TeardownScope } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
-import type { Bench } from './bursts.ts';
-import type { Figures } from './figures.ts';
-import { cpuOfProcesses } from './job-peers.ts';
+import type { BenchOptions } from './bursts.ts';
+import type { Metrics } from './figures.ts';
+import { readCpuTimeUs } from './job-peers.ts';
 import { residentMiB } from './processes.ts';
-import { patience, value } from './side.ts';
+import { deadlineHeaders, value } from './side.ts';
 import type { RestartRow } from './suites.ts';
 
 const perRequest = 1000;
-const underWay = 8;
+const concurrency = 8;
 const runsMax = 3;
-const patienceMs = 300_000;
+const timeoutMs = 300_000;
 
 /** Fills a cluster, then measures recovery after killing all servers and after wiping one. */
 export async function runRestarts(
   suite: string,
   rows: readonly RestartRow[],
-  bench: Bench,
+  bench: BenchOptions,
 ): Promise<void> {
   for (const row of rows) {
-    const owner = new Owner();
+    const scope = new TeardownScope();
     try {
-      const cluster = await TestCluster.start(owner, { timing: 'default' });
+      const cluster = await TestCluster.start(scope, { timing: 'default' });
       const count = Math.max(perRequest, Math.round(row.count * bench.scale));
       await fill(cluster, row.holds, count);
-      const runs: Figures[] = [];
+      const runs: Metrics[] = [];
       for (let run = 0; run < Math.min(bench.runs, runsMax); run += 1) {
-        runs.push({ ...(await restartAll(cluster, row, count)), ...(await wipeOne(cluster)) });
+        runs.push({ ...(await restartAll(cluster, row, count)), ...(await wipeFollower(cluster)) });
       }
       const command = `load ${count} items, then kill -9`;
-      bench.done({ suite, row: row.name, side: 'gossip-raft', command, runs });
+      bench.onResults({ suite, row: row.name, side: 'gossip-raft', command, runs });
     } finally {
-      await owner.end();
+      await scope.end();
     }
   }
 }
 
-async function fill(cluster: TestCluster, what: RestartRow['holds'], count: number): Promise<void> {
+async function fill(cluster: TestCluster, kind: RestartRow['holds'], count: number): Promise<void> {
   let next = 0;
   const send = async (): Promise<void> => {
     while (next < count) {
       const first = next;
       next += perRequest;
-      const places = Array.from(
+      const indexes = Array.from(
         { length: Math.min(perRequest, count - first) },
-        (_, place) => first + place,
+        (_, index) => first + index,
       );
-      const then = places.map(putOf);
+      const then = indexes.map(buildPut);
       const { status } =
-        what === 'objects'
+        kind === 'objects'
           ? await cluster.put(
-              places.map(place => ({ place, value })),
-              patience,
+              indexes.map(index => ({ place: index, value })),
+              deadlineHeaders,
             )
-          : await cluster.put({ then }, patience, '/v1/txn');
-      if (status !== 200) throw new Error(`${what}: ${status}`);
+          : await cluster.put({ then }, deadlineHeaders, '/v1/txn');
+      if (status !== 200) throw new Error(`${kind}: ${status}`);
     }
   };
-  await Promise.all(Array.from({ length: underWay }, send));
+  await Promise.all(Array.from({ length: concurrency }, send));
 }
 
-const keyOf = (place: number): string => `key-${String(place).padStart(9, '0')}`;
-const putOf = (place: number): object => ({ op: 'put', key: keyOf(place), value });
+const keyName = (index: number): string => `key-${String(index).padStart(9, '0')}`;
+const buildPut = (index: number): object => ({ op: 'put', key: keyName(index), value });
 
 /**
  * Kills and restarts all servers, and measures the time to a linearizable read of the last item.
@@ -71,44 +71,44 @@ async function restartAll(
   cluster: TestCluster,
   { holds }: RestartRow,
   count: number,
-): Promise<Figures> {
+): Promise<Metrics> {
   await cluster.kill(...cluster.ids);
   const startedAt = performance.now();
   for (const id of cluster.ids) cluster.startServer(id);
-  const newest = holds === 'objects' ? `/v1/entries?from=${count}` : `/v1/kv/${keyOf(count - 1)}`;
+  const newest = holds === 'objects' ? `/v1/entries?from=${count}` : `/v1/kv/${keyName(count - 1)}`;
   await until(
     'the last item to be readable',
     async () => {
-      const answer = await fetch(`${cluster.url}${newest}`).catch(() => undefined);
-      return answer?.status === 200 && (await answer.text()).includes(value);
+      const response = await fetch(`${cluster.url}${newest}`).catch(() => undefined);
+      return response?.status === 200 && (await response.text()).includes(value);
     },
-    patienceMs,
+    timeoutMs,
   );
   const seconds = (performance.now() - startedAt) / 1000;
   const servers = cluster.ids.map(id => cluster.process(id));
-  const cpuUs = cpuOfProcesses(servers) / servers.length;
+  const cpuUs = readCpuTimeUs(servers) / servers.length;
   const memory = Math.max(...servers.map(({ pid = 0 }) => residentMiB(pid)));
   return { restart: seconds, restartCpu: cpuUs / 1e6, memory };
 }
 
 /** Replaces a follower with an empty server and measures how long it takes to catch up. */
-async function wipeOne(cluster: TestCluster): Promise<Figures> {
+async function wipeFollower(cluster: TestCluster): Promise<Metrics> {
   const leader = await cluster.leader();
-  const [lost = ''] = cluster.ids.filter(id => id !== leader);
-  await cluster.reaches('GREEN');
-  await cluster.kill(lost);
+  const [follower = ''] = cluster.ids.filter(id => id !== leader);
+  await cluster.waitForHealth('GREEN');
+  await cluster.kill(follower);
   // The cluster refuses to replace a member that may still be alive, so retry.
   await until('the replacement to be accepted', async () => {
-    const { status } = await cluster.send('POST', `/v1/members/${lost}/replace`);
+    const { status } = await cluster.send('POST', `/v1/members/${follower}/replace`);
     return status === 202;
   });
-  cluster.wipe(lost);
+  cluster.wipe(follower);
   const startedAt = performance.now();
-  cluster.startServer(lost);
+  cluster.startServer(follower);
   await until(
     'the replaced server to catch up',
     async () => (await cluster.view().catch(() => undefined))?.health === 'GREEN',
-    patienceMs,
+    timeoutMs,
   );
   return { catchUp: (performance.now() - startedAt) / 1000 };
 }

@@ -9,17 +9,19 @@ import { measureSnapshots } from './snapshots.ts';
  * disk. They assert no thresholds, because those would fail on a busy machine.
  */
 
-const [, , only, count] = process.argv;
-const parts = {
+const [, , selected, count] = process.argv;
+const benchmarks = {
   entries: () => measureEntries(),
   keys: () => measureKeys(Number(count ?? 100_000)),
   services: () => measureServices(Number(count ?? 1000)),
   snapshots: () => measureSnapshots(Number(count ?? 200_000)),
 };
-if (only !== undefined && !Object.hasOwn(parts, only)) {
-  console.error(`unknown benchmark ${only}: expected one of ${Object.keys(parts).join(', ')}`);
+if (selected !== undefined && !Object.hasOwn(benchmarks, selected)) {
+  console.error(
+    `unknown benchmark ${selected}: expected one of ${Object.keys(benchmarks).join(', ')}`,
+  );
   process.exitCode = 2;
 }
-for (const [name, measure] of Object.entries(parts)) {
-  if (only === undefined || only === name) measure();
+for (const [name, measure] of Object.entries(benchmarks)) {
+  if (selected === undefined || selected === name) measure();
 }

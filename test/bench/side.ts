@@ -1,22 +1,22 @@
-import type { HttpLoad, HttpRequest, LoadFigures } from './http-load.ts';
+import type { HttpLoad, HttpRequest, LoadResult } from './http-load.ts';
 
 /** A system-independent workload. Each target translates it into its own requests. */
-export type Work =
+export type Workload =
   /** Appends `objects` objects of `bytes` bytes each in one request. */
   | { readonly type: 'put'; readonly objects: number; readonly bytes: number }
-  | KeyWork
+  | KeyWorkload
   /** Reads and writes many keys with a Zipf distribution. */
   | { readonly type: 'mixed'; readonly writeShare: number }
   | { readonly type: 'transaction'; readonly writes: number };
 
 /** Reads or writes one key. Uses HTTP, except for the targets that `speakGrpc` selects. */
-export type KeyWork = { readonly speakGrpc?: 'etcd' | 'both' } & (
+export type KeyWorkload = { readonly speakGrpc?: 'etcd' | 'both' } & (
   | { readonly type: 'write' }
   | { readonly type: 'read'; readonly consistency: 'lease' | 'quorum' | 'local' }
 );
 
 /** Sends a load. Throws if any request fails. */
-export type Sender = (load: HttpLoad) => Promise<LoadFigures>;
+export type Sender = (load: HttpLoad) => Promise<LoadResult>;
 
 export type Member = {
   readonly role: 'leader' | 'follower' | 'gateway';
@@ -24,7 +24,7 @@ export type Member = {
 };
 
 /** Cluster-wide counters since startup. A counter that the target does not expose is NaN. */
-export type Counts = {
+export type Counters = {
   readonly syncs: number;
   readonly entries: number;
   /** Messages sent between servers. */
@@ -37,20 +37,20 @@ export type Counts = {
 };
 
 /** A cluster under test that stores each write on the disks of a majority. */
-export type Side = {
+export type Target = {
   readonly name: string;
   members(): Promise<readonly Member[]>;
   /** Returns the HTTP requests for a workload, or undefined if the target has no equivalent. */
-  requests(work: Work): readonly HttpRequest[] | undefined;
+  requests(workload: Workload): readonly HttpRequest[] | undefined;
   /** Returns a sender if the workload goes through the target's own SDK. */
-  ownClient?(work: Work): Sender | undefined;
-  counts(): Promise<Counts>;
+  sdkSender?(workload: Workload): Sender | undefined;
+  readCounters(): Promise<Counters>;
   stop(): Promise<void>;
 };
 
 /** A long timeout, so that a slow request is recorded as latency instead of failing. */
-export const patienceMs = 60_000;
-export const patience = { 'x-deadline-ms': String(patienceMs) };
+export const requestTimeoutMs = 60_000;
+export const deadlineHeaders = { 'x-deadline-ms': String(requestTimeoutMs) };
 
 /** Default size of a value. */
 export const valueBytes = 256;
@@ -68,5 +68,5 @@ export async function readMetrics(
 }
 
 /** Adds up the values. An empty list means the metric is not exposed, and gives NaN. */
-export const sumOf = (values: readonly number[]): number =>
-  values.length === 0 ? Number.NaN : values.reduce((sum, one) => sum + one, 0);
+export const sumOrNaN = (values: readonly number[]): number =>
+  values.length === 0 ? Number.NaN : values.reduce((sum, item) => sum + item, 0);

@@ -1,38 +1,38 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { Owner } from '../fixtures/owner.ts';
+import { TeardownScope } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
-import { aPut, type Bench, warmUp } from './bursts.ts';
-import type { Figures } from './figures.ts';
+import { type BenchOptions, singlePut, warmUp } from './bursts.ts';
+import type { Metrics } from './figures.ts';
 import { type HttpLoad, sendAll } from './http-load.ts';
-import { cpuOfProcesses } from './job-peers.ts';
-import { requestsFor } from './own-side.ts';
+import { readCpuTimeUs } from './job-peers.ts';
+import { buildRequests } from './own-side.ts';
 import type { StartRow } from './suites.ts';
 
 const firstPuts = 10_000;
 /** Time for JIT compilation and garbage collection to finish after a load. */
 const settleMs = 2000;
-const restMs = 10_000;
+const idleMs = 10_000;
 
 /** Measures throughput before and after JIT warm-up, and idle CPU use. */
 export async function runStarts(
   suite: string,
   rows: readonly StartRow[],
-  bench: Bench,
+  bench: BenchOptions,
 ): Promise<void> {
   for (const { name, clients } of rows) {
     const load = { clients, count: Math.max(clients, Math.round(firstPuts * bench.scale)) };
-    const runs: Figures[] = [];
+    const runs: Metrics[] = [];
     for (let run = 0; run < bench.runs; run += 1) runs.push(await startOnce(load, bench));
     const command = `h2load -c${clients} -n${load.count}, as for journal appends`;
-    bench.done({ suite, row: name, side: 'gossip-raft', command, runs });
+    bench.onResults({ suite, row: name, side: 'gossip-raft', command, runs });
   }
 }
 
-async function startOnce(load: HttpLoad, bench: Bench): Promise<Figures> {
-  const owner = new Owner();
+async function startOnce(load: HttpLoad, bench: BenchOptions): Promise<Metrics> {
+  const scope = new TeardownScope();
   try {
-    const cluster = await TestCluster.start(owner, { timing: 'default' });
-    const puts = requestsFor(aPut, cluster.url);
+    const cluster = await TestCluster.start(scope, { timing: 'default' });
+    const puts = buildRequests(singlePut, cluster.url);
     const firstRate = load.count / (await sendAll(puts, load)).seconds;
     await warmUp(puts, bench);
     const rate = load.count / (await sendAll(puts, load)).seconds;
@@ -43,16 +43,16 @@ async function startOnce(load: HttpLoad, bench: Bench): Promise<Figures> {
       idleCpu: await idlePercent(cluster, bench),
     };
   } finally {
-    await owner.end();
+    await scope.end();
   }
 }
 
 /** Returns the mean idle CPU use per server, as a percentage of one core. */
-async function idlePercent(cluster: TestCluster, { scale }: Bench): Promise<number> {
+async function idlePercent(cluster: TestCluster, { scale }: BenchOptions): Promise<number> {
   const servers = cluster.ids.map(id => cluster.process(id));
   await wait(settleMs * scale);
-  const beforeUs = cpuOfProcesses(servers);
-  await wait(restMs * scale);
-  const usedMs = (cpuOfProcesses(servers) - beforeUs) / 1000 / servers.length;
-  return (100 * usedMs) / (restMs * scale);
+  const beforeUs = readCpuTimeUs(servers);
+  await wait(idleMs * scale);
+  const usedMs = (readCpuTimeUs(servers) - beforeUs) / 1000 / servers.length;
+  return (100 * usedMs) / (idleMs * scale);
 }

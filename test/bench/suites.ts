@@ -1,20 +1,20 @@
-import type { FigureName } from './figures.ts';
-import type { Work } from './side.ts';
+import type { MetricName } from './figures.ts';
+import type { Workload } from './side.ts';
 
 /** A workload that is sent in bursts to every target that supports it. */
 export type LoadRow = {
   readonly name: string;
-  readonly work: Work;
+  readonly work: Workload;
   readonly clients: number;
   /**
    * If set, requests are sent at a fixed rate: this fraction of the slowest target's throughput.
    */
-  readonly ofCapacity?: number;
+  readonly capacityFraction?: number;
   readonly servers?: number;
 };
 
 /** Appends objects with unique IDs and verifies the journal afterwards. */
-export type CountedRow = {
+export type IntegrityRow = {
   readonly name: string;
   readonly objects: number;
   readonly bytes: number;
@@ -41,17 +41,17 @@ export type StartRow = { readonly name: string; readonly clients: number };
 export type Plot = {
   readonly type: 'ratios' | 'points' | 'percentiles';
   readonly title: string;
-  readonly figures: readonly FigureName[];
+  readonly metrics: readonly MetricName[];
 };
 
 export type Suite = {
   readonly title: string;
   readonly about: string;
-  readonly tables: readonly (readonly FigureName[])[];
+  readonly tables: readonly (readonly MetricName[])[];
   readonly plots: readonly Plot[];
 } & (
   | { readonly type: 'load'; readonly rows: readonly LoadRow[] }
-  | { readonly type: 'counted'; readonly rows: readonly CountedRow[] }
+  | { readonly type: 'counted'; readonly rows: readonly IntegrityRow[] }
   | { readonly type: 'restart'; readonly rows: readonly RestartRow[] }
   | { readonly type: 'endurance'; readonly rows: readonly EnduranceRow[] }
   | { readonly type: 'watch'; readonly rows: readonly WatchRow[] }
@@ -62,26 +62,31 @@ const latencies = ['p50', 'p90', 'p99', 'p999', 'max'] as const;
 const speed = ['rate', ...latencies] as const;
 const cost = ['cpu', 'leaderCpu', 'followerCpu', 'clientServerCpu'] as const;
 const memory = ['memory', 'clientServerMemory'] as const;
-const sharing = ['syncs', 'entriesPerSync', 'commandsPerMessage', 'messages'] as const;
+const batching = ['syncs', 'entriesPerSync', 'commandsPerMessage', 'messages'] as const;
 const generator = ['ceiling', 'floor'] as const;
-const ofLoad = [speed, [...cost, ...memory, 'leaderBytes'], [...sharing, ...generator]] as const;
+const loadTables = [
+  speed,
+  [...cost, ...memory, 'leaderBytes'],
+  [...batching, ...generator],
+] as const;
 
-const compared: readonly Plot[] = [
-  { type: 'ratios', title: 'Relative performance', figures: ['rate', 'cpu', 'p50'] },
-  { type: 'points', title: 'Requests per second', figures: ['rate'] },
+const comparisonPlots: readonly Plot[] = [
+  { type: 'ratios', title: 'Relative performance', metrics: ['rate', 'cpu', 'p50'] },
+  { type: 'points', title: 'Requests per second', metrics: ['rate'] },
 ];
 
-const put = (objects: number, bytes: number): Work => ({ type: 'put', objects, bytes });
-const people = (clients: number): string => (clients === 1 ? '1 client' : `${clients} clients`);
+const put = (objects: number, bytes: number): Workload => ({ type: 'put', objects, bytes });
+const formatClients = (clients: number): string =>
+  clients === 1 ? '1 client' : `${clients} clients`;
 const sizes: Readonly<Record<number, string>> = { 4096: '4 KiB', 65536: '64 KiB' };
-const sizeOf = (bytes: number): string => sizes[bytes] ?? `${bytes} B`;
+const formatSize = (bytes: number): string => sizes[bytes] ?? `${bytes} B`;
 
 const putRow = (objects: number, bytes: number, clients: number): LoadRow => ({
-  name: `${objects.toLocaleString('en')} × ${sizeOf(bytes)}, ${people(clients)}`,
+  name: `${objects.toLocaleString('en')} × ${formatSize(bytes)}, ${formatClients(clients)}`,
   ...{ work: put(objects, bytes), clients },
 });
-const keyRow = (what: string, work: Work, clients: number): LoadRow => ({
-  ...{ name: `${what}, ${people(clients)}`, work, clients },
+const keyRow = (label: string, workload: Workload, clients: number): LoadRow => ({
+  ...{ name: `${label}, ${formatClients(clients)}`, work: workload, clients },
 });
 const read = (consistency: 'lease' | 'quorum' | 'local') =>
   ({ type: 'read', consistency }) as const;
@@ -93,8 +98,8 @@ export const suites = {
     title: 'Journal appends',
     about:
       'Each row gives the number and size of the objects in one request. etcd writes keys instead: a single key through its HTTP gateway, or several in a gRPC transaction, which has smaller requests.',
-    tables: ofLoad,
-    plots: compared,
+    tables: loadTables,
+    plots: comparisonPlots,
     rows: [
       ...[1, 16, 64, 256].map(clients => putRow(1, 256, clients)),
       ...[putRow(1, 16, 64), putRow(1, 4096, 64), putRow(1, 65_536, 16)],
@@ -107,8 +112,8 @@ export const suites = {
     title: 'Keys',
     about:
       'Values are 256 B. Lease and quorum reads are compared with linearizable reads in etcd, and local reads with serializable reads. Single-key requests use HTTP for both systems by default. In `etcd over gRPC` rows, only etcd uses gRPC. In `both over gRPC` rows, gossip-raft is driven by its SDK in one Node.js process and etcd by h2load. The mixed workload uses 1,000 keys with a Zipf distribution (key k in proportion to 1/k).',
-    tables: ofLoad,
-    plots: compared,
+    tables: loadTables,
+    plots: comparisonPlots,
     rows: [
       ...[1, 64, 256].map(clients => keyRow('write', { type: 'write' }, clients)),
       ...[1, 64, 256].map(clients => keyRow('lease read', read('lease'), clients)),
@@ -134,11 +139,11 @@ export const suites = {
       'Puts of one 256 B object arrive at a fixed fraction of the throughput of the slower system (open loop). Latency is measured from the scheduled send time, which corrects for coordinated omission.',
     tables: [speed, [...cost, ...memory, ...generator]],
     plots: [
-      { type: 'percentiles', title: 'Latency from the scheduled send time', figures: latencies },
+      { type: 'percentiles', title: 'Latency from the scheduled send time', metrics: latencies },
     ],
-    rows: [0.25, 0.5, 0.75].map(ofCapacity => ({
-      ...{ name: `${100 * ofCapacity} % of capacity`, work: put(1, 256), clients: 64 },
-      ofCapacity,
+    rows: [0.25, 0.5, 0.75].map(capacityFraction => ({
+      ...{ name: `${100 * capacityFraction} % of capacity`, work: put(1, 256), clients: 64 },
+      capacityFraction,
     })),
   },
   sizes: {
@@ -147,7 +152,7 @@ export const suites = {
     about:
       '32 clients send objects with unique IDs, once each, and the journal is checked afterwards. A lost object was acknowledged but is missing. A phantom is present although it was refused or never sent. The sender checks every response and uses much of the CPU, so these rates are below the limit of the servers.',
     tables: [['acknowledged', 'refused', 'unknown', 'lost', 'doubled', 'phantoms'], speed],
-    plots: [{ type: 'percentiles', title: 'Latency', figures: latencies }],
+    plots: [{ type: 'percentiles', title: 'Latency', metrics: latencies }],
     rows: [
       { name: 'few: 200 of 256 B', objects: 200, bytes: 256 },
       { name: 'many: 20,000 of 256 B', objects: 20_000, bytes: 256 },
@@ -163,9 +168,12 @@ export const suites = {
       'One client writes a 256 B value to a key 100 times, one write at a time. Latency is measured from sending a write until the last watcher receives its event. Each watcher has its own HTTP connection, and one process on the same machine reads them all.',
     tables: [['eventRate', 'p50', 'p90', 'max', 'cpu', 'clientServerCpu', 'clientServerMemory']],
     plots: [
-      { type: 'points', title: 'Time until all watchers receive a write, ms', figures: ['p50'] },
+      { type: 'points', title: 'Time until all watchers receive a write, ms', metrics: ['p50'] },
     ],
-    rows: [1, 100, 1000].map(watchers => ({ name: `${people(watchers)} watching`, watchers })),
+    rows: [1, 100, 1000].map(watchers => ({
+      name: `${formatClients(watchers)} watching`,
+      watchers,
+    })),
   },
   start: {
     type: 'start',
@@ -174,7 +182,7 @@ export const suites = {
       'Each run starts a new cluster and measures its first 10,000 puts of 256 B, another 10,000 after warm-up, and then ten idle seconds.',
     tables: [['firstRate', 'rate', 'firstShare', 'idleCpu']],
     plots: [],
-    rows: [{ name: people(64), clients: 64 }],
+    rows: [{ name: formatClients(64), clients: 64 }],
   },
   restart: {
     type: 'restart',
@@ -182,7 +190,7 @@ export const suites = {
     about:
       'All servers are killed with kill -9 and restarted. Then one follower is wiped and replaced, and catches up from the others. Values are 256 B.',
     tables: [['restart', 'restartCpu', 'catchUp', 'memory']],
-    plots: [{ type: 'points', title: 'Seconds', figures: ['restart', 'catchUp'] }],
+    plots: [{ type: 'points', title: 'Seconds', metrics: ['restart', 'catchUp'] }],
     rows: [
       { name: '1,000,000 journal entries', holds: 'objects', count: 1_000_000 },
       { name: '1,000,000 keys', holds: 'keys', count: 1_000_000 },
@@ -194,7 +202,7 @@ export const suites = {
     about:
       '64 clients continuously put single 256 B objects. The run shows memory growth, event-loop stalls, and whether load causes spurious elections.',
     tables: [['rate', 'p50', 'p99', 'max', 'elections', 'pause', 'usualPause', ...memory]],
-    plots: [{ type: 'points', title: 'Memory, MiB', figures: ['memory', 'clientServerMemory'] }],
+    plots: [{ type: 'points', title: 'Memory, MiB', metrics: ['memory', 'clientServerMemory'] }],
     rows: Array.from({ length: 10 }, (_, minute) => ({
       ...{ name: `minute ${minute + 1}`, seconds: 60 },
     })),
@@ -205,11 +213,11 @@ export const suites = {
     about: '64 clients put single 256 B objects. All servers share the cores of one machine.',
     tables: [
       ['rate', 'leaderCpu', 'followerCpu', 'cpu'],
-      ['leaderBytes', ...sharing],
+      ['leaderBytes', ...batching],
     ],
     plots: [
-      { type: 'points', title: 'Leader CPU per put, µs', figures: ['leaderCpu'] },
-      { type: 'points', title: 'Data sent by the leader per put, KiB', figures: ['leaderBytes'] },
+      { type: 'points', title: 'Leader CPU per put, µs', metrics: ['leaderCpu'] },
+      { type: 'points', title: 'Data sent by the leader per put, KiB', metrics: ['leaderBytes'] },
     ],
     rows: [3, 5, 7, 13].map(servers => ({
       ...{ name: `${servers} servers`, work: put(1, 256), clients: 64, servers },
@@ -219,15 +227,15 @@ export const suites = {
     type: 'load',
     title: 'Smoke test',
     about: 'Runs each kind of workload at a small scale to check that the benchmark works.',
-    tables: ofLoad,
-    plots: compared,
+    tables: loadTables,
+    plots: comparisonPlots,
     rows: [
       ...[putRow(1, 256, 16), putRow(1, 65_536, 2), putRow(100, 256, 4)],
       ...[keyRow('write', { type: 'write' }, 16), keyRow('lease read', read('lease'), 16)],
       keyRow('write, over gRPC', { type: 'write', speakGrpc: 'both' }, 4),
       keyRow('95 % reads, 5 % writes', { type: 'mixed', writeShare: 0.05 }, 20),
       keyRow('100-write transaction', { type: 'transaction', writes: 100 }, 2),
-      { ...putRow(1, 256, 16), name: '50 % of capacity', ofCapacity: 0.5 },
+      { ...putRow(1, 256, 16), name: '50 % of capacity', capacityFraction: 0.5 },
     ],
   },
 } as const satisfies Readonly<Record<string, Suite>>;
@@ -235,4 +243,4 @@ export const suites = {
 export type SuiteName = keyof typeof suites;
 export const suiteNames = Object.keys(suites) as SuiteName[];
 /** The suites that run when none is named. */
-export const usualSuites = suiteNames.filter(name => name !== 'smoke');
+export const defaultSuites = suiteNames.filter(name => name !== 'smoke');

@@ -1,47 +1,50 @@
 import { EventEmitter, once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { createParser } from 'eventsource-parser';
-import { Owner } from '../fixtures/owner.ts';
+import { TeardownScope } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
-import { aPut, type Bench, warmUp } from './bursts.ts';
-import { type Figures, latenciesOf } from './figures.ts';
-import { cpuOfProcesses } from './job-peers.ts';
-import { requestsFor } from './own-side.ts';
-import { memoryOf } from './processes.ts';
-import { patienceMs, value } from './side.ts';
+import { type BenchOptions, singlePut, warmUp } from './bursts.ts';
+import { type Metrics, summarizeLatencies } from './figures.ts';
+import { readCpuTimeUs } from './job-peers.ts';
+import { buildRequests } from './own-side.ts';
+import { processMemoryMiB } from './processes.ts';
+import { requestTimeoutMs, value } from './side.ts';
 import type { WatchRow } from './suites.ts';
 
 const writesPerRun = 100;
 
 /** Watchers of the only key being written. Each must receive every revision exactly once. */
-class Audience {
+class WatcherGroup {
   size = 0;
   readonly #url: string;
-  readonly #owner: Owner;
+  readonly #scope: TeardownScope;
   readonly #events = new EventEmitter();
   #revision = 0;
-  #heardCount = 0;
+  #receivedCount = 0;
   #problem: string | undefined;
 
-  constructor(url: string, owner: Owner) {
+  constructor(url: string, scope: TeardownScope) {
     this.#url = url;
-    this.#owner = owner;
+    this.#scope = scope;
   }
 
   async add(): Promise<void> {
-    let heard = this.#revision;
-    const request = get(`${this.#url}/v1/watch?key=watched&from=${heard + 1}`, { agent: false });
-    this.#owner.teardown(() => request.on('error', () => undefined).destroy());
+    let lastRevision = this.#revision;
+    const request = get(`${this.#url}/v1/watch?key=watched&from=${lastRevision + 1}`, {
+      agent: false,
+    });
+    this.#scope.teardown(() => request.on('error', () => undefined).destroy());
     const [response] = (await once(request, 'response')) as [IncomingMessage];
     if (response.statusCode !== 200)
       throw new Error(`watch failed with status ${response.statusCode}`);
     const parser = createParser({
       onEvent: ({ event, id }) => {
         if (event !== 'put') return;
-        heard += 1;
-        if (Number(id) !== heard) this.#problem ??= `expected revision ${heard}, received ${id}`;
-        this.#heardCount += 1;
-        if (this.#heardCount === this.size) this.#events.emit('all');
+        lastRevision += 1;
+        if (Number(id) !== lastRevision)
+          this.#problem ??= `expected revision ${lastRevision}, received ${id}`;
+        this.#receivedCount += 1;
+        if (this.#receivedCount === this.size) this.#events.emit('all');
       },
     });
     response
@@ -52,11 +55,11 @@ class Audience {
   }
 
   /** Resolves with the time at which all watchers have received the next write. */
-  async hearsNext(): Promise<number> {
+  async waitForNextEvent(): Promise<number> {
     this.#revision += 1;
-    this.#heardCount = 0;
-    await once(this.#events, 'all', { signal: AbortSignal.timeout(patienceMs) }).catch(() => {
-      this.#problem ??= `only ${this.#heardCount} of ${this.size} watchers received revision ${this.#revision}`;
+    this.#receivedCount = 0;
+    await once(this.#events, 'all', { signal: AbortSignal.timeout(requestTimeoutMs) }).catch(() => {
+      this.#problem ??= `only ${this.#receivedCount} of ${this.size} watchers received revision ${this.#revision}`;
     });
     if (this.#problem !== undefined) throw new Error(this.#problem);
     return performance.now();
@@ -67,27 +70,27 @@ class Audience {
 export async function runWatches(
   suite: string,
   rows: readonly WatchRow[],
-  bench: Bench,
+  bench: BenchOptions,
 ): Promise<void> {
-  const owner = new Owner();
+  const scope = new TeardownScope();
   try {
-    const cluster = await TestCluster.start(owner, { timing: 'default' });
-    await warmUp(requestsFor(aPut, cluster.url), bench);
-    const audience = new Audience(cluster.url, owner);
+    const cluster = await TestCluster.start(scope, { timing: 'default' });
+    await warmUp(buildRequests(singlePut, cluster.url), bench);
+    const group = new WatcherGroup(cluster.url, scope);
     const count = Math.max(2, Math.round(writesPerRun * bench.scale));
     for (const { name, watchers } of rows) {
       // Add at least one watcher per row, even at a small scale.
-      do await audience.add();
-      while (audience.size < watchers * bench.scale);
-      const runs: Figures[] = [];
+      do await group.add();
+      while (group.size < watchers * bench.scale);
+      const runs: Metrics[] = [];
       for (let run = 0; run <= bench.runs; run += 1)
-        runs.push(await writeAll(cluster, audience, count));
-      const command = `${audience.size} times GET /v1/watch, ${count} times PUT /v1/kv/watched`;
+        runs.push(await writeAll(cluster, group, count));
+      const command = `${group.size} times GET /v1/watch, ${count} times PUT /v1/kv/watched`;
       // The first run is a warm-up.
-      bench.done({ suite, row: name, side: 'gossip-raft', command, runs: runs.slice(1) });
+      bench.onResults({ suite, row: name, side: 'gossip-raft', command, runs: runs.slice(1) });
     }
   } finally {
-    await owner.end();
+    await scope.end();
   }
 }
 
@@ -96,22 +99,26 @@ async function write(cluster: TestCluster): Promise<void> {
   if (status >= 300) throw new Error(`write failed with status ${status}`);
 }
 
-async function writeAll(cluster: TestCluster, audience: Audience, count: number): Promise<Figures> {
-  const cpuUs = (...ids: string[]): number => cpuOfProcesses(ids.map(id => cluster.process(id)));
-  const [serversBeforeUs, doorBeforeUs] = [cpuUs(...cluster.ids), cpuUs('client')];
+async function writeAll(
+  cluster: TestCluster,
+  group: WatcherGroup,
+  count: number,
+): Promise<Metrics> {
+  const cpuUs = (...ids: string[]): number => readCpuTimeUs(ids.map(id => cluster.process(id)));
+  const [serversBeforeUs, gatewayBeforeUs] = [cpuUs(...cluster.ids), cpuUs('client')];
   const microseconds = new Float64Array(count);
   const startedAt = performance.now();
-  for (let place = 0; place < count; place += 1) {
+  for (let index = 0; index < count; index += 1) {
     const sentAt = performance.now();
-    const [heardAt] = await Promise.all([audience.hearsNext(), write(cluster)]);
-    microseconds[place] = 1000 * (heardAt - sentAt);
+    const [receivedAt] = await Promise.all([group.waitForNextEvent(), write(cluster)]);
+    microseconds[index] = 1000 * (receivedAt - sentAt);
   }
-  const clientServerCpu = (cpuUs('client') - doorBeforeUs) / count;
+  const gatewayCpu = (cpuUs('client') - gatewayBeforeUs) / count;
   return {
-    eventRate: (1000 * count * audience.size) / (performance.now() - startedAt),
-    ...latenciesOf(microseconds.sort()),
-    cpu: clientServerCpu + (cpuUs(...cluster.ids) - serversBeforeUs) / count,
-    clientServerCpu,
-    clientServerMemory: memoryOf(cluster, 'client'),
+    eventRate: (1000 * count * group.size) / (performance.now() - startedAt),
+    ...summarizeLatencies(microseconds.sort()),
+    cpu: gatewayCpu + (cpuUs(...cluster.ids) - serversBeforeUs) / count,
+    clientServerCpu: gatewayCpu,
+    clientServerMemory: processMemoryMiB(cluster, 'client'),
   };
 }

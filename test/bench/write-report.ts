@@ -1,17 +1,17 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { drawCharts } from '../../src/cli/tools/evaluation/plots.ts';
-import { type FigureName, figures, type Result, valuesOf } from './figures.ts';
+import { type MetricName, metricFormats, metricValues, type Result } from './figures.ts';
 import { describeMachine } from './machine.ts';
-import { median, told } from './measured.ts';
-import { type Block, inHtml, inMarkdown } from './pages.ts';
-import { chartOf, ratiosOf, rowsOf } from './report-plots.ts';
+import { formatMedian, median } from './measured.ts';
+import { type Block, renderHtml, renderMarkdown } from './pages.ts';
+import { buildChart, computeRatios, listRows } from './report-plots.ts';
 import { type Suite, suites } from './suites.ts';
 
 /** Display labels that differ from their keys in `results.json`. */
 const machineLabels: Readonly<Record<string, string>> = { 'Beside it': 'Baseline' };
 
-const hasty =
+const scaledDownNotice =
   'This run was scaled down as a smoke test. Its results do not indicate real performance.';
 
 /**
@@ -32,26 +32,27 @@ export async function writeReport(
       ...{ type: 'text' },
       text: 'All servers run on one machine, and every acknowledged write is on the disks of a majority. Values are medians, with the range over all runs in parentheses. Each run is a two-second burst unless stated otherwise. CPU, fsync, message and byte counts are per request.',
     },
-    ...(scale < 1 ? [{ type: 'text', text: hasty } as const] : []),
+    ...(scale < 1 ? [{ type: 'text', text: scaledDownNotice } as const] : []),
     { type: 'commands', title: 'How to reproduce', lines: [command] },
     {
       type: 'table',
       names: 2,
-      rows: [['', ''], ...machine.map(([what, text]) => [machineLabels[what] ?? what, text])],
+      rows: [['', ''], ...machine.map(([key, text]) => [machineLabels[key] ?? key, text])],
     },
   ];
   for (const [name, suite] of Object.entries(suites) as [string, Suite][]) {
-    const own = results.filter(result => result.suite === name);
-    if (own.length > 0) blocks.push(...(await blocksOf(name, suite, own, folder)));
+    const suiteResults = results.filter(result => result.suite === name);
+    if (suiteResults.length > 0)
+      blocks.push(...(await buildSuiteSection(name, suite, suiteResults, folder)));
   }
-  writeFileSync(join(folder, 'report.md'), inMarkdown(blocks));
-  writeFileSync(join(folder, 'report.html'), inHtml(title, blocks, folder));
-  const all = { command, machine: Object.fromEntries(machine), results };
-  writeFileSync(join(folder, 'results.json'), `${JSON.stringify(all, null, 1)}\n`);
-  writeFileSync(join(folder, 'results.csv'), csvOf(results));
+  writeFileSync(join(folder, 'report.md'), renderMarkdown(blocks));
+  writeFileSync(join(folder, 'report.html'), renderHtml(title, blocks, folder));
+  const report = { command, machine: Object.fromEntries(machine), results };
+  writeFileSync(join(folder, 'results.json'), `${JSON.stringify(report, null, 1)}\n`);
+  writeFileSync(join(folder, 'results.csv'), toCsv(results));
 }
 
-async function blocksOf(
+async function buildSuiteSection(
   name: string,
   suite: Suite,
   results: readonly Result[],
@@ -61,17 +62,17 @@ async function blocksOf(
     { type: 'heading', level: 2, text: suite.title },
     { type: 'text', text: suite.about },
   ];
-  const hasPeer = new Set(results.map(({ side }) => side)).size > 1;
-  const plots = suite.plots.filter(({ type }) => type !== 'ratios' || hasPeer);
-  for (const [place, plot] of plots.entries()) {
-    const file = `${name}-${place + 1}.svg`;
-    const { option, heightPx } = chartOf(plot, results);
+  const hasBaseline = new Set(results.map(({ side }) => side)).size > 1;
+  const plots = suite.plots.filter(({ type }) => type !== 'ratios' || hasBaseline);
+  for (const [index, plot] of plots.entries()) {
+    const file = `${name}-${index + 1}.svg`;
+    const { option, heightPx } = buildChart(plot, results);
     await drawCharts(folder, { [file]: option }, heightPx);
     blocks.push({ type: 'picture', title: plot.title, file });
   }
-  if (hasPeer) blocks.push({ type: 'table', names: 1, rows: ratioTable(results) });
+  if (hasBaseline) blocks.push({ type: 'table', names: 1, rows: ratioTable(results) });
   for (const table of suite.tables) {
-    blocks.push({ type: 'table', names: 2, rows: tableOf(table, results) });
+    blocks.push({ type: 'table', names: 2, rows: buildTable(table, results) });
   }
   for (const { row, side, problem } of results) {
     if (problem !== undefined) blocks.push({ type: 'text', text: `${row}, ${side}: ${problem}` });
@@ -82,50 +83,57 @@ async function blocksOf(
 }
 
 function ratioTable(results: readonly Result[]): readonly (readonly string[])[] {
-  const other = results.map(({ side }) => side).find(side => side !== results[0]?.side);
+  const baseline = results.map(({ side }) => side).find(side => side !== results[0]?.side);
   const compared = ['rate', 'p50', 'p99', 'cpu'] as const;
   return [
-    [`ratio to ${other}`, ...compared.map(name => figures[name].title.replace(/, [mµ]s$/, ''))],
-    ...rowsOf(results).map(row => [
+    [
+      `ratio to ${baseline}`,
+      ...compared.map(name => metricFormats[name].title.replace(/, [mµ]s$/, '')),
+    ],
+    ...listRows(results).map(row => [
       row,
       ...compared.map(name => {
-        const ratios = ratiosOf(results, row, name);
-        return ratios.length === 0 ? '–' : told(ratios);
+        const ratios = computeRatios(results, row, name);
+        return ratios.length === 0 ? '–' : formatMedian(ratios);
       }),
     ]),
   ];
 }
 
 /** Builds a results table, omitting columns that have no data. */
-function tableOf(
-  names: readonly FigureName[],
+function buildTable(
+  names: readonly MetricName[],
   results: readonly Result[],
 ): readonly (readonly string[])[] {
-  const shown = names.filter(name => results.some(one => valuesOf(one, name).length > 0));
+  const columns = names.filter(name =>
+    results.some(result => metricValues(result, name).length > 0),
+  );
   return [
-    ['', '', ...shown.map(name => figures[name].title)],
-    ...results.map(one => [one.row, one.side, ...shown.map(name => cellOf(one, name))]),
+    ['', '', ...columns.map(name => metricFormats[name].title)],
+    ...results.map(result => [
+      result.row,
+      result.side,
+      ...columns.map(name => formatCell(result, name)),
+    ]),
   ];
 }
 
-function cellOf(result: Result, name: FigureName): string {
-  const values = valuesOf(result, name);
+function formatCell(result: Result, name: MetricName): string {
+  const values = metricValues(result, name);
   if (values.length === 0) return '–';
-  const { digits } = figures[name];
-  const show = (value: number): string =>
+  const { digits } = metricFormats[name];
+  const format = (value: number): string =>
     value.toLocaleString('en', { minimumFractionDigits: digits, maximumFractionDigits: digits });
-  const [middle, least, most] = [median(values), Math.min(...values), Math.max(...values)].map(
-    show,
-  );
-  return least === most ? `${middle}` : `${middle} (${least} to ${most})`;
+  const [middle, min, max] = [median(values), Math.min(...values), Math.max(...values)].map(format);
+  return min === max ? `${middle}` : `${middle} (${min} to ${max})`;
 }
 
-const csvOf = (results: readonly Result[]): string =>
+const toCsv = (results: readonly Result[]): string =>
   [
     'suite,row,side,figure,median,least,most,runs',
     ...results.flatMap(result =>
-      (Object.keys(figures) as FigureName[]).flatMap(name => {
-        const values = valuesOf(result, name);
+      (Object.keys(metricFormats) as MetricName[]).flatMap(name => {
+        const values = metricValues(result, name);
         if (values.length === 0) return [];
         const numbers = [median(values), Math.min(...values), Math.max(...values), values.length];
         return [
@@ -133,7 +141,7 @@ const csvOf = (results: readonly Result[]): string =>
             result.suite,
             `"${result.row}"`,
             result.side,
-            `"${figures[name].title}"`,
+            `"${metricFormats[name].title}"`,
             ...numbers,
           ].join(),
         ];

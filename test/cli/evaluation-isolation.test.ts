@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { newFolder } from '../../src/cli/tools/evaluation/evaluate.ts';
+import { createReportDirectory } from '../../src/cli/tools/evaluation/evaluate.ts';
 import { PortReservations } from '../../src/cli/tools/evaluation/port-reservations.ts';
 
 test('concurrent evaluations get different ports before any server listens', async t => {
@@ -15,5 +15,5 @@ test('concurrent evaluations get different ports before any server listens', asy
 test('evaluations that start in the same second get different directories', t => {
   const results = mkdtempSync(join(tmpdir(), 'gossip-raft-results-'));
   t.teardown(() => rmSync(results, { recursive: true }));
-  t.is(new Set([1, 2, 3].map(() => newFolder(results))).size, 3);
+  t.is(new Set([1, 2, 3].map(() => createReportDirectory(results))).size, 3);
 });

@@ -76,8 +76,8 @@ for (const [target, method, values, expected] of mistakes) {
   });
 }
 
-for (const { title, play } of keySelectorCases)
-  test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of keySelectorCases)
+  test(title, t => t.notThrowsAsync(async () => run()));
 
 test('every public method that takes arguments checks them', async t => {
   for (const target of [client, keys]) {

@@ -22,7 +22,7 @@ const unsafeSelectors: readonly unknown[] = [
 export const keySelectorCases: readonly Case[] = [
   {
     title: 'deleteRange sends nothing for a missing, empty, ambiguous or misspelled selector',
-    async play() {
+    async run() {
       const keys = new TextKeys(client, { timeoutMs: 1000 });
       for (const selector of unsafeSelectors) {
         await assert.rejects(keys.deleteRange(selector as never), { code: 'invalidArgument' });

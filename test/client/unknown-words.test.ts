@@ -1,17 +1,17 @@
 import test from 'ava';
 import { ClusterError } from '../../src/common/errors/cluster-error.ts';
 import { keyRange } from '../../src/machines/kv/key-range.ts';
-import { encodeAnswer } from '../../src/machines/runtime/query.ts';
-import { append, only } from '../fixtures/commands.ts';
-import { clientOfFakes } from '../fixtures/fake-servers.ts';
+import { encodeQueryResult } from '../../src/machines/runtime/query.ts';
+import { append, txn } from '../fixtures/commands.ts';
+import { connectToFakeServers } from '../fixtures/fake-servers.ts';
 
 /* How the client handles replies that it cannot decode, as from a newer server. */
 
 const view = { server: 'n0', term: 1, appliedIndex: 5, knownCommitIndex: 5 };
 
-const batch = only(append('b', 1, '[{}]'));
+const batch = txn(append('b', 1, '[{}]'));
 
-const failure = async (promise: Promise<unknown>): Promise<ClusterError> => {
+const expectClusterError = async (promise: Promise<unknown>): Promise<ClusterError> => {
   try {
     await promise;
   } catch (error) {
@@ -30,7 +30,7 @@ for (const [title, reason, code] of [
   ['no reason', 'REFUSAL_UNSPECIFIED', 'notUnderstood'],
 ] as const) {
   test(`a put refused for ${title} is rejected without retries`, async t => {
-    const client = await clientOfFakes(t, [
+    const client = await connectToFakeServers(t, [
       {
         PutEntries: call => {
           call.on('data', ({ requestId }) =>
@@ -40,7 +40,7 @@ for (const [title, reason, code] of [
       },
     ]);
     const startedAt = performance.now();
-    const error = await failure(client.transact(batch, { timeoutMs: 10_000 }));
+    const error = await expectClusterError(client.transact(batch, { timeoutMs: 10_000 }));
     t.is(error.code, code);
     t.is(error.outcome, 'rejected');
     t.regex(error.message, /injected/);
@@ -48,12 +48,12 @@ for (const [title, reason, code] of [
   });
 
   test(`a read refused for ${title} fails with ${code}`, async t => {
-    const client = await clientOfFakes(t, [
+    const client = await connectToFakeServers(t, [
       {
         Query: (_, callback) => callback(null, { refused: { reason, detail: 'injected' } }),
       },
     ]);
-    const error = await failure(client.readEntries({ from: 1, limit: 1 }, 3000));
+    const error = await expectClusterError(client.readEntries({ from: 1, limit: 1 }, 3000));
     t.is(error.code, code);
     t.is(error.message, 'injected');
   });
@@ -61,10 +61,10 @@ for (const [title, reason, code] of [
 
 test('a session refused for a full disk is reported as diskFull, not as noLeader', async t => {
   const refused = { reason: 'REFUSAL_DISK_FULL', detail: 'the disk is full' } as const;
-  const client = await clientOfFakes(t, [
+  const client = await connectToFakeServers(t, [
     { OpenSession: (_, callback) => callback(null, { refused }) },
   ]);
-  const error = await failure(client.transact(batch, { timeoutMs: 3000 }));
+  const error = await expectClusterError(client.transact(batch, { timeoutMs: 3000 }));
   t.is(error.code, 'diskFull');
   t.is(error.outcome, 'rejected');
 });
@@ -76,7 +76,7 @@ for (const [title, result] of [
 ] as const) {
   test(`an acknowledgement with ${title} gives an unknown outcome`, async t => {
     let acks: { write(reply: object): void } | undefined;
-    const client = await clientOfFakes(t, [
+    const client = await connectToFakeServers(t, [
       {
         AckEntries: call => {
           acks = call;
@@ -90,14 +90,14 @@ for (const [title, result] of [
         },
       },
     ]);
-    const error = await failure(client.transact(batch, { timeoutMs: 10_000 }));
+    const error = await expectClusterError(client.transact(batch, { timeoutMs: 10_000 }));
     t.is(error.code, 'outcomeUnknown');
     t.is(error.outcome, 'unknown');
   });
 }
 
 test('an undecodable server description fails with notUnderstood', async t => {
-  const client = await clientOfFakes(t, [
+  const client = await connectToFakeServers(t, [
     {
       DescribeServer: (_, callback) =>
         callback(null, {
@@ -105,7 +105,7 @@ test('an undecodable server description fails with notUnderstood', async t => {
         }),
     },
   ]);
-  const error = await failure(client.describe('n0', 3000));
+  const error = await expectClusterError(client.describe('n0', 3000));
   t.is(error.code, 'notUnderstood');
   t.regex(error.message, /^cannot decode the response from n0/);
 });
@@ -117,16 +117,21 @@ for (const [title, answer] of [
   ['an applied index above the safe integer range', { view: { ...view, appliedIndex: 2 ** 53 } }],
 ] as const) {
   test(`a query reply with ${title} fails with notUnderstood`, async t => {
-    const fields = encodeAnswer('keys.range', { ...nothing, count: 0, revision: 5, oldest: 0 });
-    const client = await clientOfFakes(t, [
+    const fields = encodeQueryResult('keys.range', {
+      ...emptyRange,
+      count: 0,
+      revision: 5,
+      oldest: 0,
+    });
+    const client = await connectToFakeServers(t, [
       { Query: (_, callback) => callback(null, { answer: { fields, ...answer } }) },
     ]);
-    const demand = { consistency: 'lease' } as const;
-    const asked = client.query('keys.range', keyRange({ limit: 1 }), demand, 3000);
-    const error = await failure(asked);
+    const options = { consistency: 'lease' } as const;
+    const request = client.query('keys.range', keyRange({ limit: 1 }), options, 3000);
+    const error = await expectClusterError(request);
     t.is(error.code, 'notUnderstood');
     t.is(error.outcome, 'rejected');
   });
 }
 
-const nothing = { items: [], next: undefined, isMore: false };
+const emptyRange = { items: [], next: undefined, isMore: false };

@@ -1,26 +1,26 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { quoted, UnfinishedLine, wordsOf } from '../../src/common/tokenize.ts';
+import { quoteToken, TokenizeError, tokenize } from '../../src/common/tokenize.ts';
 
 test('tokenize splits at whitespace and respects quotes', t => {
-  t.deepEqual(wordsOf('  SET  a "hello world" '), ['SET', 'a', 'hello world']);
-  t.deepEqual(wordsOf(`SET a 'it says "x"'`), ['SET', 'a', 'it says "x"']);
-  t.deepEqual(wordsOf('SET a "x \\" y"'), ['SET', 'a', 'x " y']);
-  t.deepEqual(wordsOf('SET a ""'), ['SET', 'a', '']);
-  t.deepEqual(wordsOf('a\\ b'), ['a b']);
-  t.deepEqual(wordsOf(''), []);
+  t.deepEqual(tokenize('  SET  a "hello world" '), ['SET', 'a', 'hello world']);
+  t.deepEqual(tokenize(`SET a 'it says "x"'`), ['SET', 'a', 'it says "x"']);
+  t.deepEqual(tokenize('SET a "x \\" y"'), ['SET', 'a', 'x " y']);
+  t.deepEqual(tokenize('SET a ""'), ['SET', 'a', '']);
+  t.deepEqual(tokenize('a\\ b'), ['a b']);
+  t.deepEqual(tokenize(''), []);
 });
 
 test('tokenize rejects unbalanced quotes and a trailing backslash', t => {
   for (const line of ['SET a "x', "GET 'a", 'GET a"b', 'GET "a"b', 'x\\']) {
-    t.throws(() => wordsOf(line), { instanceOf: UnfinishedLine }, line);
+    t.throws(() => tokenize(line), { instanceOf: TokenizeError }, line);
   }
 });
 
 test('quoted tokens round-trip through tokenize', t => {
   fc.assert(
     fc.property(fc.array(fc.string(), { minLength: 1 }), words => {
-      t.deepEqual(wordsOf(words.map(quoted).join(' ')), words);
+      t.deepEqual(tokenize(words.map(quoteToken).join(' ')), words);
     }),
   );
 });
@@ -29,8 +29,8 @@ test('quoteToken escapes control characters, and tokenize restores them', t => {
   const unit = fc.constantFrom(...'\0\n\r\t\x1b\x7f\x9b\u2028\u202e\\" é😀', 'u001b');
   fc.assert(
     fc.property(fc.string({ unit }), word => {
-      t.notRegex(quoted(word), /[\p{Cc}\u2028\u202e]/u);
-      t.deepEqual(wordsOf(quoted(word)), [word]);
+      t.notRegex(quoteToken(word), /[\p{Cc}\u2028\u202e]/u);
+      t.deepEqual(tokenize(quoteToken(word)), [word]);
     }),
     { seed: 1 },
   );

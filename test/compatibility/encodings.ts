@@ -1,7 +1,7 @@
 import type { ByteReader } from '../../src/common/codec/byte-reader.ts';
-import { decode, encode, type FieldShapes, type Shape } from '../../src/common/codec/codec.ts';
+import { type Codec, decode, encode, type FieldCodecs } from '../../src/common/codec/codec.ts';
 import { fields } from '../../src/common/codec/codecs.ts';
-import type { PartRule } from '../../src/machines/contract/machine.ts';
+import type { SnapshotRule } from '../../src/machines/contract/machine.ts';
 import { machines } from '../../src/machines/runtime/registry.ts';
 import { Random } from '../../src/simulation/core/random.ts';
 
@@ -9,26 +9,29 @@ import { Random } from '../../src/simulation/core/random.ts';
 export type EncodingSample = readonly [name: string, hex: string, json: string];
 
 /** The codec of every operation, condition, query, watch and snapshot section, by name. */
-export function listCodecs(): ReadonlyMap<string, Shape<unknown>> {
-  const codecs = new Map<string, Shape<unknown>>();
-  const add = (name: string, input: FieldShapes, output?: FieldShapes): void => {
+export function listCodecs(): ReadonlyMap<string, Codec<unknown>> {
+  const codecs = new Map<string, Codec<unknown>>();
+  const add = (name: string, input: FieldCodecs, output?: FieldCodecs): void => {
     codecs.set(`${name} input`, fields(input));
     if (output !== undefined) codecs.set(`${name} output`, fields(output));
   };
   for (const { name, operations, conditions, queries, changes } of machines) {
     for (const [key, rule] of Object.entries(operations)) {
-      add(`operation ${name}.${key}`, rule.takes, rule.gives);
+      add(`operation ${name}.${key}`, rule.input, rule.output);
     }
     for (const [key, rule] of Object.entries(queries)) {
-      add(`query ${name}.${key}`, rule.takes, rule.gives);
+      add(`query ${name}.${key}`, rule.input, rule.output);
     }
     for (const [key, rule] of Object.entries(conditions)) {
-      add(`condition ${name}.${key}`, rule.takes);
+      add(`condition ${name}.${key}`, rule.input);
     }
-    if (changes !== undefined) add(`watch ${name}`, changes.takes, changes.gives);
+    if (changes !== undefined) add(`watch ${name}`, changes.input, changes.output);
   }
   for (const { name, parts } of machines) {
-    for (const [key, { row }] of Object.entries(parts) as [string, Partial<PartRule<unknown>>][]) {
+    for (const [key, { row }] of Object.entries(parts) as [
+      string,
+      Partial<SnapshotRule<unknown>>,
+    ][]) {
       if (row !== undefined) codecs.set(`part ${name}.${key}`, row);
     }
   }
@@ -36,7 +39,7 @@ export function listCodecs(): ReadonlyMap<string, Shape<unknown>> {
 }
 
 /** Decodes bytes and encodes the value again. The JSON text preserves the order of the fields. */
-export function roundTrip(name: string, codec: Shape<unknown>, bytes: Buffer): EncodingSample {
+export function roundTrip(name: string, codec: Codec<unknown>, bytes: Buffer): EncodingSample {
   const value = decode(codec, bytes);
   const json = JSON.stringify(value, (_, field) => {
     if (typeof field !== 'object') return field ?? null;
@@ -74,7 +77,7 @@ function listFeatures(path: string, value: unknown): string[] {
 }
 
 /** Feeds random primitives to the decoder, and backtracks when it rejects one. */
-function drawEncoding(name: string, codec: Shape<unknown>, random: Random): Buffer {
+function drawEncoding(name: string, codec: Codec<unknown>, random: Random): Buffer {
   const choices: number[] = [];
   let position = 0;
   const choose = (candidate: number): number => {

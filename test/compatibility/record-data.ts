@@ -87,7 +87,7 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
     await write();
     await sleep(settleMs);
     cluster.signal('n0', 'SIGTERM');
-    await cluster.exitOf('n0');
+    await cluster.waitForExit('n0');
   };
   const writeAll = async (name: string, revision: number): Promise<void> => {
     await writeRound(http, name);
@@ -96,7 +96,7 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
     await writeServices(http, name);
   };
   writeFileSync(join(cluster.folder, 'client.json'), JSON.stringify({ ...base, workloads }));
-  cluster.startClient();
+  cluster.startGateway();
   await runServer({ workloads, limits: { snapshotIntervalBytes: 50_000 } }, async () => {
     await writeAll('snapshot', 2);
     // Each of these triggers a snapshot without changing the state.

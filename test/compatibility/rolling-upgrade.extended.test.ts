@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { ExecutionContext } from 'ava';
-import { knownLevel } from '../../src/machines/runtime/transaction.ts';
+import { supportedLevel } from '../../src/machines/runtime/transaction.ts';
 import * as currentSdk from '../../src/sdk/client.ts';
 import { testUnless } from '../fixtures/prerequisites.ts';
 import { buildRelease, missingRelease } from '../fixtures/release-build.ts';
@@ -47,8 +47,8 @@ testUnless(missingRelease('0.3.0'))(
     const limits = { snapshotIntervalBytes: 20_000 };
     const cluster = await TestCluster.create(t, { timing: 'default', limits });
     for (const id of cluster.ids) cluster.startServer(id, [], main);
-    cluster.startClient(main);
-    await cluster.reaches('GREEN');
+    cluster.startGateway(main);
+    await cluster.waitForHealth('GREEN');
     const http = new RecordingClient(cluster);
     await writeRound(http, 'before');
 
@@ -67,13 +67,13 @@ testUnless(missingRelease('0.3.0'))(
     };
     const stop = async (id: string): Promise<void> => {
       cluster.signal(id, 'SIGTERM');
-      t.is(await cluster.exitOf(id), 0, cluster.output(id));
+      t.is(await cluster.waitForExit(id), 0, cluster.output(id));
     };
     const restart = async (id: string, program?: string): Promise<void> => {
       await stop(id);
       await expectProgress(`${id} is down`);
       cluster.startServer(id, [], program);
-      await cluster.reaches('GREEN');
+      await cluster.waitForHealth('GREEN');
       await expectProgress(`${id} is back`);
     };
     const lead = async (id: string, round: string): Promise<void> => {
@@ -96,12 +96,12 @@ testUnless(missingRelease('0.3.0'))(
     await lead('n2', 'old-leader');
     t.true(await hasLevel(releasedLevel));
     await restart('n2');
-    await until('the new feature level', () => hasLevel(knownLevel));
+    await until('the new feature level', () => hasLevel(supportedLevel));
     await writeRound(http, 'old-gateway');
 
     await writers.stop();
     await stop('client');
-    cluster.startClient();
+    cluster.startGateway();
     await cluster.leader();
     await writeRound(http, 'after');
     for (const counter of counters) await counter.stop();

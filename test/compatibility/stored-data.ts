@@ -24,7 +24,7 @@ export async function startFrom(
   if (source === 'backup') await runCommand(cluster, 'restore', release.path('cluster.backup'));
   else release.unpackDataDirectory(dataDirectory(cluster));
   cluster.startServer('n0', nodeFlags);
-  cluster.startClient();
+  cluster.startGateway();
   await cluster.leader().catch(cause => {
     throw new Error(`the server did not start:\n${cluster.output('n0')}`, { cause });
   });

@@ -1,20 +1,20 @@
 import test from 'ava';
 import { hostOption } from '../../src/cli/support/options.ts';
 import {
+  findAddressError,
   formatAddress,
   isLoopback,
   parseAddress,
   parseGatewayUrl,
-  problemOfAddress,
 } from '../../src/common/addresses.ts';
 import type { NodeId } from '../../src/common/types.ts';
 import { parseConfiguration } from '../../src/config/cluster-configuration.ts';
 import { serverSettings } from '../../src/config/environment.ts';
 import { joinXmlConfigurations, readXmlConfiguration } from '../../src/config/xml-configuration.ts';
-import { namesIn } from '../../src/gateway/http/guards/host-check.ts';
+import { extractHostNames } from '../../src/gateway/http/guards/host-check.ts';
 import { publishedPorts } from '../../src/orchestrator/compose/ports.ts';
-import { doorTo } from '../../src/sdk/jobs/create-backend.ts';
-import { addressOf } from '../../src/transport/grpc/channel-options.ts';
+import { createBackend } from '../../src/sdk/jobs/create-backend.ts';
+import { toGrpcAddress } from '../../src/transport/grpc/channel-options.ts';
 import { readMemberChange, writeMemberChange } from '../../src/transport/wire/members.ts';
 
 const port = 7000;
@@ -49,14 +49,14 @@ for (const { input, host, url } of hosts) {
     t.is(hostOption().parseArg?.<string>(input, ''), host);
     t.is(serverSettings('missing/config.json', { NET_IFACE: input }).ownHost, host);
     t.like(publishedPorts.parse([`${input}:8080:80`]), [{ host_ip: host }]);
-    t.is(addressOf({ host: input, port }), formatAddress({ host, port }));
+    t.is(toGrpcAddress({ host: input, port }), formatAddress({ host, port }));
   });
 
   test(`every address setting accepts ${input} with a port and as a URL`, t => {
     for (const address of [`${input}:${port}`, `http://${input}:${port}/`]) {
       t.deepEqual(parseNode(address), { host, port });
       t.like(parseXml(1, address).own, { host, port });
-      t.like(doorTo(address).address, { url });
+      t.like(createBackend(address).address, { url });
       // Releases up to 0.3 cannot parse brackets in the stored form.
       const stored = `${host}:${port}`;
       t.is(writeMemberChange({ type: 'put', id: 'n0' as NodeId, address }).putAddress, stored);
@@ -75,7 +75,7 @@ test('an address without a host means localhost', t => {
 test('malformed addresses and hosts are rejected', t => {
   const ports = ['a', '::1', '[::1]', 'a:0', 'a:65536', 'a:1e3', 'a:0x50', 'a:1:2'];
   for (const text of [...ports, '', '[a]:1', '[::1:1', 'a b:1', 'ftp://a:1', 'http://u@a:1']) {
-    t.truthy(problemOfAddress(text), text);
+    t.truthy(findAddressError(text), text);
     t.is(parseGatewayUrl(text), undefined, text);
     t.is(parseNode(text), 'nodes.n0', text);
   }
@@ -93,7 +93,10 @@ test('different spellings of one address are recognised', t => {
 });
 
 test('allowed hosts may be addresses or URLs', t => {
-  t.deepEqual(namesIn(['a.test:80', 'https://b.test', '[::1]', '*']), ['a.test', 'b.test']);
+  t.deepEqual(extractHostNames(['a.test:80', 'https://b.test', '[::1]', '*']), [
+    'a.test',
+    'b.test',
+  ]);
 });
 
 test('importing XML files replaces a wildcard listener with the address that peers use', t => {

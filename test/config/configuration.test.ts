@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { parseConfiguration } from '../../src/config/cluster-configuration.ts';
 import { loadConfiguration } from '../../src/config/load-configuration.ts';
-import { checkOddFile, oddFiles } from './odd-files.ts';
+import { checkFlawedFile, flawedFiles } from './odd-files.ts';
 
 const node = { host: 'localhost', port: 50_051 };
 
@@ -19,7 +19,7 @@ test('the bundled configuration is valid, and only `nodes` is required', t => {
   });
 });
 
-const wrong: readonly (readonly [string, unknown, string, RegExp])[] = [
+const invalidCases: readonly (readonly [string, unknown, string, RegExp])[] = [
   ['a non-object document', 7, '', /expected an object/],
   ['a missing server list', {}, 'nodes', /expected an object of servers/],
   ['an empty server list', { nodes: {} }, 'nodes', /at least one server/],
@@ -65,8 +65,8 @@ const wrong: readonly (readonly [string, unknown, string, RegExp])[] = [
     /at least 3 heartbeats/,
   ],
 ];
-for (const [what, value, field, problem] of wrong) {
-  test(`parseConfiguration rejects ${what} and names the field`, t => {
+for (const [title, value, field, problem] of invalidCases) {
+  test(`parseConfiguration rejects ${title} and names the field`, t => {
     const parsed = parseConfiguration(value);
     if (parsed.type === 'valid') t.fail('the invalid configuration was accepted');
     else {
@@ -91,8 +91,8 @@ test('loadConfiguration warns about a wrong num_nodes and rejects a malformed or
   });
 });
 
-for (const file of oddFiles) {
-  test(`loadConfiguration reports ${file.what}`, t => {
-    t.is(checkOddFile(file), undefined);
+for (const file of flawedFiles) {
+  test(`loadConfiguration reports ${file.title}`, t => {
+    t.is(checkFlawedFile(file), undefined);
   });
 }

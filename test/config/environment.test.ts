@@ -8,39 +8,43 @@ import { loadConfiguration } from '../../src/config/load-configuration.ts';
 const node = (port: number, host = 'localhost') => ({ host, port });
 
 /** Writes a configuration and a `.env` file next to it. Returns the configuration's path. */
-function fileBeside(t: ExecutionContext, written: string | Buffer, fields: object = {}): string {
+function writeConfig(
+  t: ExecutionContext,
+  envContent: string | Buffer,
+  fields: object = {},
+): string {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-env-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const path = join(folder, 'cluster-configuration.json');
   const nodes = { n0: node(1000), n1: node(2000), n2: node(3000, 'elsewhere') };
   writeFileSync(path, JSON.stringify({ nodes, ...fields }));
-  writeFileSync(join(folder, '.env'), written);
+  writeFileSync(join(folder, '.env'), envContent);
   return path;
 }
 
 test('the environment overrides .env, which overrides the configuration file', t => {
   const workloads = { allow: { commands: ['sleep'] }, gatewayPort: 7000 };
-  const path = fileBeside(t, 'RPC_PORT=4000\nGATEWAY_PORT=\nCOLOUR=blue\n', { workloads });
-  const portsOf = (environment: NodeJS.Dict<string>): readonly (number | undefined)[] => {
-    const { nodes, workloads: said } = loadConfiguration(path, environment);
-    return [...Object.values(nodes).map(({ port }) => port), said?.gatewayPort];
+  const path = writeConfig(t, 'RPC_PORT=4000\nGATEWAY_PORT=\nCOLOUR=blue\n', { workloads });
+  const loadPorts = (environment: NodeJS.Dict<string>): readonly (number | undefined)[] => {
+    const { nodes, workloads: loaded } = loadConfiguration(path, environment);
+    return [...Object.values(nodes).map(({ port }) => port), loaded?.gatewayPort];
   };
-  t.deepEqual(portsOf({}), [4000, 4001, 4000, 7000], 'servers on one host get consecutive ports');
-  t.deepEqual(portsOf({ RPC_PORT: '5000' }), [5000, 5001, 5000, 7000]);
-  t.deepEqual(portsOf({ RPC_PORT: '', GATEWAY_PORT: '6000' }), [4000, 4001, 4000, 6000]);
+  t.deepEqual(loadPorts({}), [4000, 4001, 4000, 7000], 'servers on one host get consecutive ports');
+  t.deepEqual(loadPorts({ RPC_PORT: '5000' }), [5000, 5001, 5000, 7000]);
+  t.deepEqual(loadPorts({ RPC_PORT: '', GATEWAY_PORT: '6000' }), [4000, 4001, 4000, 6000]);
 });
 
 test('GATEWAY_PORT enables services without allowing any command', t => {
-  const path = fileBeside(t, '');
+  const path = writeConfig(t, '');
   t.is(loadConfiguration(path, {}).workloads, undefined);
   const { workloads } = loadConfiguration(path, { GATEWAY_PORT: '9093' });
   t.like(workloads, { gatewayPort: 9093, allow: { commands: [] } });
-  const toPlay = loadConfiguration(path, { GOSSIP_RAFT_WORKLOADS: '1' }).workloads;
-  t.is(toPlay?.allow.commands[0], 'node');
+  const demo = loadConfiguration(path, { GOSSIP_RAFT_WORKLOADS: '1' }).workloads;
+  t.is(demo?.allow.commands[0], 'node');
 });
 
 test('server settings are read from .env, with paths relative to the configuration file', t => {
-  const path = fileBeside(t, 'LOG_PATH=log/\nNET_IFACE=10.0.0.7\nTIME=1\nDEBUG=0\n');
+  const path = writeConfig(t, 'LOG_PATH=log/\nNET_IFACE=10.0.0.7\nTIME=1\nDEBUG=0\n');
   t.deepEqual(serverSettings(path, { DEBUG: 'true' }), {
     logPath: join(path, '..', 'log/'),
     ownHost: '10.0.0.7',
@@ -52,7 +56,7 @@ test('server settings are read from .env, with paths relative to the configurati
 });
 
 test('the error for an invalid variable names its source and the expected value', t => {
-  const path = fileBeside(t, 'RPC_PORT=70000\nTIME=yes\n');
+  const path = writeConfig(t, 'RPC_PORT=70000\nTIME=yes\n');
   t.throws(() => loadConfiguration(path, {}), {
     name: 'StartupError',
     message: /\.env: RPC_PORT is "70000", expected a port from 1 to 65535; correct it$/,
@@ -79,10 +83,10 @@ test('.env settings apply regardless of byte order mark, spacing, comments and l
     'A="C:\\a\\"\nTIME="1"',
     Buffer.from('# grün\nTIME=1', 'latin1'),
   ]) {
-    t.true(serverSettings(fileBeside(t, content), {}).hasTimes, JSON.stringify(content));
+    t.true(serverSettings(writeConfig(t, content), {}).hasTimes, JSON.stringify(content));
   }
-  t.true(serverSettings(fileBeside(t, 'DEBUG=TRUE'), {}).isDebug);
-  t.is(serverSettings(fileBeside(t, 'LOG_PATH="/café #1"'), {}).logPath, '/café #1');
+  t.true(serverSettings(writeConfig(t, 'DEBUG=TRUE'), {}).isDebug);
+  t.is(serverSettings(writeConfig(t, 'LOG_PATH="/café #1"'), {}).logPath, '/café #1');
 });
 
 test('a .env file that cannot be parsed is refused with its line or encoding', t => {
@@ -92,13 +96,13 @@ test('a .env file that cannot be parsed is refused with its line or encoding', t
     [Buffer.from('\ufeffTIME=1', 'utf16le'), /\.env is UTF-16/],
     [Buffer.from('LOG_PATH=grün', 'latin1'), /\.env: LOG_PATH is not valid UTF-8/],
   ] as const) {
-    t.throws(() => serverSettings(fileBeside(t, content), {}), { name: 'StartupError', message });
+    t.throws(() => serverSettings(writeConfig(t, content), {}), { name: 'StartupError', message });
   }
 });
 
 test('.env lines that only look like settings produce a warning', t => {
   const warnings = (content: string) =>
-    loadConfiguration(fileBeside(t, content), {}).warnings.join();
+    loadConfiguration(writeConfig(t, content), {}).warnings.join();
   t.regex(warnings('RPC_PROT=1'), /did you mean RPC_PORT/);
   t.regex(warnings('time=1'), /did you mean TIME/);
   t.regex(warnings('DEBUG=yes'), /DEBUG is ignored/);
@@ -107,7 +111,7 @@ test('.env lines that only look like settings produce a warning', t => {
 });
 
 test('a directory named .env is ignored', t => {
-  const path = fileBeside(t, '');
+  const path = writeConfig(t, '');
   rmSync(join(path, '../.env'));
   mkdirSync(join(path, '../.env'));
   t.false(serverSettings(path, {}).hasTimes);

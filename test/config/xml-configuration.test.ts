@@ -6,11 +6,11 @@ type Fields = Readonly<Record<string, string | undefined>>;
 
 const peer = (id: number, address = `localhost:${8080 + id}`): string =>
   `<ID>${id}</ID><Address>${address}</Address>`;
-const peersOf = (...peers: readonly string[]): string =>
-  `<Peers>${peers.map(one => `<Peer>${one}</Peer>`).join('')}</Peers>`;
+const peersXml = (...peers: readonly string[]): string =>
+  `<Peers>${peers.map(content => `<Peer>${content}</Peer>`).join('')}</Peers>`;
 
 /** Builds the XML file of server 1 with overrides. An undefined value omits the element. */
-function fileOf({ Peers = peersOf(peer(2), peer(3)), ...changes }: Fields = {}): string {
+function buildXml({ Peers = peersXml(peer(2), peer(3)), ...changes }: Fields = {}): string {
   const elements: Fields = {
     MyID: '1',
     ElectionTimeout: '1000000000',
@@ -27,10 +27,10 @@ function fileOf({ Peers = peersOf(peer(2), peer(3)), ...changes }: Fields = {}):
 
 const read = (text: string, file = 'config1.xml') => readXmlConfiguration(file, text);
 const joined = (...texts: readonly string[]) =>
-  joinXmlConfigurations(texts.map((text, place) => read(text, `config${place + 1}.xml`)));
+  joinXmlConfigurations(texts.map((text, index) => read(text, `config${index + 1}.xml`)));
 
 test('a single XML file yields all servers and the timing', t => {
-  t.deepEqual(joined(fileOf()), {
+  t.deepEqual(joined(buildXml()), {
     nodes: {
       n1: { host: 'localhost', port: 8081 },
       n2: { host: 'localhost', port: 8082 },
@@ -42,46 +42,46 @@ test('a single XML file yields all servers and the timing', t => {
 
 test('XML peers may be nested or repeated elements, and the list may be empty', t => {
   const each = `<Peers>${peer(2)}</Peers><Peers>${peer(3)}</Peers>`;
-  t.deepEqual(joined(fileOf({ Peers: each })), joined(fileOf()));
-  t.deepEqual(Object.keys(joined(fileOf({ Peers: peersOf(peer(2)) })).nodes), ['n1', 'n2']);
-  t.deepEqual(Object.keys(joined(fileOf({ Peers: '<Peers/>' })).nodes), ['n1']);
+  t.deepEqual(joined(buildXml({ Peers: each })), joined(buildXml()));
+  t.deepEqual(Object.keys(joined(buildXml({ Peers: peersXml(peer(2)) })).nodes), ['n1', 'n2']);
+  t.deepEqual(Object.keys(joined(buildXml({ Peers: '<Peers/>' })).nodes), ['n1']);
   // A server may list itself as a peer.
-  t.deepEqual(joined(fileOf({ Peers: peersOf(peer(1), peer(2), peer(3)) })), joined(fileOf()));
+  t.deepEqual(joined(buildXml({ Peers: peersXml(peer(1), peer(2), peer(3)) })), joined(buildXml()));
 });
 
 test('the XML files of all servers merge into one configuration', t => {
-  const second = { MyID: '2', ListenerAddress: ':8082', Peers: peersOf(peer(1), peer(3)) };
-  const third = { MyID: '3', ListenerAddress: ':8083', Peers: peersOf(peer(1), peer(2)) };
-  t.deepEqual(joined(fileOf(), fileOf(second), fileOf(third)), joined(fileOf()));
+  const second = { MyID: '2', ListenerAddress: ':8082', Peers: peersXml(peer(1), peer(3)) };
+  const third = { MyID: '3', ListenerAddress: ':8083', Peers: peersXml(peer(1), peer(2)) };
+  t.deepEqual(joined(buildXml(), buildXml(second), buildXml(third)), joined(buildXml()));
 });
 
-const wrong: readonly (readonly [text: string, message: RegExp])[] = [
+const invalidCases: readonly (readonly [text: string, message: RegExp])[] = [
   ['<ClusterConfig><MyID>1</ClusterConfig>', /config1\.xml is not XML \(line 1, column 23/],
   ['<Other/>', /ClusterConfig is missing/],
-  [fileOf({ MyID: undefined }), /element MyID: it is missing/],
-  [fileOf({ MyID: '1</MyID><MyID>2' }), /element MyID: it appears more than once/],
-  [fileOf({ MyID: '../x' }), /element MyID: "\.\.\/x", expected a name/],
-  [fileOf({ ListenerAddress: 'localhost' }), /element ListenerAddress: expected an address/],
-  [fileOf({ ElectionTimeout: '1s' }), /element ElectionTimeout: "1s", expected nanoseconds/],
-  [fileOf({ CommitTimeout: '0' }), /element CommitTimeout: "0", expected nanoseconds/],
-  [fileOf({ HeartbeatTimeout: '1000000000' }), /HeartbeatTimeout: 1000 ms, expected less/],
+  [buildXml({ MyID: undefined }), /element MyID: it is missing/],
+  [buildXml({ MyID: '1</MyID><MyID>2' }), /element MyID: it appears more than once/],
+  [buildXml({ MyID: '../x' }), /element MyID: "\.\.\/x", expected a name/],
+  [buildXml({ ListenerAddress: 'localhost' }), /element ListenerAddress: expected an address/],
+  [buildXml({ ElectionTimeout: '1s' }), /element ElectionTimeout: "1s", expected nanoseconds/],
+  [buildXml({ CommitTimeout: '0' }), /element CommitTimeout: "0", expected nanoseconds/],
+  [buildXml({ HeartbeatTimeout: '1000000000' }), /HeartbeatTimeout: 1000 ms, expected less/],
   [
-    fileOf({ Peers: peersOf(peer(2), peer(2, 'x:1')) }),
+    buildXml({ Peers: peersXml(peer(2), peer(2, 'x:1')) }),
     /element Peers: the ID n2 appears more than once/,
   ],
-  [fileOf({ Peers: '<Peers><Peer>2</Peer></Peers>' }), /element Peer: expected an ID and/],
-  [fileOf({ Peers: peersOf('<ID>2</ID>') }), /element Address: it is missing/],
+  [buildXml({ Peers: '<Peers><Peer>2</Peer></Peers>' }), /element Peer: expected an ID and/],
+  [buildXml({ Peers: peersXml('<ID>2</ID>') }), /element Address: it is missing/],
 ];
 
 test('errors in an XML configuration name the file and the element', t => {
-  for (const [text, message] of wrong)
+  for (const [text, message] of invalidCases)
     t.throws(() => read(text), { instanceOf: StartupError, message });
 });
 
 test('conflicting XML files are rejected', t => {
   const second = (changes: Fields = {}): string =>
-    fileOf({ MyID: '2', ListenerAddress: ':8082', Peers: peersOf(peer(1)), ...changes });
-  const both: readonly (readonly [first: Fields, second: Fields, message: RegExp])[] = [
+    buildXml({ MyID: '2', ListenerAddress: ':8082', Peers: peersXml(peer(1)), ...changes });
+  const conflicts: readonly (readonly [first: Fields, second: Fields, message: RegExp])[] = [
     [
       {},
       { MyID: '1', Peers: '<Peers/>' },
@@ -90,22 +90,25 @@ test('conflicting XML files are rejected', t => {
     [{}, {}, /config1\.xml: the element Peers: no file was given for n3/],
     [{}, { ElectionTimeout: '2000000000' }, /config2\.xml: the element ElectionTimeout: 2000 ms/],
     [
-      { Peers: peersOf(peer(2, 'elsewhere:1')) },
+      { Peers: peersXml(peer(2, 'elsewhere:1')) },
       {},
       /config1\.xml: the element Peers: n2 is at elsewhere:1 here but at localhost:8082/,
     ],
   ];
-  for (const [first, other, message] of both) {
-    t.throws(() => joined(fileOf(first), second(other)), { instanceOf: StartupError, message });
+  for (const [first, other, message] of conflicts) {
+    t.throws(() => joined(buildXml(first), second(other)), { instanceOf: StartupError, message });
   }
 });
 
 test('a peer may use PeerID and PeerAddress, inside or outside of Peers', t => {
   const second = '<PeerID>2</PeerID><PeerAddress>localhost:8082</PeerAddress>';
-  for (const Peers of [peersOf(second, peer(3)), `<Peer>${second}</Peer><Peer>${peer(3)}</Peer>`]) {
-    t.deepEqual(joined(fileOf({ Peers })), joined(fileOf()));
+  for (const Peers of [
+    peersXml(second, peer(3)),
+    `<Peer>${second}</Peer><Peer>${peer(3)}</Peer>`,
+  ]) {
+    t.deepEqual(joined(buildXml({ Peers })), joined(buildXml()));
   }
-  t.throws(() => read(fileOf({ Peers: peersOf(second + peer(3)) })), { message: /not both/ });
+  t.throws(() => read(buildXml({ Peers: peersXml(second + peer(3)) })), { message: /not both/ });
 });
 
 test('a misspelled peer list is refused instead of shrinking the cluster', t => {
@@ -114,7 +117,10 @@ test('a misspelled peer list is refused instead of shrinking the cluster', t => 
     `<Peers><Peer>${peer(2)}</Peer><peer>${peer(3)}</peer></Peers>`,
     '<Peers>localhost:8082</Peers>',
   ]) {
-    t.throws(() => read(fileOf({ Peers })), { instanceOf: StartupError, message: /expected Peer/ });
+    t.throws(() => read(buildXml({ Peers })), {
+      instanceOf: StartupError,
+      message: /expected Peer/,
+    });
   }
-  t.regex(read(fileOf({ Colour: 'blue' })).warnings.join(), /unknown element Colour is ignored/);
+  t.regex(read(buildXml({ Colour: 'blue' })).warnings.join(), /unknown element Colour is ignored/);
 });

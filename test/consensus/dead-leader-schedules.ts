@@ -7,21 +7,21 @@ import type {
   Position,
   Term,
 } from '../../src/consensus/state/types.ts';
-import { type Demand, unmetOf } from './demand.ts';
+import { findFailedScenarios, type Scenario } from './demand.ts';
 import {
   at,
-  directoryOf,
+  directoryIdFor,
   fact,
-  happen,
-  hear,
+  fireElectionTimer,
   makeLeader,
-  messageOf,
-  missLeader,
-  news,
+  makeMessage,
+  nextFact,
   nodeId,
   ofType,
   persistAll,
+  receiveFacts,
   replica,
+  stepAt,
   threeServers,
   timings,
 } from './fixtures.ts';
@@ -35,10 +35,10 @@ import {
 const delayMs = 2;
 const refusedAtMs = 1050;
 
-const configOf = (ids: readonly NodeId[]): Config => ({
+const makeConfig = (ids: readonly NodeId[]): Config => ({
   ...threeServers,
   members: ids.map(id => ({
-    ...{ id, address: `${id}:1`, directoryId: directoryOf(id) },
+    ...{ id, address: `${id}:1`, directoryId: directoryIdFor(id) },
     ...{ hasMoved: false, isVoter: true, isLeaving: false },
   })),
 });
@@ -49,35 +49,35 @@ type Link = (from: NodeId, to: NodeId) => boolean;
 class Followers {
   readonly all = new Map<NodeId, Replica>();
   readonly leader: NodeId;
-  readonly told: string[] = [];
+  readonly eventTypes: string[] = [];
   readonly #waiting: { readonly atMs: number; readonly to: NodeId; readonly event: Event }[] = [];
-  readonly #isHeard: Link;
+  readonly #canDeliver: Link;
   #round = 0;
 
-  constructor(count: number, isHeard: Link = () => true) {
-    this.#isHeard = isHeard;
-    const ids = Array.from({ length: count }, (_, place) => nodeId(`n${place}`));
-    const config = configOf(ids);
+  constructor(count: number, canDeliver: Link = () => true) {
+    this.#canDeliver = canDeliver;
+    const ids = Array.from({ length: count }, (_, index) => nodeId(`n${index}`));
+    const config = makeConfig(ids);
     this.leader = ids.at(-1) as NodeId;
     for (const id of ids.slice(0, -1)) this.all.set(id, replica({ id, terms: [1], config }));
   }
 
   /** Delivers a new leader round to the given followers, at slightly different times. */
-  startRound(nowMs: number, hearers: readonly NodeId[] = [...this.all.keys()]): void {
+  startRound(nowMs: number, receivers: readonly NodeId[] = [...this.all.keys()]): void {
     this.#round += 1;
     const { leader } = this;
     const seen = { term: 1 as Term, round: this.#round };
     const own = { role: 'leader', leader, seen, durable: at(1, 1), term: 1 } as const;
-    for (const [place, to] of hearers.entries()) {
+    for (const [index, to] of receivers.entries()) {
       const body = { type: 'heartbeat', probeMs: 0 } as const;
       const envelope = {
         ...{ clusterId: threeServers.clusterId, clusterName: 'test', from: leader, to },
-        ...{ fromDirectoryId: directoryOf(leader), term: 1 as Term, digest: undefined },
+        ...{ fromDirectoryId: directoryIdFor(leader), term: 1 as Term, digest: undefined },
         ...{ config: undefined },
         facts: [{ fact: fact(leader, { ...own, sequence: this.#round }), ageMs: 0 }],
       };
       const event = { type: 'message', message: { envelope, body } } as const;
-      this.#waiting.push({ atMs: nowMs + place / 2, to, event });
+      this.#waiting.push({ atMs: nowMs + index / 2, to, event });
     }
   }
 
@@ -90,33 +90,33 @@ class Followers {
     for (let nowMs = 1000; nowMs < endMs; nowMs += 0.5) {
       for (const [id, server] of this.all) {
         const due = this.#waiting.filter(({ atMs, to }) => atMs <= nowMs && to === id);
-        for (const one of due) this.#waiting.splice(this.#waiting.indexOf(one), 1);
+        for (const item of due) this.#waiting.splice(this.#waiting.indexOf(item), 1);
         const isTick = nowMs >= Math.min(server.heartbeatDeadline, server.election.deadline);
         const events: Event[] = due.map(({ event }) => event);
         if (isTick) events.push({ type: 'tick' });
-        for (const event of events) this.#carry(happen(server, nowMs, event), nowMs);
+        for (const event of events) this.#runEffects(stepAt(server, nowMs, event), nowMs);
       }
     }
     return this;
   }
 
   countOf(type: string): number {
-    return this.told.filter(one => one === type).length;
+    return this.eventTypes.filter(item => item === type).length;
   }
 
-  #carry(effects: readonly Effect[], nowMs: number): void {
-    for (const { event } of ofType(effects, 'tell')) this.told.push(event.type);
+  #runEffects(effects: readonly Effect[], nowMs: number): void {
+    for (const { event } of ofType(effects, 'tell')) this.eventTypes.push(event.type);
     for (const { message } of ofType(effects, 'send')) {
       const { to } = message.envelope;
-      if (!this.all.has(to) || !this.#isHeard(message.envelope.from, to)) continue;
+      if (!this.all.has(to) || !this.#canDeliver(message.envelope.from, to)) continue;
       this.#waiting.push({ atMs: nowMs + delayMs, to, event: { type: 'message', message } });
     }
   }
 }
 
 /** All followers see a round at 1000 ms, then the leader refuses their connections. */
-function refusedByAll(count: number, isHeard?: Link): Followers {
-  const followers = new Followers(count, isHeard);
+function refusedByAll(count: number, canDeliver?: Link): Followers {
+  const followers = new Followers(count, canDeliver);
   followers.startRound(1000);
   followers.refuse(refusedAtMs);
   return followers;
@@ -132,21 +132,21 @@ function silentToAll(count: number): Followers {
 const silenceEndsMs = 1000 + timings.electionTimeoutMs;
 
 /** A chain topology, in which each server reaches only its neighbours. */
-const chainOf =
+const chainTopology =
   (...names: readonly string[]): Link =>
   (from, to) =>
     [from, to].every(name => names.includes(name)) &&
     Math.abs(names.indexOf(from) - names.indexOf(to)) === 1;
 
-export const deadLeaderSchedules: readonly Demand[] = [
+export const failoverScenarios: readonly Scenario[] = [
   ...[3, 5, 7].map(count => ({
     title: `${count} servers replace a silent leader in one election, right after the timeout`,
     holds: () => {
       const followers = silentToAll(count).runUntil(silenceEndsMs);
       const isEarly = followers.countOf('preVoteStarted') > 0;
-      const hasNew = followers.runUntil(silenceEndsMs + 50).countOf('electionWon') === 1;
-      const countOfTerms = followers.runUntil(silenceEndsMs + 500).countOf('electionStarted');
-      return !isEarly && hasNew && countOfTerms === 1;
+      const hasNewLeader = followers.runUntil(silenceEndsMs + 50).countOf('electionWon') === 1;
+      const electionCount = followers.runUntil(silenceEndsMs + 500).countOf('electionStarted');
+      return !isEarly && hasNewLeader && electionCount === 1;
     },
   })),
   ...[3, 5, 7].map(count => ({
@@ -160,7 +160,7 @@ export const deadLeaderSchedules: readonly Demand[] = [
   {
     title: 'four of seven servers elect a leader when connected only as a chain',
     holds: () => {
-      const followers = refusedByAll(7, chainOf('n1', 'n4', 'n3', 'n5'));
+      const followers = refusedByAll(7, chainTopology('n1', 'n4', 'n3', 'n5'));
       return followers.runUntil(2500).countOf('electionWon') === 1;
     },
   },
@@ -168,12 +168,12 @@ export const deadLeaderSchedules: readonly Demand[] = [
     title: 'a pre-candidate with a quorum waits one heartbeat for a higher-ranked one to win',
     holds: () => {
       const server = replica({ terms: [1] });
-      missLeader(server, 3000);
-      const supported = { term: 1, support: nodeId('n0') } as const;
-      hear(server, 3001, news('n1', { term: 1, role: 'preCandidate', last: at(1, 2) }));
-      hear(server, 3002, news('n2', supported));
+      fireElectionTimer(server, 3000);
+      const preVote = { term: 1, support: nodeId('n0') } as const;
+      receiveFacts(server, 3001, nextFact('n1', { term: 1, role: 'preCandidate', last: at(1, 2) }));
+      receiveFacts(server, 3002, nextFact('n2', preVote));
       const hasWaited = server.role === 'preCandidate';
-      hear(server, 3002 + timings.heartbeatIntervalMs, news('n2', supported));
+      receiveFacts(server, 3002 + timings.heartbeatIntervalMs, nextFact('n2', preVote));
       return hasWaited && server.role === 'candidate';
     },
   },
@@ -181,21 +181,21 @@ export const deadLeaderSchedules: readonly Demand[] = [
     title: 'failed pre-votes of an isolated server do not change its pre-candidate ranking',
     holds: () => {
       const server = replica({ terms: [1] });
-      for (let nowMs = 3000; nowMs < 9000; nowMs += 100) missLeader(server, nowMs);
-      hear(server, 9000, news('n1', { term: 1, role: 'preCandidate', last: at(1, 1) }));
-      return server.election.support === 'n0';
+      for (let nowMs = 3000; nowMs < 9000; nowMs += 100) fireElectionTimer(server, nowMs);
+      receiveFacts(server, 9000, nextFact('n1', { term: 1, role: 'preCandidate', last: at(1, 1) }));
+      return server.election.preVote === 'n0';
     },
   },
   {
     title: 'a stale relayed pre-vote is not counted',
     holds: () => {
       const server = replica({ terms: [1] });
-      missLeader(server, 9000);
-      const supported = fact('n2', { term: 1, support: nodeId('n0') });
-      const message = messageOf({ type: 'heartbeat', probeMs: 0 }, [news('n1', { term: 1 })]);
-      const facts = [...message.envelope.facts, { fact: supported, ageMs: 5000 }];
+      fireElectionTimer(server, 9000);
+      const preVote = fact('n2', { term: 1, support: nodeId('n0') });
+      const message = makeMessage({ type: 'heartbeat', probeMs: 0 }, [nextFact('n1', { term: 1 })]);
+      const facts = [...message.envelope.facts, { fact: preVote, ageMs: 5000 }];
       const envelope = { ...message.envelope, facts };
-      happen(server, 9001, { type: 'message', message: { ...message, envelope } });
+      stepAt(server, 9001, { type: 'message', message: { ...message, envelope } });
       return server.role === 'preCandidate';
     },
   },
@@ -233,9 +233,13 @@ export const deadLeaderSchedules: readonly Demand[] = [
     holds: () => {
       const server = replica({ terms: [1] });
       const seen = { term: 1 as Term, round: 1 };
-      hear(server, 1000, fact('n1', { term: 1, role: 'leader', leader: nodeId('n1'), seen }));
+      receiveFacts(
+        server,
+        1000,
+        fact('n1', { term: 1, role: 'leader', leader: nodeId('n1'), seen }),
+      );
       const { deadline } = server.election;
-      happen(server, refusedAtMs, { type: 'connectionRefused', peer: nodeId('n2') });
+      stepAt(server, refusedAtMs, { type: 'connectionRefused', peer: nodeId('n2') });
       return server.election.deadline === deadline;
     },
   },
@@ -245,40 +249,40 @@ export const deadLeaderSchedules: readonly Demand[] = [
       const server = replica({ terms: [1] });
       const seen = { term: 1 as Term, round: 1 };
       const leader = { term: 1, leader: nodeId('n1'), seen } as const;
-      hear(server, 1000, fact('n1', { ...leader, role: 'leader' }));
-      hear(server, 1001, fact('n1', { ...leader, leader: undefined, sequence: 2 }));
+      receiveFacts(server, 1000, fact('n1', { ...leader, role: 'leader' }));
+      receiveFacts(server, 1001, fact('n1', { ...leader, leader: undefined, sequence: 2 }));
       return server.election.deadline === 1000 + 2 * timings.heartbeatIntervalMs;
     },
   },
   {
     title: 'a leader whose replication stalls steps down and delays its next campaign',
     holds: () => {
-      const { server, endedAtMs } = leadInVain({});
-      const isBack = happen(server, endedAtMs + 1500, { type: 'tick' }) && server.role;
-      return endedAtMs > 2500 && endedAtMs < 3000 && isBack === 'follower';
+      const { server, endedAtMs } = runStalledLeader({});
+      const laterRole = stepAt(server, endedAtMs + 1500, { type: 'tick' }) && server.role;
+      return endedAtMs > 2500 && endedAtMs < 3000 && laterRole === 'follower';
     },
   },
   {
     title: 'a stalled leader steps down sooner when round trips are short',
     holds: () =>
-      leadInVain({ roundTripMs: 5 }).endedAtMs <= 2400 &&
-      leadInVain({ roundTripMs: 300 }).endedAtMs === leadInVain({}).endedAtMs,
+      runStalledLeader({ roundTripMs: 5 }).endedAtMs <= 2400 &&
+      runStalledLeader({ roundTripMs: 300 }).endedAtMs === runStalledLeader({}).endedAtMs,
   },
   {
     title: 'a stalled leader does not step down while a follower is catching up',
-    holds: () => leadInVain({ isCatchingUp: true }).server.role === 'leader',
+    holds: () => runStalledLeader({ isCatchingUp: true }).server.role === 'leader',
   },
   {
     title: 'a stalled leader does not step down while its followers need a snapshot',
-    holds: () => leadInVain({ base: at(1, 40) }).server.role === 'leader',
+    holds: () => runStalledLeader({ base: at(1, 40) }).server.role === 'leader',
   },
   {
     title: 'a stalled leader does not step down if the other voters have no quorum',
-    holds: () => leadInVain({ others: ['n1'] }).server.role === 'leader',
+    holds: () => runStalledLeader({ others: ['n1'] }).server.role === 'leader',
   },
   {
     title: 'a stalled leader does not step down while a large entry may be in flight',
-    holds: () => leadInVain({ bytes: 1_000_000 }).server.role === 'leader',
+    holds: () => runStalledLeader({ bytes: 1_000_000 }).server.role === 'leader',
   },
 ];
 
@@ -286,7 +290,7 @@ export const deadLeaderSchedules: readonly Demand[] = [
  * Runs n0 as a leader whose rounds are acknowledged but whose entries are not, from 1000 ms until
  * it steps down or 6000 ms.
  */
-function leadInVain({
+function runStalledLeader({
   others = ['n1', 'n2'],
   isCatchingUp = false,
   bytes = 10,
@@ -299,22 +303,26 @@ function leadInVain({
   const server = replica({ terms: [1], base });
   makeLeader(server, 1000);
   const { term } = server;
-  const hold = (id: string, nowMs: number, durable: Position): void => {
+  const acknowledge = (id: string, nowMs: number, durable: Position): void => {
     const seen = { term, round: server.leadership?.round ?? 0 };
-    hear(server, nowMs, fact(id, { term, sequence: nowMs, leader: nodeId('n0'), seen, durable }));
+    receiveFacts(
+      server,
+      nowMs,
+      fact(id, { term, sequence: nowMs, leader: nodeId('n0'), seen, durable }),
+    );
     const link = { roundTripMs, confirmedAt: nowMs - roundTripMs };
     if (Number.isFinite(roundTripMs)) Object.assign(server.peers.get(nodeId(id)) ?? {}, link);
   };
-  hold('n1', 1001, at(term, 2));
+  acknowledge('n1', 1001, at(term, 2));
   const proposals = [{ id: 1, payload: new Uint8Array(bytes) }];
-  happen(server, 1002, { type: 'propose', proposals, wallMs: 5 as never });
+  stepAt(server, 1002, { type: 'propose', proposals, wallMs: 5 as never });
   persistAll(server, 1003);
   for (let nowMs = 1100; nowMs <= 6000; nowMs += 100) {
-    happen(server, nowMs, { type: 'tick' });
+    stepAt(server, nowMs, { type: 'tick' });
     if (server.role !== 'leader') return { server, endedAtMs: nowMs };
-    for (const id of others) hold(id, nowMs, at(1, isCatchingUp ? nowMs / 100 : 1));
+    for (const id of others) acknowledge(id, nowMs, at(1, isCatchingUp ? nowMs / 100 : 1));
   }
   return { server, endedAtMs: 6000 };
 }
 
-export const checkDeadLeaders = (): string[] => unmetOf(deadLeaderSchedules);
+export const checkDeadLeaders = (): string[] => findFailedScenarios(failoverScenarios);

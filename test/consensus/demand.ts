@@ -1,5 +1,5 @@
 /** A named check that both the unit tests and the mutation runner use. */
-export type Demand = { readonly title: string; readonly holds: () => boolean };
+export type Scenario = { readonly title: string; readonly holds: () => boolean };
 
-export const unmetOf = (demands: readonly Demand[]): string[] =>
-  demands.filter(({ holds }) => !holds()).map(({ title }) => title);
+export const findFailedScenarios = (scenarios: readonly Scenario[]): string[] =>
+  scenarios.filter(({ holds }) => !holds()).map(({ title }) => title);

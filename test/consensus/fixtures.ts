@@ -1,4 +1,4 @@
-import { createReplica, nothingRemembered } from '../../src/consensus/create-replica.ts';
+import { createReplica, emptyMetadata } from '../../src/consensus/create-replica.ts';
 import type { Replica } from '../../src/consensus/state/replica.ts';
 import type {
   ClusterId,
@@ -17,8 +17,8 @@ import type {
   MonotonicMs,
   NodeId,
   Position,
-  Remembered,
-  RequestAnswer,
+  ReplicaMetadata,
+  RequestResult,
   Term,
   Timings,
   WallMs,
@@ -26,8 +26,8 @@ import type {
 import { step } from '../../src/consensus/step.ts';
 
 export const nodeId = (id: string): NodeId => id as NodeId;
-export const moment = (ms: number): MonotonicMs => ms as MonotonicMs;
-export const directoryOf = (id: string): DirectoryId => `directory-${id}` as DirectoryId;
+export const monotonicMs = (ms: number): MonotonicMs => ms as MonotonicMs;
+export const directoryIdFor = (id: string): DirectoryId => `directory-${id}` as DirectoryId;
 export const at = (term: number, index: number): Position => ({
   term: term as Term,
   index: index as LogIndex,
@@ -58,7 +58,7 @@ export const threeServers: Config = {
     id: nodeId(id),
     address: `${id}:1`,
     hasMoved: false,
-    directoryId: directoryOf(id),
+    directoryId: directoryIdFor(id),
     isVoter: true,
     isLeaving: false,
   })),
@@ -67,9 +67,9 @@ export const threeServers: Config = {
 export const listedServers = threeServers.members.map(({ id, address }) => ({ id, address }));
 
 /** Creates entries with the given terms, starting at `firstIndex`. */
-export const entriesOf = (terms: readonly number[], firstIndex = 1, wallMs = 1): Entry[] =>
-  terms.map((term, place) => ({
-    index: (firstIndex + place) as LogIndex,
+export const makeEntries = (terms: readonly number[], firstIndex = 1, wallMs = 1): Entry[] =>
+  terms.map((term, offset) => ({
+    index: (firstIndex + offset) as LogIndex,
     term: term as Term,
     wallMs: wallMs as WallMs,
     kind: 'command',
@@ -90,7 +90,7 @@ export function replica(
     vote?: string;
     config?: Config;
     wallMs?: number;
-    remembered?: Partial<Remembered>;
+    remembered?: Partial<ReplicaMetadata>;
     /** The snapshot position after which the log starts. */
     base?: Position;
   } = {},
@@ -98,9 +98,9 @@ export function replica(
   const { id = nodeId('n0'), terms = [], base = at(0, 0) } = options;
   const firstIndex = base.index + 1;
   const runs: { term: Term; firstIndex: LogIndex }[] = [];
-  terms.forEach((term, place) => {
+  terms.forEach((term, offset) => {
     if (runs.at(-1)?.term !== term) {
-      runs.push({ term: term as Term, firstIndex: (firstIndex + place) as LogIndex });
+      runs.push({ term: term as Term, firstIndex: (firstIndex + offset) as LogIndex });
     }
   });
   return createReplica({
@@ -108,7 +108,7 @@ export function replica(
       clusterName: 'test',
       proposedClusterId: clusterId,
       id,
-      directoryId: directoryOf(id),
+      directoryId: directoryIdFor(id),
       incarnation: options.incarnation ?? 1,
       listedServers,
       membersHash: 'three',
@@ -119,9 +119,9 @@ export function replica(
       vote: options.vote === undefined ? undefined : nodeId(options.vote),
       config: options.config ?? threeServers,
       remembered: {
-        ...nothingRemembered,
+        ...emptyMetadata,
         leaseOwedMs: undefined,
-        knownBoots: ['n1', 'n2'].map(bootOfOther),
+        knownBoots: ['n1', 'n2'].map(makeKnownBoot),
         ...options.remembered,
       },
       applied: base,
@@ -129,20 +129,20 @@ export function replica(
         base,
         runs,
         lastIndex: (base.index + terms.length) as LogIndex,
-        tail: entriesOf(terms, firstIndex, options.wallMs),
+        tail: makeEntries(terms, firstIndex, options.wallMs),
       },
     },
     timings,
     limits,
     seed: 1,
-    now: moment(0),
+    now: monotonicMs(0),
   });
 }
 
 /** Returns a peer's known boot, with the default incarnation of test facts. */
-const bootOfOther = (id: string): KnownBoot => ({
+const makeKnownBoot = (id: string): KnownBoot => ({
   id: nodeId(id),
-  directoryId: directoryOf(id),
+  directoryId: directoryIdFor(id),
   incarnation: 1,
 });
 
@@ -154,7 +154,7 @@ export function fact(
   const term = (fields.term ?? 0) as Term;
   return {
     owner: nodeId(owner),
-    directoryId: directoryOf(owner),
+    directoryId: directoryIdFor(owner),
     incarnation: 1,
     sequence: 1,
     role: 'follower',
@@ -190,10 +190,10 @@ export function fact(
   };
 }
 
-export const fresh = (value: Fact, ageMs = 0): GossipEntry => ({ fact: value, ageMs });
+export const makeGossipEntry = (value: Fact, ageMs = 0): GossipEntry => ({ fact: value, ageMs });
 
 /** Creates a message from the owner of the first fact. */
-export function messageOf(
+export function makeMessage(
   body: MessageBody,
   facts: readonly Fact[],
   to: NodeId = nodeId('n0'),
@@ -208,7 +208,7 @@ export function messageOf(
       fromDirectoryId: own.directoryId,
       to,
       term: own.term,
-      facts: facts.map(value => fresh(value)),
+      facts: facts.map(value => makeGossipEntry(value)),
       digest: undefined,
       config: undefined,
     },
@@ -217,7 +217,7 @@ export function messageOf(
 }
 
 /** Delivers a heartbeat with the given facts, from the owner of the first. */
-export const hear = (server: Replica, nowMs: number, ...facts: readonly Fact[]): Effect[] =>
+export const receiveFacts = (server: Replica, nowMs: number, ...facts: readonly Fact[]): Effect[] =>
   receive(server, nowMs, { type: 'heartbeat', probeMs: 0 }, ...facts);
 
 export const receive = (
@@ -226,35 +226,35 @@ export const receive = (
   body: MessageBody,
   ...facts: readonly Fact[]
 ): Effect[] => {
-  const message = messageOf(body, facts, server.identity.id);
-  return step(server, { type: 'message', message }, moment(nowMs));
+  const message = makeMessage(body, facts, server.identity.id);
+  return step(server, { type: 'message', message }, monotonicMs(nowMs));
 };
 
-export const happen = (server: Replica, nowMs: number, event: Event): Effect[] =>
-  step(server, event, moment(nowMs));
+export const stepAt = (server: Replica, nowMs: number, event: Event): Effect[] =>
+  step(server, event, monotonicMs(nowMs));
 
 /** Fires the server's election timer. */
-export function missLeader(server: Replica, nowMs: number): Effect[] {
-  server.election.deadline = moment(nowMs);
-  server.heartbeatDeadline = moment(nowMs);
-  return happen(server, nowMs, { type: 'tick' });
+export function fireElectionTimer(server: Replica, nowMs: number): Effect[] {
+  server.election.deadline = monotonicMs(nowMs);
+  server.heartbeatDeadline = monotonicMs(nowMs);
+  return stepAt(server, nowMs, { type: 'tick' });
 }
 
 /** Elects n0 in the next term with n1's vote, and persists its no-op. */
 export function makeLeader(server: Replica, nowMs: number): void {
-  missLeader(server, nowMs);
+  fireElectionTimer(server, nowMs);
   const own = server.term;
-  hear(server, nowMs, fact('n1', { term: own, sequence: 100, support: nodeId('n0') }));
-  hear(server, nowMs, fact('n1', { term: own + 1, sequence: 101, vote: nodeId('n0') }));
+  receiveFacts(server, nowMs, fact('n1', { term: own, sequence: 100, support: nodeId('n0') }));
+  receiveFacts(server, nowMs, fact('n1', { term: own + 1, sequence: 101, vote: nodeId('n0') }));
   persistAll(server, nowMs);
 }
 
 /** Reports that the state machine has applied the entire log. */
 export const applyAll = (server: Replica, nowMs: number, commandLevel = 1): Effect[] =>
-  happen(server, nowMs, { type: 'applied', index: server.log.lastIndex, commandLevel });
+  stepAt(server, nowMs, { type: 'applied', index: server.log.lastIndex, commandLevel });
 
 export const persistAll = (server: Replica, nowMs: number): Effect[] =>
-  happen(server, nowMs, {
+  stepAt(server, nowMs, {
     type: 'persisted',
     logGeneration: server.log.generation,
     index: server.log.lastIndex,
@@ -267,46 +267,46 @@ export const ofType = <T extends Effect['type']>(
   effects.filter((effect): effect is Extract<Effect, { type: T }> => effect.type === type);
 
 /** Returns the responses to requests among the effects. */
-export const answersIn = (effects: readonly Effect[]): RequestAnswer[] =>
+export const getResponses = (effects: readonly Effect[]): RequestResult[] =>
   ofType(effects, 'answered').map(({ answer }) => answer);
 
 /** Returns the body and recipient of each message among the effects. */
-export const sent = (effects: readonly Effect[]): (MessageBody & { to: string })[] =>
+export const sentMessages = (effects: readonly Effect[]): (MessageBody & { to: string })[] =>
   ofType(effects, 'send').map(({ message }) => ({ ...message.body, to: message.envelope.to }));
 
 /** Returns the types of the emitted cluster events, in order. */
-export const told = (effects: readonly Effect[]): string[] =>
+export const emittedTypes = (effects: readonly Effect[]): string[] =>
   ofType(effects, 'tell').map(({ event }) => event.type);
 
 /** Merges the metadata that the effects persist. */
-export const rememberedIn = (effects: readonly Effect[]): Partial<Remembered> =>
+export const persistedMetadata = (effects: readonly Effect[]): Partial<ReplicaMetadata> =>
   Object.assign({}, ...ofType(effects, 'remember').map(({ what }) => what));
 
 /** Increases with every call to `nextFact`, so that each fact supersedes earlier ones. */
 let sequence = 1000;
-export const news = (owner: string, fields: Parameters<typeof fact>[1] = {}): Fact => {
+export const nextFact = (owner: string, fields: Parameters<typeof fact>[1] = {}): Fact => {
   sequence += 1;
   return fact(owner, { sequence, ...fields });
 };
 
 /** Fires the server's heartbeat timer. */
-export function beat(server: Replica, nowMs: number): Effect[] {
-  server.heartbeatDeadline = moment(nowMs);
-  return happen(server, nowMs, { type: 'tick' });
+export function fireHeartbeatTimer(server: Replica, nowMs: number): Effect[] {
+  server.heartbeatDeadline = monotonicMs(nowMs);
+  return stepAt(server, nowMs, { type: 'tick' });
 }
 
 /** A configuration of term 3 that excludes n0. */
-export const withoutUs: Config = {
+export const configWithoutN0: Config = {
   ...threeServers,
   id: { term: 3 as Term, version: 9 },
   members: threeServers.members.filter(({ id }) => id !== 'n0'),
 };
 
 /** Delivers a configuration from n1 to n0. */
-export function learn(server: Replica, nowMs: number, config: Config): Effect[] {
+export function receiveConfig(server: Replica, nowMs: number, config: Config): Effect[] {
   const body = { type: 'heartbeat', probeMs: 0 } as const;
   const { id } = config;
-  const message = messageOf(body, [news('n1', { term: id.term, configId: id })]);
+  const message = makeMessage(body, [nextFact('n1', { term: id.term, configId: id })]);
   const envelope = { ...message.envelope, config };
-  return happen(server, nowMs, { type: 'message', message: { ...message, envelope } });
+  return stepAt(server, nowMs, { type: 'message', message: { ...message, envelope } });
 }

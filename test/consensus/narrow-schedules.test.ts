@@ -1,14 +1,14 @@
 import test from 'ava';
-import { deadLeaderSchedules } from './dead-leader-schedules.ts';
-import { leaseSchedules } from './lease-schedules.ts';
-import { narrowSchedules } from './narrow-schedules.ts';
-import { sourceSchedules } from './source-schedules.ts';
+import { failoverScenarios } from './dead-leader-schedules.ts';
+import { leaseScenarios } from './lease-schedules.ts';
+import { safetyScenarios } from './narrow-schedules.ts';
+import { syncSourceScenarios } from './source-schedules.ts';
 
 for (const { title, holds } of [
-  ...deadLeaderSchedules,
-  ...leaseSchedules,
-  ...narrowSchedules,
-  ...sourceSchedules,
+  ...failoverScenarios,
+  ...leaseScenarios,
+  ...safetyScenarios,
+  ...syncSourceScenarios,
 ]) {
   test(title, t => t.true(holds()));
 }

@@ -1,26 +1,26 @@
 import { nextIncarnation } from '../../src/consensus/state/incarnation.ts';
-import { holds, lastPosition } from '../../src/consensus/state/log.ts';
+import { hasPosition, lastPosition } from '../../src/consensus/state/log.ts';
 import type { Replica } from '../../src/consensus/state/replica.ts';
 import type { Effect, Fact, Position, Term } from '../../src/consensus/state/types.ts';
-import { type Demand, unmetOf } from './demand.ts';
+import { findFailedScenarios, type Scenario } from './demand.ts';
 import {
   at,
-  entriesOf,
   fact,
-  happen,
-  hear,
+  fireElectionTimer,
+  makeEntries,
   makeLeader,
-  missLeader,
-  news,
+  nextFact,
   nodeId,
   ofType,
   persistAll,
+  persistedMetadata,
   receive,
-  rememberedIn,
+  receiveFacts,
   replica,
+  stepAt,
   timings,
 } from './fixtures.ts';
-import { memberSchedules } from './member-schedules.ts';
+import { membershipScenarios } from './member-schedules.ts';
 
 /*
  * Scripted scenarios for safety rules that matter only when several rare events coincide, which
@@ -31,7 +31,7 @@ import { memberSchedules } from './member-schedules.ts';
 function pullFromLeader(server: Replica, nowMs: number, term: number, last: Position): void {
   const leader = { term, role: 'leader', leader: nodeId('n1'), last } as const;
   const answer = { type: 'heartbeatReply', staleMs: undefined, upTo: at(0, 0) } as const;
-  receive(server, nowMs, { ...answer, probeMs: nowMs - 1 }, news('n1', leader));
+  receive(server, nowMs, { ...answer, probeMs: nowMs - 1 }, nextFact('n1', leader));
 }
 
 /** Delivers a batch from the leader n1 with entries of the given terms after `prev`. */
@@ -41,32 +41,36 @@ function deliver(
   prev: Position,
   terms: readonly number[],
 ): Effect[] {
-  const entries = entriesOf(terms, prev.index + 1);
+  const entries = makeEntries(terms, prev.index + 1);
   const term = terms.at(-1) ?? 0;
   const { pullId = 0 } = server.pulling.stream ?? {};
   const batch = { type: 'pullBatch', pullId, prev, entries, sourceLast: at(term, 99) } as const;
   const leader = { term, role: 'leader', leader: nodeId('n1') } as const;
-  return receive(server, nowMs, { ...batch, path: [nodeId('n1')] }, news('n1', leader));
+  return receive(server, nowMs, { ...batch, path: [nodeId('n1')] }, nextFact('n1', leader));
 }
 
 /** Elects n0 in term 2 with the given vote from n1, and persists its no-op. */
 function electedWith(vote: Parameters<typeof fact>[1]): Replica {
   const server = replica({ term: 1, remembered: { leaseOwedMs: 0 } });
-  missLeader(server, 2000);
-  hear(server, 2000, news('n1', { term: 1, support: nodeId('n0') }));
-  hear(server, 2000, news('n1', { term: 2, vote: nodeId('n0'), ...vote }));
+  fireElectionTimer(server, 2000);
+  receiveFacts(server, 2000, nextFact('n1', { term: 1, support: nodeId('n0') }));
+  receiveFacts(server, 2000, nextFact('n1', { term: 2, vote: nodeId('n0'), ...vote }));
   persistAll(server, 2001);
   return server;
 }
 
-const leases: readonly Demand[] = [
+const leases: readonly Scenario[] = [
   {
     title: 'a new leader commits nothing until the leases reported by its voters expire',
     holds: () => {
       const server = electedWith({ olderLeaseMs: 500 });
-      hear(server, 2010, news('n1', { term: 2, vote: nodeId('n0'), durable: at(2, 1) }));
+      receiveFacts(
+        server,
+        2010,
+        nextFact('n1', { term: 2, vote: nodeId('n0'), durable: at(2, 1) }),
+      );
       const isEarly = server.commit.index > 0;
-      happen(server, 2000 + 500 * 1.05, { type: 'tick' });
+      stepAt(server, 2000 + 500 * 1.05, { type: 'tick' });
       return server.role === 'leader' && !isEarly && server.commit.index === 1;
     },
   },
@@ -77,23 +81,31 @@ const leases: readonly Demand[] = [
       const before = replica({ term: 1, remembered: { leaseOwedMs: 0 } });
       const seen = { term: 1 as Term, round: 1 };
       const leader = { term: 1, role: 'leader', leader: nodeId('n1'), seen } as const;
-      const effects = hear(before, 100, news('n1', { ...leader, seenLeaseMs: longerMs }));
-      const again = replica({ term: 1, remembered: rememberedIn(effects) });
-      hear(again, 200, news('n2', { term: 2, role: 'candidate', last: at(9, 9) }));
-      const owedMs = again.facts.get(nodeId('n0'))?.fact.olderLeaseMs;
-      return again.vote === 'n2' && owedMs === longerMs - 200;
+      const effects = receiveFacts(
+        before,
+        100,
+        nextFact('n1', { ...leader, seenLeaseMs: longerMs }),
+      );
+      const restarted = replica({ term: 1, remembered: persistedMetadata(effects) });
+      receiveFacts(restarted, 200, nextFact('n2', { term: 2, role: 'candidate', last: at(9, 9) }));
+      const reportedLeaseMs = restarted.facts.get(nodeId('n0'))?.fact.olderLeaseMs;
+      return restarted.vote === 'n2' && reportedLeaseMs === longerMs - 200;
     },
   },
 ];
 
-const acknowledgements: readonly Demand[] = [
+const acknowledgements: readonly Scenario[] = [
   {
     title: 'an acknowledgement from a later term deposes the leader and commits nothing',
     holds: () => {
       const server = replica({ terms: [1] });
       makeLeader(server, 1000);
       // n1 holds our entry, but may since have elected a leader that does not.
-      hear(server, 1001, news('n1', { term: 3, durable: at(2, 2), vote: nodeId('n2') }));
+      receiveFacts(
+        server,
+        1001,
+        nextFact('n1', { term: 3, durable: at(2, 2), vote: nodeId('n2') }),
+      );
       return server.role === 'follower' && server.term === 3 && server.commit.index === 0;
     },
   },
@@ -107,11 +119,11 @@ const acknowledgements: readonly Demand[] = [
       // A new leader replaces the entry while its write is in flight.
       pullFromLeader(server, 30, 3, at(3, 3));
       deliver(server, 40, at(1, 1), [3, 3]);
-      const isCut = lastPosition(server.log).term === 3 && server.log.lastIndex === 3;
-      happen(server, 50, { type: 'persisted', logGeneration: generation, index: at(2, 3).index });
+      const isTruncated = lastPosition(server.log).term === 3 && server.log.lastIndex === 3;
+      stepAt(server, 50, { type: 'persisted', logGeneration: generation, index: at(2, 3).index });
       const isUntouched = server.durableIndex === 1;
       persistAll(server, 60);
-      return isCut && isUntouched && server.durableIndex === 3;
+      return isTruncated && isUntouched && server.durableIndex === 3;
     },
   },
   {
@@ -120,9 +132,9 @@ const acknowledgements: readonly Demand[] = [
       const server = replica({ terms: [1, 1, 1] });
       // The commit index advances during the snapshot transfer.
       server.pulling.fetchingFrom = nodeId('n1');
-      hear(server, 10, news('n1', { term: 1, commit: at(1, 3) }));
-      happen(server, 20, { type: 'snapshotFetched', position: at(1, 2) });
-      return server.commit.index === 3 && holds(server.log, at(1, 3));
+      receiveFacts(server, 10, nextFact('n1', { term: 1, commit: at(1, 3) }));
+      stepAt(server, 20, { type: 'snapshotFetched', position: at(1, 2) });
+      return server.commit.index === 3 && hasPosition(server.log, at(1, 3));
     },
   },
   {
@@ -130,8 +142,8 @@ const acknowledgements: readonly Demand[] = [
     holds: () => {
       const server = replica({ terms: [1, 1, 1] });
       server.pulling.fetchingFrom = nodeId('n1');
-      happen(server, 20, { type: 'snapshotFetched', position: at(2, 2) });
-      return lastPosition(server.log).term === 2 && holds(server.log, at(2, 2));
+      stepAt(server, 20, { type: 'snapshotFetched', position: at(2, 2) });
+      return lastPosition(server.log).term === 2 && hasPosition(server.log, at(2, 2));
     },
   },
 ];
@@ -150,25 +162,27 @@ function recovering({
   upTo?: Position;
 }): Replica {
   const server = replica({ terms: [1, 1, 2], remembered: { isRecovering: true } });
-  const saying = { term: 2, leader: nodeId('n1'), last: at(2, 4) } as const;
-  hear(server, 50, news('n1', { ...saying, role: 'leader' }));
+  const fields = { term: 2, leader: nodeId('n1'), last: at(2, 4) } as const;
+  receiveFacts(server, 50, nextFact('n1', { ...fields, role: 'leader' }));
   const role = from === 'n1' ? 'leader' : 'follower';
   const answer = { type: 'heartbeatReply', probeMs: 55, staleMs: 0, upTo } as const;
-  receive(server, 60, answer, news(from, { ...saying, role, commit }));
+  receive(server, 60, answer, nextFact(from, { ...fields, role, commit }));
   return server;
 }
 
-const recovery: readonly Demand[] = [
+const recovery: readonly Scenario[] = [
   {
     title: 'a server that lost log entries is still recovering after a restart',
     holds: () => {
       const before = replica({ terms: [1, 1] });
       const own = { incarnation: 0, term: 1, durable: at(1, 3) };
-      const effects = hear(before, 10, news('n1', { term: 1 }), news('n0', own));
-      const again = replica({ terms: [1, 1], remembered: rememberedIn(effects) });
-      hear(again, 10, news('n1', { term: 2, role: 'candidate', last: at(9, 9) }));
+      const effects = receiveFacts(before, 10, nextFact('n1', { term: 1 }), nextFact('n0', own));
+      const restarted = replica({ terms: [1, 1], remembered: persistedMetadata(effects) });
+      receiveFacts(restarted, 10, nextFact('n1', { term: 2, role: 'candidate', last: at(9, 9) }));
       return (
-        before.recovery.isRecovering && again.recovery.isRecovering && again.vote === undefined
+        before.recovery.isRecovering &&
+        restarted.recovery.isRecovering &&
+        restarted.vote === undefined
       );
     },
   },
@@ -202,9 +216,9 @@ const recovery: readonly Demand[] = [
 ];
 
 /** Delivers n0's own fact to it, in a message from an eligible candidate. */
-function hearOfItself(server: Replica, own: Parameters<typeof fact>[1]): Effect[] {
-  const candidate = news('n1', { term: 5, role: 'candidate', last: at(9, 9) });
-  return hear(server, 10, candidate, fact('n0', { incarnation: 1, sequence: 0, ...own }));
+function receiveOwnFact(server: Replica, own: Parameters<typeof fact>[1]): Effect[] {
+  const candidate = nextFact('n1', { term: 5, role: 'candidate', last: at(9, 9) });
+  return receiveFacts(server, 10, candidate, fact('n0', { incarnation: 1, sequence: 0, ...own }));
 }
 
 const hasStopped = (effects: readonly Effect[]): boolean =>
@@ -212,56 +226,70 @@ const hasStopped = (effects: readonly Effect[]): boolean =>
   ofType(effects, 'persistVote').length + ofType(effects, 'send').length === 0;
 
 /** Returns the fact about server `id` that the effects send to that server. */
-const knownOf = (id: string, effects: readonly Effect[]): Fact | undefined =>
+const findEchoedFact = (id: string, effects: readonly Effect[]): Fact | undefined =>
   ofType(effects, 'send')
     .filter(({ message }) => message.envelope.to === id)
     .flatMap(({ message }) => message.envelope.facts)
     .find(({ fact: { owner } }) => owner === id)?.fact;
 
-const copies: readonly Demand[] = [
+const rollbacks: readonly Scenario[] = [
   {
     title: 'a server that detected a rollback halts again after a restart',
     holds: () => {
-      const effects = hearOfItself(replica({ term: 5 }), { incarnation: 2, term: 5 });
-      const again = replica({ term: 5, remembered: rememberedIn(effects) });
-      return hasStopped(effects) && hasStopped(happen(again, 10, { type: 'tick' }));
+      const effects = receiveOwnFact(replica({ term: 5 }), { incarnation: 2, term: 5 });
+      const restarted = replica({ term: 5, remembered: persistedMetadata(effects) });
+      return hasStopped(effects) && hasStopped(stepAt(restarted, 10, { type: 'tick' }));
     },
   },
   {
     title:
       'a server detects a rollback from a lost vote or term, even if its incarnation is current',
     holds: () =>
-      hasStopped(hearOfItself(replica({ term: 5 }), { term: 5, vote: nodeId('n2') })) &&
-      hasStopped(hearOfItself(replica({ term: 4 }), { incarnation: 0, term: 5 })) &&
-      !hasStopped(hearOfItself(replica({ term: 5, vote: 'n2' }), { term: 5, vote: nodeId('n2') })),
+      hasStopped(receiveOwnFact(replica({ term: 5 }), { term: 5, vote: nodeId('n2') })) &&
+      hasStopped(receiveOwnFact(replica({ term: 4 }), { incarnation: 0, term: 5 })) &&
+      !hasStopped(
+        receiveOwnFact(replica({ term: 5, vote: 'n2' }), { term: 5, vote: nodeId('n2') }),
+      ),
   },
   {
     title: 'a restarted server remembers peer incarnations and denies a rolled-back peer its vote',
     holds: () => {
       const newest = nextIncarnation(4000, 0.5);
-      const effects = hear(replica(), 10, news('n1', { incarnation: newest }));
-      const again = replica({ remembered: rememberedIn(effects) });
-      const greeting = happen(again, 10, { type: 'connected', peer: nodeId('n1') });
+      const effects = receiveFacts(replica(), 10, nextFact('n1', { incarnation: newest }));
+      const restarted = replica({ remembered: persistedMetadata(effects) });
+      const connectEffects = stepAt(restarted, 10, { type: 'connected', peer: nodeId('n1') });
       const copy = { role: 'candidate', term: 3, last: at(2, 9) } as const;
-      for (const draw of [0.4, 0.6]) {
-        hear(again, 20, news('n1', { ...copy, incarnation: nextIncarnation(4000, draw) }));
+      for (const random of [0.4, 0.6]) {
+        receiveFacts(
+          restarted,
+          20,
+          nextFact('n1', { ...copy, incarnation: nextIncarnation(4000, random) }),
+        );
       }
-      const hasVoted = again.vote !== undefined;
-      hear(again, 30, news('n1', { ...copy, incarnation: nextIncarnation(newest, 0) }));
-      return knownOf('n1', greeting)?.incarnation === newest && !hasVoted && again.vote === 'n1';
+      const hasVoted = restarted.vote !== undefined;
+      receiveFacts(
+        restarted,
+        30,
+        nextFact('n1', { ...copy, incarnation: nextIncarnation(newest, 0) }),
+      );
+      return (
+        findEchoedFact('n1', connectEffects)?.incarnation === newest &&
+        !hasVoted &&
+        restarted.vote === 'n1'
+      );
     },
   },
   {
     title: 'a rolled-back peer is sent its known incarnation, whichever suffix is higher',
     holds: () =>
-      [0.4, 0.6].every(draw => {
+      [0.4, 0.6].every(random => {
         const server = replica();
         const newest = nextIncarnation(4000, 0.5);
-        hear(server, 10, news('n1', { incarnation: newest }));
-        happen(server, 20, { type: 'connected', peer: nodeId('n1') });
-        const copy = news('n1', { incarnation: nextIncarnation(4000, draw) });
+        receiveFacts(server, 10, nextFact('n1', { incarnation: newest }));
+        stepAt(server, 20, { type: 'connected', peer: nodeId('n1') });
+        const copy = nextFact('n1', { incarnation: nextIncarnation(4000, random) });
         const answer = receive(server, 30, { type: 'heartbeat', probeMs: 1 }, copy);
-        return knownOf('n1', answer)?.incarnation === newest;
+        return findEchoedFact('n1', answer)?.incarnation === newest;
       }),
   },
   {
@@ -269,26 +297,26 @@ const copies: readonly Demand[] = [
     holds: () => {
       const [own, other] = [nextIncarnation(4000, 0.9), nextIncarnation(4000, 0.1)];
       const server = replica({ incarnation: own });
-      const same = hearOfItself(replica({ incarnation: own }), { incarnation: own });
-      return hasStopped(hearOfItself(server, { incarnation: other })) && !hasStopped(same);
+      const same = receiveOwnFact(replica({ incarnation: own }), { incarnation: own });
+      return hasStopped(receiveOwnFact(server, { incarnation: other })) && !hasStopped(same);
     },
   },
   {
     title: 'log loss is detected when the log is long enough but ends in an older term',
     holds: () => {
       const server = replica({ terms: [1, 1, 1, 1], term: 5, vote: 'n2' });
-      hearOfItself(server, { incarnation: 0, term: 4, durable: at(4, 3) });
+      receiveOwnFact(server, { incarnation: 0, term: 4, durable: at(4, 3) });
       return server.recovery.isRecovering;
     },
   },
 ];
 
-export const narrowSchedules: readonly Demand[] = [
+export const safetyScenarios: readonly Scenario[] = [
   ...leases,
   ...acknowledgements,
-  ...memberSchedules,
+  ...membershipScenarios,
   ...recovery,
-  ...copies,
+  ...rollbacks,
 ];
 
-export const checkNarrowSchedules = (): string[] => unmetOf(narrowSchedules);
+export const checkSafetyScenarios = (): string[] => findFailedScenarios(safetyScenarios);

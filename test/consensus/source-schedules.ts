@@ -1,21 +1,21 @@
 import {
   expectEntries,
-  noteBatch,
-  patienceMs,
+  getPullTimeoutMs,
+  recordBatchLatency,
 } from '../../src/consensus/replication/pull-timeout.ts';
 import type { Replica } from '../../src/consensus/state/replica.ts';
 import type { Effect, Fact, Term } from '../../src/consensus/state/types.ts';
-import { type Demand, unmetOf } from './demand.ts';
+import { findFailedScenarios, type Scenario } from './demand.ts';
 import {
   at,
-  entriesOf,
   fact,
-  happen,
-  moment,
+  makeEntries,
+  monotonicMs,
   nodeId,
   ofType,
   receive,
   replica,
+  stepAt,
   timings,
 } from './fixtures.ts';
 
@@ -39,7 +39,7 @@ class Follower {
    * Delivers a heartbeat reply from the leader n1, whose log ends at `lastIndex`, or from the
    * follower n2.
    */
-  answer(from: 'n1' | 'n2', nowMs: number, lastIndex = 1, roundTripMs = 0): void {
+  receiveReply(from: 'n1' | 'n2', nowMs: number, lastIndex = 1, roundTripMs = 0): void {
     this.#sequence += 1;
     const seen = { term: 1 as Term, round: this.#sequence };
     const common = { term: 1, leader: nodeId('n1'), seen, sequence: this.#sequence } as const;
@@ -52,23 +52,23 @@ class Follower {
     receive(this.server, nowMs, body as never, known);
   }
 
-  beat(nowMs: number): void {
-    this.server.heartbeatDeadline = moment(nowMs);
-    happen(this.server, nowMs, { type: 'tick' });
+  tick(nowMs: number): void {
+    this.server.heartbeatDeadline = monotonicMs(nowMs);
+    stepAt(this.server, nowMs, { type: 'tick' });
   }
 }
 
 /** Returns a follower that pulls from n2 because it has not reached the leader yet. */
-function onDetour(): Follower {
+function followerViaRelay(): Follower {
   const follower = new Follower();
-  follower.answer('n2', 10);
+  follower.receiveReply('n2', 10);
   return follower;
 }
 
 /** Makes n2 request the entries after index 3 from n0, which has only one entry so far. */
-function askedTooEarly(): { readonly server: Replica; readonly effects: readonly Effect[] } {
+function receiveEarlyPull(): { readonly server: Replica; readonly effects: readonly Effect[] } {
   const follower = new Follower();
-  follower.answer('n1', 10, 5);
+  follower.receiveReply('n1', 10, 5);
   const { server } = follower;
   const request = { pullId: 1, prev: at(1, 3), logGeneration: 0, consumedBytes: 0 } as const;
   const body = { type: 'pullEntries', ...request, windowBytes: 1_000_000 } as const;
@@ -76,13 +76,13 @@ function askedTooEarly(): { readonly server: Replica; readonly effects: readonly
   return { server, effects };
 }
 
-const answersTo = (effects: readonly Effect[]): string[] =>
+const repliesToN2 = (effects: readonly Effect[]): string[] =>
   ofType(effects, 'send')
     .filter(({ message }) => message.envelope.to === 'n2')
     .map(({ message }) => message.body.type);
 
 /** Returns the time at which a follower switches from a distant leader to a nearby follower. */
-function goesOverAtMs(id: 'n0' | 'n2'): number {
+function measureSwitchMs(id: 'n0' | 'n2'): number {
   const neighbour = id === 'n0' ? 'n2' : 'n0';
   const server = replica({ id: nodeId(id), terms: [1] });
   for (let nowMs = 100; nowMs < 20_000; nowMs += heartbeatIntervalMs) {
@@ -103,91 +103,95 @@ function goesOverAtMs(id: 'n0' | 'n2'): number {
     if (source === neighbour) return nowMs;
     const batch = { type: 'pullBatch', pullId, prev: at(1, 1), entries: [] } as const;
     receive(server, nowMs, { ...batch, sourceLast: at(1, 1), path: [nodeId('n1')] }, leader);
-    happen(server, nowMs, { type: 'tick' });
+    stepAt(server, nowMs, { type: 'tick' });
   }
   return Number.POSITIVE_INFINITY;
 }
 
 /** Returns the pull timeout for n2 at `nowMs`, after one batch that took `latencyMs` to arrive. */
-function patienceAfter(neededMs: number, nowMs: number, isThere = true): number {
-  const { server } = onDetour();
+function pullTimeoutAfter(latencyMs: number, nowMs: number, isLinkUp = true): number {
+  const { server } = followerViaRelay();
   const peer = server.peers.get(nodeId('n2'));
   if (peer === undefined) throw new Error('expected n2 to be a peer');
-  if (isThere) peer.confirmedAt = moment(nowMs);
-  expectEntries(server, peer.id, moment(100));
+  if (isLinkUp) peer.confirmedAt = monotonicMs(nowMs);
+  expectEntries(server, peer.id, monotonicMs(100));
   const batch = {
     type: 'pullBatch',
     pullId: 0,
     prev: at(1, 1),
-    entries: entriesOf([1], 2),
+    entries: makeEntries([1], 2),
   } as const;
-  noteBatch(peer, { ...batch, sourceLast: at(1, 2), path: [peer.id] }, moment(100 + neededMs));
-  return patienceMs(server, peer.id, heartbeatIntervalMs, moment(nowMs));
+  recordBatchLatency(
+    peer,
+    { ...batch, sourceLast: at(1, 2), path: [peer.id] },
+    monotonicMs(100 + latencyMs),
+  );
+  return getPullTimeoutMs(server, peer.id, heartbeatIntervalMs, monotonicMs(nowMs));
 }
 
-const nearSchedules: readonly Demand[] = [
+const latencyScenarios: readonly Scenario[] = [
   {
     title: 'the pull timeout is twice the source’s recent latency, until the sample expires',
     holds: () =>
-      patienceAfter(1500, 2000) === 3000 &&
-      patienceAfter(1500, 20_000) === heartbeatIntervalMs &&
-      patienceAfter(1, 2000) === heartbeatIntervalMs,
+      pullTimeoutAfter(1500, 2000) === 3000 &&
+      pullTimeoutAfter(1500, 20_000) === heartbeatIntervalMs &&
+      pullTimeoutAfter(1, 2000) === heartbeatIntervalMs,
   },
   {
     title: 'the pull timeout is not extended for a source whose link is down',
-    holds: () => patienceAfter(1500, 2000, false) === heartbeatIntervalMs,
+    holds: () => pullTimeoutAfter(1500, 2000, false) === heartbeatIntervalMs,
   },
   {
     title: 'a sync source holds a pull that is slightly ahead and serves it after catching up',
     holds: () => {
-      const { server, effects } = askedTooEarly();
+      const { server, effects } = receiveEarlyPull();
       const { pullId = 0 } = server.pulling.stream ?? {};
-      const entries = entriesOf([1, 1, 1], 2);
+      const entries = makeEntries([1, 1, 1], 2);
       const batch = { type: 'pullBatch', pullId, prev: at(1, 1), entries } as const;
       const body = { ...batch, sourceLast: at(1, 4), path: [nodeId('n1')] };
       const served = receive(server, 30, body, fact('n1', { term: 1, role: 'leader' }));
-      return answersTo(effects).length === 0 && answersTo(served).includes('pullBatch');
+      return repliesToN2(effects).length === 0 && repliesToN2(served).includes('pullBatch');
     },
   },
   {
     title: 'a sync source refuses a held pull if it has not caught up within a heartbeat',
     holds: () => {
-      const { server } = askedTooEarly();
-      const effects = happen(server, 20 + heartbeatIntervalMs, { type: 'tick' });
-      return answersTo(effects).includes('pullRefused');
+      const { server } = receiveEarlyPull();
+      const effects = stepAt(server, 20 + heartbeatIntervalMs, { type: 'tick' });
+      return repliesToN2(effects).includes('pullRefused');
     },
   },
   {
     title: 'of two neighbours far from the leader, the higher ID switches to the other first',
     holds: () => {
-      const [first, second] = [goesOverAtMs('n0'), goesOverAtMs('n2')];
+      const [first, second] = [measureSwitchMs('n0'), measureSwitchMs('n2')];
       return second < 6000 && first > second + 2000 && first < 12_000;
     },
   },
 ];
 
-export const sourceSchedules: readonly Demand[] = [
+export const syncSourceScenarios: readonly Scenario[] = [
   {
     title: 'a follower switches back to the leader within a heartbeat of reaching it',
     holds: () => {
-      const follower = onDetour();
+      const follower = followerViaRelay();
       const wasOnDetour = follower.pullsFrom('n2');
-      follower.answer('n1', 20);
-      follower.beat(20 + heartbeatIntervalMs);
+      follower.receiveReply('n1', 20);
+      follower.tick(20 + heartbeatIntervalMs);
       return wasOnDetour && follower.pullsFrom('n1');
     },
   },
   {
     title: 'a follower switches to the leader when its source lags for a heartbeat',
     holds: () => {
-      const follower = onDetour();
+      const follower = followerViaRelay();
       // Pretend that n2 was chosen for being closer, not because the leader was unreachable.
       follower.server.pulling.isDetour = false;
-      follower.answer('n1', 20, 5);
-      follower.answer('n2', 20 + heartbeatIntervalMs);
-      const isPatient = follower.pullsFrom('n2');
-      follower.answer('n1', 21 + heartbeatIntervalMs, 5);
-      return isPatient && follower.pullsFrom('n1');
+      follower.receiveReply('n1', 20, 5);
+      follower.receiveReply('n2', 20 + heartbeatIntervalMs);
+      const hasWaited = follower.pullsFrom('n2');
+      follower.receiveReply('n1', 21 + heartbeatIntervalMs, 5);
+      return hasWaited && follower.pullsFrom('n1');
     },
   },
   {
@@ -195,15 +199,15 @@ export const sourceSchedules: readonly Demand[] = [
     holds: () => {
       const follower = new Follower();
       const roundTripMs = 1.2 * heartbeatIntervalMs;
-      follower.answer('n2', roundTripMs, 1, roundTripMs);
-      follower.answer('n1', roundTripMs, 5);
-      follower.answer('n1', 3 * roundTripMs, 5);
-      const isPatient = follower.pullsFrom('n2');
-      follower.answer('n1', 3 * roundTripMs + 1, 5);
-      return isPatient && follower.pullsFrom('n1');
+      follower.receiveReply('n2', roundTripMs, 1, roundTripMs);
+      follower.receiveReply('n1', roundTripMs, 5);
+      follower.receiveReply('n1', 3 * roundTripMs, 5);
+      const hasWaited = follower.pullsFrom('n2');
+      follower.receiveReply('n1', 3 * roundTripMs + 1, 5);
+      return hasWaited && follower.pullsFrom('n1');
     },
   },
-  ...nearSchedules,
+  ...latencyScenarios,
 ];
 
-export const checkSources = (): string[] => unmetOf(sourceSchedules);
+export const checkSources = (): string[] => findFailedScenarios(syncSourceScenarios);

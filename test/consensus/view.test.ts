@@ -2,28 +2,28 @@ import test from 'ava';
 import { view } from '../../src/consensus/index.ts';
 import {
   fact,
-  happen,
-  hear,
   makeLeader,
-  moment,
+  monotonicMs,
   nodeId,
+  receiveFacts,
   replica,
+  stepAt,
   threeServers,
 } from './fixtures.ts';
 
 test('reading a view does not modify the replica', t => {
   const server = replica({ terms: [1, 1] });
   makeLeader(server, 1000);
-  hear(server, 1001, fact('n1', { term: 2, sequence: 200 }));
-  happen(server, 1002, { type: 'applied', index: 0 as never, commandLevel: 1 });
+  receiveFacts(server, 1001, fact('n1', { term: 2, sequence: 200 }));
+  stepAt(server, 1002, { type: 'applied', index: 0 as never, commandLevel: 1 });
   const before = structuredClone(server);
-  const seen = view(server);
-  for (const key of Object.keys(seen)) t.notThrows(() => Reflect.get(seen, key), key);
-  seen.leaseRemainingMs(moment(1003));
-  seen.beginLeaseRead(moment(1003));
-  seen.stamp(moment(1003));
-  seen.envelopeTo(nodeId('n1'));
-  const { facts } = seen.describe(moment(1003));
+  const replicaView = view(server);
+  for (const key of Object.keys(replicaView)) t.notThrows(() => Reflect.get(replicaView, key), key);
+  replicaView.leaseRemainingMs(monotonicMs(1003));
+  replicaView.beginLeaseRead(monotonicMs(1003));
+  replicaView.stamp(monotonicMs(1003));
+  replicaView.envelopeTo(nodeId('n1'));
+  const { facts } = replicaView.describe(monotonicMs(1003));
   t.deepEqual(server, before);
   t.deepEqual(
     facts.map(({ fact: { owner, term } }) => [owner, term]),
@@ -37,29 +37,29 @@ test('reading a view does not modify the replica', t => {
 test('describe shows the server’s current state even if it has not been published', t => {
   const server = replica({ terms: [1] });
   server.durableIndex = 0 as never;
-  happen(server, 5, { type: 'persisted', logGeneration: 0, index: 1 as never });
-  const [own] = view(server).describe(moment(6)).facts;
+  stepAt(server, 5, { type: 'persisted', logGeneration: 0, index: 1 as never });
+  const [own] = view(server).describe(monotonicMs(6)).facts;
   t.is(own?.fact.durable.index, 1 as never);
 });
 
 test('a single-server cluster keeps publishing its own fact', t => {
   const members = threeServers.members.slice(0, 1);
   const server = replica({ terms: [1], config: { ...threeServers, members } });
-  const said = (nowMs: number) => {
-    happen(server, nowMs, { type: 'note', note: `${nowMs}` });
-    happen(server, nowMs, { type: 'tick' });
+  const publishNote = (nowMs: number) => {
+    stepAt(server, nowMs, { type: 'note', note: `${nowMs}` });
+    stepAt(server, nowMs, { type: 'tick' });
     return view(server).memberFacts()[0];
   };
-  const first = said(5000);
-  const second = said(6000);
+  const first = publishNote(5000);
+  const second = publishNote(6000);
   t.deepEqual([first?.note, second?.note], ['5000', '6000']);
   t.true((second?.sequence ?? 0) > (first?.sequence ?? 0));
 });
 
 test('membersBelow assumes that silent voters of a new cluster support the level, but not learners', t => {
-  const [own, founder] = threeServers.members;
-  const newcomer = { ...founder, id: nodeId('n3'), isVoter: false, directoryId: undefined };
-  const members = [own, founder, newcomer] as typeof threeServers.members;
+  const [own, voter] = threeServers.members;
+  const joiner = { ...voter, id: nodeId('n3'), isVoter: false, directoryId: undefined };
+  const members = [own, voter, joiner] as typeof threeServers.members;
   const server = replica({ terms: [1], config: { ...threeServers, members } });
   t.deepEqual(view(server).membersBelow(1, { isBeginning: true }), [nodeId('n3')]);
   t.deepEqual(view(server).membersBelow(1), [nodeId('n1'), nodeId('n3')]);

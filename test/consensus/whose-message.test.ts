@@ -1,4 +1,4 @@
 import test from 'ava';
-import { demands } from './whose-message.ts';
+import { validationScenarios } from './whose-message.ts';
 
-for (const { title, holds } of demands) test(title, t => t.true(holds()));
+for (const { title, holds } of validationScenarios) test(title, t => t.true(holds()));

@@ -1,5 +1,5 @@
 import { countMax } from '../../src/common/types.ts';
-import { leapMax } from '../../src/consensus/gossip/bounds-check.ts';
+import { counterJumpMax } from '../../src/consensus/gossip/bounds-check.ts';
 import type { Replica } from '../../src/consensus/state/replica.ts';
 import type {
   ClusterId,
@@ -11,18 +11,18 @@ import type {
   Message,
   MessageBody,
 } from '../../src/consensus/state/types.ts';
-import { type Demand, unmetOf } from './demand.ts';
+import { findFailedScenarios, type Scenario } from './demand.ts';
 import {
   at,
   clusterId,
-  directoryOf,
+  directoryIdFor,
   fact,
-  happen,
   makeLeader,
-  messageOf,
+  makeMessage,
   nodeId,
   ofType,
   replica,
+  stepAt,
   threeServers,
 } from './fixtures.ts';
 
@@ -31,20 +31,20 @@ import {
  * mutation runner.
  */
 
-const greeting: MessageBody = { type: 'heartbeat', probeMs: 0 };
+const heartbeat: MessageBody = { type: 'heartbeat', probeMs: 0 };
 
-function hear(
+function deliver(
   server: Replica,
   fields: Partial<Envelope>,
-  own: Fact,
-  body: MessageBody = greeting,
+  senderFact: Fact,
+  body: MessageBody = heartbeat,
 ): Effect[] {
-  const { envelope } = messageOf(body, [own]);
+  const { envelope } = makeMessage(body, [senderFact]);
   const message = { envelope: { ...envelope, ...fields }, body };
-  return happen(server, 100, { type: 'message', message });
+  return stepAt(server, 100, { type: 'message', message });
 }
 
-const configOf = (names: readonly string[], directory = directoryOf, term = 5): Config => ({
+const makeConfig = (names: readonly string[], directory = directoryIdFor, term = 5): Config => ({
   clusterId,
   id: { term, version: 9 } as Config['id'],
   members: names.map(name => ({
@@ -57,11 +57,11 @@ const configOf = (names: readonly string[], directory = directoryOf, term = 5): 
   })),
 });
 
-const elsewhere = (name: string): DirectoryId => `elsewhere-${name}` as DirectoryId;
+const otherDirectory = (name: string): DirectoryId => `elsewhere-${name}` as DirectoryId;
 
 /** Whether n0 persists the configuration after receiving it from the fact's owner. */
-function isAdopted(config: Config, own: Fact, fields: Partial<Envelope> = {}): boolean {
-  const effects = hear(replica({ term: 1 }), { config, ...fields }, own);
+function isAdopted(config: Config, senderFact: Fact, fields: Partial<Envelope> = {}): boolean {
+  const effects = deliver(replica({ term: 1 }), { config, ...fields }, senderFact);
   return ofType(effects, 'persistConfig').length > 0;
 }
 
@@ -71,45 +71,45 @@ const isUntouched = (server: Replica, effects: readonly Effect[]): boolean =>
   server.config?.id.version === 1 &&
   server.facts.size === 0;
 
-const adoption: readonly Demand[] = [
+const adoption: readonly Scenario[] = [
   {
     title: 'a message from another cluster is ignored, even with a member’s data directory',
     holds: () => {
       const server = replica({ term: 1 });
       const fields = { clusterId: 'another' as ClusterId, term: 7 as never };
-      const config = configOf(['n0', 'n1', 'n2']);
-      return isUntouched(server, hear(server, { ...fields, config }, fact('n1', { term: 7 })));
+      const config = makeConfig(['n0', 'n1', 'n2']);
+      return isUntouched(server, deliver(server, { ...fields, config }, fact('n1', { term: 7 })));
     },
   },
   {
     title: 'a configuration with the same names but other data directories is rejected',
     holds: () => {
-      const own = fact('n1', { directoryId: elsewhere('n1') });
-      return !isAdopted(configOf(['n0', 'n1', 'n2'], elsewhere), own);
+      const senderFact = fact('n1', { directoryId: otherDirectory('n1') });
+      return !isAdopted(makeConfig(['n0', 'n1', 'n2'], otherDirectory), senderFact);
     },
   },
   {
     title: 'a configuration that shares no voter is rejected, even from a member',
-    holds: () => !isAdopted(configOf(['n5', 'n6', 'n7']), fact('n1')),
+    holds: () => !isAdopted(makeConfig(['n5', 'n6', 'n7']), fact('n1')),
   },
   {
     title: 'a configuration that shares a voter is adopted from a current member',
-    holds: () => isAdopted(configOf(['n1', 'n5', 'n6']), fact('n1')),
+    holds: () => isAdopted(makeConfig(['n1', 'n5', 'n6']), fact('n1')),
   },
   {
     title: 'a configuration that shares a voter is adopted from one of its new members',
-    holds: () => isAdopted(configOf(['n1', 'n5', 'n6']), fact('n5')),
+    holds: () => isAdopted(makeConfig(['n1', 'n5', 'n6']), fact('n5')),
   },
   {
     title: 'a configuration is rejected if the sender is in neither it nor the current one',
     holds: () =>
-      !isAdopted(configOf(['n1', 'n2', 'n5']), fact('n9')) &&
-      !isAdopted(configOf(['n1', 'n2', 'n5']), fact('n1', { directoryId: elsewhere('n1') })),
+      !isAdopted(makeConfig(['n1', 'n2', 'n5']), fact('n9')) &&
+      !isAdopted(makeConfig(['n1', 'n2', 'n5']), fact('n1', { directoryId: otherDirectory('n1') })),
   },
   {
     title: 'a server adopts a configuration that lists it, even if all voters were replaced',
     holds: () => {
-      const { members, ...rest } = configOf(['n0', 'n5', 'n6']);
+      const { members, ...rest } = makeConfig(['n0', 'n5', 'n6']);
       // Make n0 a learner, so that the two configurations share no voter.
       const named = members.map(member => ({ ...member, isVoter: member.id !== 'n0' }));
       return isAdopted({ ...rest, members: named }, fact('n5'));
@@ -118,21 +118,27 @@ const adoption: readonly Demand[] = [
   {
     title: 'a configuration is rejected if its cluster ID differs from the envelope’s',
     holds: () =>
-      !isAdopted({ ...configOf(['n0', 'n1']), clusterId: 'another' as ClusterId }, fact('n1')),
+      !isAdopted({ ...makeConfig(['n0', 'n1']), clusterId: 'another' as ClusterId }, fact('n1')),
   },
 ];
 
 /** Values that would disable a server if it accepted them. */
-const tooFar: readonly number[] = [Number.NaN, -1, 2 ** 53 - 1, 2 ** 53, Number.POSITIVE_INFINITY];
+const outOfBounds: readonly number[] = [
+  Number.NaN,
+  -1,
+  2 ** 53 - 1,
+  2 ** 53,
+  Number.POSITIVE_INFINITY,
+];
 
 /** Yields a copy of `value` for each number in it, with that number replaced. */
-export function* withEachNumber(value: unknown, by: number): Generator<unknown> {
-  if (typeof value === 'number') yield by;
+export function* withEachNumber(value: unknown, replacement: number): Generator<unknown> {
+  if (typeof value === 'number') yield replacement;
   if (typeof value !== 'object' || value === null || value instanceof Uint8Array) return;
   for (const [key, part] of Object.entries(value)) {
-    for (const changed of withEachNumber(part, by)) {
+    for (const changed of withEachNumber(part, replacement)) {
       yield Array.isArray(value)
-        ? value.map((other, place) => (String(place) === key ? changed : other))
+        ? value.map((other, index) => (String(index) === key ? changed : other))
         : { ...value, [key]: changed };
     }
   }
@@ -175,8 +181,8 @@ export const bodies = [
 ] as unknown as readonly MessageBody[];
 
 /** Returns an envelope with all optional parts, so that every numeric field is tested. */
-export const wholeEnvelope = (): Envelope => ({
-  ...messageOf(greeting, [fact('n1', { term: 1 }), fact('n2', { term: 1 })]).envelope,
+export const fullEnvelope = (): Envelope => ({
+  ...makeMessage(heartbeat, [fact('n1', { term: 1 }), fact('n2', { term: 1 })]).envelope,
   config: { ...threeServers, id: { term: 1, version: 2 } as Config['id'] },
   digest: [{ owner: nodeId('n1'), incarnation: 1, sequence: 1 }],
 });
@@ -184,36 +190,40 @@ export const wholeEnvelope = (): Envelope => ({
 /**
  * Replaces each number of a message in turn and returns the cases that still affected the server.
  */
-function believed(body: MessageBody, by: number): string[] {
-  const found: string[] = [];
-  for (const changed of withEachNumber({ envelope: wholeEnvelope(), body }, by)) {
+function findAccepted(body: MessageBody, replacement: number): string[] {
+  const accepted: string[] = [];
+  for (const changed of withEachNumber({ envelope: fullEnvelope(), body }, replacement)) {
     const server = replica({ term: 1 });
-    const effects = happen(server, 100, { type: 'message', message: changed as Message });
-    if (!isUntouched(server, effects)) found.push(`${body.type} with ${by}`);
+    const effects = stepAt(server, 100, { type: 'message', message: changed as Message });
+    if (!isUntouched(server, effects)) accepted.push(`${body.type} with ${replacement}`);
   }
-  return found;
+  return accepted;
 }
 
-const bounds: readonly Demand[] = [
-  ...tooFar.map(by => ({
-    title: `a message is dropped if any of its numbers is ${by}`,
-    holds: () => bodies.flatMap(body => believed(body, by)).length === 0,
+const bounds: readonly Scenario[] = [
+  ...outOfBounds.map(replacement => ({
+    title: `a message is dropped if any of its numbers is ${replacement}`,
+    holds: () => bodies.flatMap(body => findAccepted(body, replacement)).length === 0,
   })),
   {
     title: 'a higher term is adopted only if it is at most 2^32 ahead',
     holds: () => {
       const far = replica({ term: 1 });
-      hear(far, { term: (2 + leapMax) as never }, fact('n1', { term: 2 + leapMax }));
+      deliver(
+        far,
+        { term: (2 + counterJumpMax) as never },
+        fact('n1', { term: 2 + counterJumpMax }),
+      );
       const near = replica({ term: 1 });
-      hear(near, { term: leapMax as never }, fact('n1', { term: leapMax }));
-      return far.term === 1 && near.term === leapMax;
+      deliver(near, { term: counterJumpMax as never }, fact('n1', { term: counterJumpMax }));
+      return far.term === 1 && near.term === counterJumpMax;
     },
   },
   {
     title: 'a term above 2^52 is rejected, so terms remain safe integers',
     holds: () => {
       const server = replica({ term: countMax - 1 });
-      hear(server, { term: (countMax + 1) as never }, fact('n1', { term: countMax + 1 }));
+      deliver(server, { term: (countMax + 1) as never }, fact('n1', { term: countMax + 1 }));
       const isHeld = server.term === countMax - 1;
       makeLeader(server, 5000);
       return isHeld && Number.isSafeInteger(server.term + 1);
@@ -224,13 +234,13 @@ const bounds: readonly Demand[] = [
     holds: () => {
       const server = replica({ term: 1 });
       const body = { type: 'heartbeatReply', probeMs: 101, staleMs: 0, upTo: at(0, 0) } as const;
-      hear(server, {}, fact('n1', { term: 1 }), body);
+      deliver(server, {}, fact('n1', { term: 1 }), body);
       return server.freshness.horizon === undefined;
     },
   },
 ];
 
-export const demands: readonly Demand[] = [...adoption, ...bounds];
+export const validationScenarios: readonly Scenario[] = [...adoption, ...bounds];
 
 /** Returns the titles of the scenarios that fail. */
-export const checkWhoseMessage = (): string[] => unmetOf(demands);
+export const checkMessageValidation = (): string[] => findFailedScenarios(validationScenarios);

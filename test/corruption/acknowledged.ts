@@ -1,4 +1,4 @@
-import type { HostedCluster } from './hosted-cluster.ts';
+import type { InProcessCluster } from './hosted-cluster.ts';
 
 type EntriesPage = {
   readonly entries: readonly { readonly seq: number; readonly data: unknown }[];
@@ -16,8 +16,8 @@ export class WrongAnswer extends Error {
 }
 
 /** Records acknowledged writes and verifies that the cluster still returns them. */
-export class Acknowledged {
-  readonly #cluster: HostedCluster;
+export class AcknowledgedWrites {
+  readonly #cluster: InProcessCluster;
   /** The JSON of each acknowledged journal entry, in order. */
   readonly #objects: string[] = [];
   readonly #keys = new Map<string, string>();
@@ -25,7 +25,7 @@ export class Acknowledged {
   /** The reason the last verification returned false. */
   problem = '';
 
-  constructor(cluster: HostedCluster) {
+  constructor(cluster: InProcessCluster) {
     this.#cluster = cluster;
   }
 
@@ -37,19 +37,19 @@ export class Acknowledged {
   async write(objectCount: number): Promise<void> {
     this.#count += 1;
     const text = 'x'.repeat(40);
-    const objects = Array.from({ length: objectCount }, (_, place) => ({
+    const objects = Array.from({ length: objectCount }, (_, index) => ({
       batch: this.#count,
-      place,
+      place: index,
       text,
     }));
-    await this.#demand('POST', '/put_all', objects);
+    await this.#sendOrThrow('POST', '/put_all', objects);
     this.#objects.push(...objects.map(object => JSON.stringify(object)));
     const key = `key${this.#count % keyCount}`;
-    await this.#demand('PUT', `/v1/kv/${key}`, this.#count);
+    await this.#sendOrThrow('PUT', `/v1/kv/${key}`, this.#count);
     this.#keys.set(key, String(this.#count));
   }
 
-  async #demand(method: string, path: string, body: unknown): Promise<void> {
+  async #sendOrThrow(method: string, path: string, body: unknown): Promise<void> {
     const { status, text } = await this.#cluster.send(method, path, body);
     if (status >= 300) throw new Error(`${method} ${path}: ${status} ${text}`);
   }
@@ -58,23 +58,23 @@ export class Acknowledged {
    * Returns whether `server` (by default, the leader) can serve all acknowledged writes yet. Throws
    * if it returns wrong data.
    */
-  async isReadAt(server?: string): Promise<boolean> {
-    return (await this.#areObjectsRead(server)) && (await this.#areKeysRead(server));
+  async areReadable(server?: string): Promise<boolean> {
+    return (await this.#areEntriesReadable(server)) && (await this.#areKeysReadable(server));
   }
 
-  async #areObjectsRead(server: string | undefined): Promise<boolean> {
-    const at = server === undefined ? '' : `&server=${server}`;
+  async #areEntriesReadable(server: string | undefined): Promise<boolean> {
+    const serverParam = server === undefined ? '' : `&server=${server}`;
     let next = 1;
     while (next <= this.#objects.length) {
-      const path = `/v1/entries?from=${next}&limit=${pageLimit}${at}`;
+      const path = `/v1/entries?from=${next}&limit=${pageLimit}${serverParam}`;
       const { status, text } = await this.#cluster.send('GET', path);
-      if (status !== 200) return this.#isNot(`${path}: ${text}`);
+      if (status !== 200) return this.#recordProblem(`${path}: ${text}`);
       const { entries } = JSON.parse(text) as EntriesPage;
-      for (const [place, { seq, data }] of entries.entries()) {
-        const wanted = this.#objects[next + place - 1];
-        if (seq === next + place && JSON.stringify(data) === wanted) continue;
+      for (const [index, { seq, data }] of entries.entries()) {
+        const expected = this.#objects[next + index - 1];
+        if (seq === next + index && JSON.stringify(data) === expected) continue;
         throw new WrongAnswer(
-          `${path}: expected entry ${next + place}, got ${JSON.stringify({ seq, data })}`,
+          `${path}: expected entry ${next + index}, got ${JSON.stringify({ seq, data })}`,
         );
       }
       next += entries.length;
@@ -82,26 +82,26 @@ export class Acknowledged {
       const problem = `${path}: acknowledged entries are missing`;
       // A single server may lag, but a read through the leader must be complete.
       if (server === undefined) throw new WrongAnswer(problem);
-      return this.#isNot(problem);
+      return this.#recordProblem(problem);
     }
     return true;
   }
 
-  async #areKeysRead(server: string | undefined): Promise<boolean> {
-    const how = server === undefined ? 'quorum' : `local&server=${server}`;
-    const path = `/v1/kv?prefix=key&limit=1000&consistency=${how}`;
+  async #areKeysReadable(server: string | undefined): Promise<boolean> {
+    const consistency = server === undefined ? 'quorum' : `local&server=${server}`;
+    const path = `/v1/kv?prefix=key&limit=1000&consistency=${consistency}`;
     const { status, text } = await this.#cluster.send('GET', path);
-    if (status !== 200) return this.#isNot(`${path}: ${text}`);
+    if (status !== 200) return this.#recordProblem(`${path}: ${text}`);
     const { keys } = JSON.parse(text) as KeysPage;
     const found = new Map(keys.map(({ key, value }) => [key, String(value)]));
-    const wrong = [...this.#keys].find(([key, value]) => found.get(key) !== value);
-    if (wrong === undefined) return true;
-    const problem = `${path}: ${wrong[0]} is ${found.get(wrong[0])}, not ${wrong[1]}`;
+    const mismatch = [...this.#keys].find(([key, value]) => found.get(key) !== value);
+    if (mismatch === undefined) return true;
+    const problem = `${path}: ${mismatch[0]} is ${found.get(mismatch[0])}, not ${mismatch[1]}`;
     if (server === undefined) throw new WrongAnswer(problem);
-    return this.#isNot(problem);
+    return this.#recordProblem(problem);
   }
 
-  #isNot(problem: string): false {
+  #recordProblem(problem: string): false {
     this.problem = problem;
     return false;
   }

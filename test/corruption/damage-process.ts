@@ -1,9 +1,9 @@
-import { runDamage } from './damage-run.ts';
+import { runCorruptionTrials } from './damage-run.ts';
 
 /*
  * Child process of a corruption run. Server logs go to its stdout and trial results to the parent.
  */
 
 const [seed, count] = process.argv.slice(2).map(Number);
-await runDamage({ seed: seed ?? 0, count: count ?? 0 }, trial => process.send?.(trial));
+await runCorruptionTrials({ seed: seed ?? 0, count: count ?? 0 }, trial => process.send?.(trial));
 process.disconnect();

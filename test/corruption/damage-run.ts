@@ -5,16 +5,16 @@ import { restoreBackup } from '../../src/cli/backup/restore-backup.ts';
 import { StartupError } from '../../src/common/errors/startup-error.ts';
 import { Random } from '../../src/simulation/core/random.ts';
 import { until } from '../fixtures/until.ts';
-import { Acknowledged, WrongAnswer } from './acknowledged.ts';
-import { HostedCluster, ids } from './hosted-cluster.ts';
-import { damagesOf, type Mutation, mutations, type Scene } from './mutations.ts';
+import { AcknowledgedWrites, WrongAnswer } from './acknowledged.ts';
+import { InProcessCluster, ids } from './hosted-cluster.ts';
+import { corruptedVariants, type Mutation, type MutationContext, mutations } from './mutations.ts';
 
 /* Each trial stops one server of three, corrupts its files in one way and restarts it. */
 
 const victim = 'n1';
 const other = 'n2';
-const healMs = 60_000;
-const olderMax = 2;
+const recoveryTimeoutMs = 60_000;
+const olderCopiesMax = 2;
 const replaceEvery = 12;
 const leadEvery = 3;
 
@@ -26,104 +26,108 @@ export type Trial = {
   readonly text: string;
 };
 
-export async function runDamage(
+export async function runCorruptionTrials(
   options: { readonly seed: number; readonly count: number },
   onTrial: (trial: Trial) => void,
 ): Promise<void> {
   const random = new Random(options.seed);
-  const chosen = choose(mutations, options.count, random);
-  const cluster = await HostedCluster.start();
+  const chosen = sampleMutations(mutations, options.count, random);
+  const cluster = await InProcessCluster.start();
   try {
-    const run = new DamageRun(cluster, random);
+    const run = new CorruptionRun(cluster, random);
     await run.fill();
     for (const mutation of chosen) {
       const startedAt = performance.now();
-      const trial = await run.try(mutation).catch((error: Error) => ({
+      const trial = await run.runTrial(mutation).catch((error: Error) => ({
         outcome: 'FAILED' as const,
         text: error.stack ?? error.message,
       }));
       onTrial({ what: mutation.what, tookMs: performance.now() - startedAt, ...trial });
-      if (trial.outcome === 'FAILED') await run.mend();
+      if (trial.outcome === 'FAILED') await run.resetVictim();
     }
     for (const trial of await run.tryBackups(options.count / mutations.length)) onTrial(trial);
   } catch (error) {
-    const told = ids.map(id => cluster.logOf(id).slice(-3000)).join('\n');
-    throw new Error(`${(error as Error).stack}\n${told}`);
+    const serverLog = ids.map(id => cluster.readLog(id).slice(-3000)).join('\n');
+    throw new Error(`${(error as Error).stack}\n${serverLog}`);
   } finally {
     await cluster.stop();
   }
 }
 
 /** Samples `count` mutations uniformly, preserving their order. */
-function choose(all: readonly Mutation[], count: number, random: Random): Mutation[] {
-  const drawn = all.map(mutation => ({ mutation, lot: random.next() }));
-  const limit = drawn.map(({ lot }) => lot).sort((a, b) => a - b)[Math.max(0, count - 1)] ?? 1;
-  return drawn.filter(({ lot }) => lot <= limit).map(({ mutation }) => mutation);
+function sampleMutations(all: readonly Mutation[], count: number, random: Random): Mutation[] {
+  const ranked = all.map(mutation => ({ mutation, lot: random.next() }));
+  const limit =
+    ranked.map(({ lot: rank }) => rank).sort((a, b) => a - b)[Math.max(0, count - 1)] ?? 1;
+  return ranked.filter(({ lot: rank }) => rank <= limit).map(({ mutation }) => mutation);
 }
 
 type Outcome = Pick<Trial, 'outcome' | 'text'>;
 
-class DamageRun {
-  readonly #cluster: HostedCluster;
+class CorruptionRun {
+  readonly #cluster: InProcessCluster;
   readonly #random: Random;
-  readonly #acknowledged: Acknowledged;
+  readonly #acknowledged: AcknowledgedWrites;
   /** Copies of the victim's data directory, newest first. */
   #copies: string[] = [];
   #copyCount = 0;
   #trialCount = 0;
   #refusalCount = 0;
 
-  constructor(cluster: HostedCluster, random: Random) {
+  constructor(cluster: InProcessCluster, random: Random) {
     this.#cluster = cluster;
     this.#random = random;
-    this.#acknowledged = new Acknowledged(cluster);
+    this.#acknowledged = new AcknowledgedWrites(cluster);
   }
 
   /**
    * Writes enough data for several files of each kind, and saves directory copies from two boots.
    */
   async fill(): Promise<void> {
-    await this.#isGreen();
-    for (let boot = 0; boot < olderMax; boot += 1) {
+    await this.#waitUntilGreen();
+    for (let boot = 0; boot < olderCopiesMax; boot += 1) {
       for (let batch = 0; batch < 15; batch += 1) await this.#acknowledged.write(20);
       await this.#restartVictim();
     }
     for (let batch = 0; batch < 10; batch += 1) await this.#acknowledged.write(20);
   }
 
-  async try(mutation: Mutation): Promise<Outcome> {
+  async runTrial(mutation: Mutation): Promise<Outcome> {
     this.#trialCount += 1;
-    while (this.#copies.length < olderMax) await this.#restartVictim();
+    while (this.#copies.length < olderCopiesMax) await this.#restartVictim();
     const isKilled = this.#random.chance(0.5);
     await this.#stopVictim(isKilled);
     const [, ...older] = this.#copies;
-    const scene: Scene = {
-      victim: this.#cluster.directoryOf(victim),
-      other: this.#cluster.directoryOf(other),
+    const context: MutationContext = {
+      victim: this.#cluster.dataDirectory(victim),
+      other: this.#cluster.dataDirectory(other),
       older,
       random: this.#random,
     };
-    const damage = mutation.apply(scene);
+    const damage = mutation.apply(context);
     await this.#acknowledged.write(3);
-    const toldBefore = this.#cluster.logOf(victim).length;
-    const sentence = await this.#cluster.startServer(victim);
-    const told = (): string => this.#cluster.logOf(victim).slice(toldBefore);
-    if (sentence !== undefined) return this.#judgeRefusal(mutation, sentence);
-    const fatal = await this.#watchHealing();
-    if (fatal !== undefined) return this.#judgeRefusal(mutation, fatal);
+    const logOffset = this.#cluster.readLog(victim).length;
+    const message = await this.#cluster.startServer(victim);
+    const serverLog = (): string => this.#cluster.readLog(victim).slice(logOffset);
+    if (message !== undefined) return this.#checkRefusal(mutation, message);
+    const fatal = await this.#waitForRecovery();
+    if (fatal !== undefined) return this.#checkRefusal(mutation, fatal);
     if (damage === undefined) return { outcome: 'not applicable', text: '' };
     if (mutation.expected === 'refuses')
-      throw new Error(`the server should have refused to run; its log:\n${told()}`);
+      throw new Error(`the server should have refused to run; its log:\n${serverLog()}`);
     if (this.#trialCount % leadEvery === 0) await this.#letVictimLead();
-    const isTold = told().includes(damage.file) || /entries \d+ to \d+ are missing/.test(told());
+    const isReported =
+      serverLog().includes(damage.file) || /entries \d+ to \d+ are missing/.test(serverLog());
     // After a crash the newest file may end anywhere, so only the peers can detect a truncation.
-    if (damage.isTold && !isTold && !isKilled)
-      throw new Error(`the server did not report the corruption of ${damage.file}:\n${told()}`);
+    if (damage.isTold && !isReported && !isKilled)
+      throw new Error(
+        `the server did not report the corruption of ${damage.file}:\n${serverLog()}`,
+      );
     return { outcome: 'healed', text: '' };
   }
 
   /** Replaces the victim after a failed trial, so that the failure does not affect the next one. */
-  async mend(): Promise<void> {
+  async resetVictim(): Promise<void> {
     await this.#cluster.stopServer(victim);
     await this.#replace();
   }
@@ -131,7 +135,7 @@ class DamageRun {
   async #restartVictim(): Promise<void> {
     await this.#stopVictim(false);
     await this.#cluster.startServer(victim);
-    await this.#isGreen();
+    await this.#waitUntilGreen();
   }
 
   async #stopVictim(isKilled: boolean): Promise<void> {
@@ -139,64 +143,73 @@ class DamageRun {
     else await this.#cluster.stopServer(victim);
     this.#copyCount += 1;
     const copy = join(this.#cluster.folder, 'copies', String(this.#copyCount));
-    cpSync(this.#cluster.directoryOf(victim), copy, { recursive: true });
+    cpSync(this.#cluster.dataDirectory(victim), copy, { recursive: true });
     this.#copies.unshift(copy);
-    for (const old of this.#copies.splice(olderMax + 1)) rmSync(old, { recursive: true });
+    for (const old of this.#copies.splice(olderCopiesMax + 1)) rmSync(old, { recursive: true });
   }
 
   /**
    * Waits for the victim to recover and checks that no read returns wrong data meanwhile. Returns
    * the fatal error message if the server stops instead.
    */
-  async #watchHealing(): Promise<string | undefined> {
-    const look = async (): Promise<{ fatal: string | undefined } | undefined> => {
-      const fatal = this.#cluster.fatalOf(victim);
+  async #waitForRecovery(): Promise<string | undefined> {
+    const poll = async (): Promise<{ fatal: string | undefined } | undefined> => {
+      const fatal = this.#cluster.fatalError(victim);
       if (fatal !== undefined) return { fatal };
-      await this.#acknowledged.isReadAt();
-      const isHealed = await this.#acknowledged.isReadAt(victim);
+      await this.#acknowledged.areReadable();
+      const isHealed = await this.#acknowledged.areReadable(victim);
       return isHealed && (await this.#health()).health === 'GREEN' ? { fatal } : undefined;
     };
-    const { fatal } = await until('the server to recover', look, healMs).catch(async error => {
-      const told = this.#cluster.logOf(victim).slice(-3000);
-      if (error instanceof WrongAnswer) throw error;
-      const { problem } = this.#acknowledged;
-      throw new Error(`${error.message}; ${problem}; ${(await this.#health()).reason}\n${told}`);
-    });
+    const { fatal } = await until('the server to recover', poll, recoveryTimeoutMs).catch(
+      async error => {
+        const serverLog = this.#cluster.readLog(victim).slice(-3000);
+        if (error instanceof WrongAnswer) throw error;
+        const { problem } = this.#acknowledged;
+        throw new Error(
+          `${error.message}; ${problem}; ${(await this.#health()).reason}\n${serverLog}`,
+        );
+      },
+    );
     if (fatal !== undefined) return fatal;
     await this.#acknowledged.write(2);
-    for (const id of ids) await until(id, () => this.#acknowledged.isReadAt(id), healMs);
+    for (const id of ids)
+      await until(id, () => this.#acknowledged.areReadable(id), recoveryTimeoutMs);
     return undefined;
   }
 
-  async #judgeRefusal({ expected }: Mutation, sentence: string): Promise<Outcome> {
+  async #checkRefusal({ expected }: Mutation, message: string): Promise<Outcome> {
     await this.#cluster.stopServer(victim);
     if (expected === 'heals')
-      throw new Error(`the server should have repaired itself, but refused to run: ${sentence}`);
-    const isClear = !sentence.includes('\n') && /put|replace|choose|replaced/.test(sentence);
-    if (!isClear) throw new Error(`the error message does not say what to do: ${sentence}`);
-    await until('the other servers to serve reads', () => this.#acknowledged.isReadAt(), healMs);
+      throw new Error(`the server should have repaired itself, but refused to run: ${message}`);
+    const isActionable = !message.includes('\n') && /put|replace|choose|replaced/.test(message);
+    if (!isActionable) throw new Error(`the error message does not say what to do: ${message}`);
+    await until(
+      'the other servers to serve reads',
+      () => this.#acknowledged.areReadable(),
+      recoveryTimeoutMs,
+    );
     this.#refusalCount += 1;
     if (this.#refusalCount % replaceEvery === 0) await this.#replace();
-    else await this.#putBack();
-    return { outcome: 'refused', text: sentence };
+    else await this.#restoreDirectory();
+    return { outcome: 'refused', text: message };
   }
 
   /** Follows the first remedy in the error message: restore the directory as it was. */
-  async #putBack(): Promise<void> {
-    const directory = this.#cluster.directoryOf(victim);
+  async #restoreDirectory(): Promise<void> {
+    const directory = this.#cluster.dataDirectory(victim);
     rmSync(directory, { recursive: true, force: true });
     cpSync(this.#copies[0] ?? '', directory, { recursive: true });
-    const sentence = await this.#cluster.startServer(victim);
-    if (sentence !== undefined)
-      throw new Error(`the server refused to start with its restored directory: ${sentence}`);
-    const fatal = await this.#watchHealing();
+    const message = await this.#cluster.startServer(victim);
+    if (message !== undefined)
+      throw new Error(`the server refused to start with its restored directory: ${message}`);
+    const fatal = await this.#waitForRecovery();
     if (fatal !== undefined)
       throw new Error(`the server stopped after its directory was restored: ${fatal}`);
   }
 
   /** Follows the second remedy in the error message: an empty directory and `member replace`. */
   async #replace(): Promise<void> {
-    rmSync(this.#cluster.directoryOf(victim), { recursive: true, force: true });
+    rmSync(this.#cluster.dataDirectory(victim), { recursive: true, force: true });
     this.#copies = [];
     await this.#cluster.startServer(victim);
     await until('the replacement to be accepted', async () => {
@@ -204,7 +217,7 @@ class DamageRun {
       const { status } = await this.#cluster.send('POST', path, {});
       return status < 300;
     });
-    const fatal = await this.#watchHealing();
+    const fatal = await this.#waitForRecovery();
     if (fatal !== undefined) throw new Error(`the server stopped after being replaced: ${fatal}`);
   }
 
@@ -218,8 +231,8 @@ class DamageRun {
     });
     await until(
       'all acknowledged writes to be readable',
-      () => this.#acknowledged.isReadAt(),
-      healMs,
+      () => this.#acknowledged.areReadable(),
+      recoveryTimeoutMs,
     );
   }
 
@@ -227,7 +240,7 @@ class DamageRun {
     return JSON.parse((await this.#cluster.send('GET', '/v1/cluster')).text);
   }
 
-  async #isGreen(): Promise<void> {
+  async #waitUntilGreen(): Promise<void> {
     await until('GREEN health', async () => (await this.#health()).health === 'GREEN');
   }
 
@@ -240,19 +253,23 @@ class DamageRun {
     await backup(path, { config });
     const content = readFileSync(path);
     const trials: Trial[] = [];
-    for (const { how, broken } of damagesOf(basename(path), content, this.#random)) {
+    for (const { how: description, broken: corrupted } of corruptedVariants(
+      basename(path),
+      content,
+      this.#random,
+    )) {
       if (!this.#random.chance(fraction)) continue;
-      writeFileSync(path, broken);
+      writeFileSync(path, corrupted);
       const dataDir = join(folder, 'restored');
       const startedAt = performance.now();
-      const sentence = await restoreBackup(path, { config, dataDir }).then(
+      const message = await restoreBackup(path, { config, dataDir }).then(
         () => 'the corrupt backup was restored',
         (error: Error) => (error instanceof StartupError ? undefined : error.stack),
       );
       rmSync(dataDir, { recursive: true, force: true });
-      const outcome = sentence === undefined ? 'refused' : 'FAILED';
+      const outcome = message === undefined ? 'refused' : 'FAILED';
       const tookMs = performance.now() - startedAt;
-      trials.push({ what: `the backup ${how}`, outcome, tookMs, text: sentence ?? '' });
+      trials.push({ what: `the backup ${description}`, outcome, tookMs, text: message ?? '' });
     }
     return trials;
   }

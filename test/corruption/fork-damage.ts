@@ -4,7 +4,7 @@ import { fileURLToPath } from 'node:url';
 import type { Trial } from './damage-run.ts';
 
 /** Runs corruption trials in a child process and returns a message for each failure. */
-export async function forkDamage(
+export async function forkCorruptionTrials(
   options: { readonly seed: number; readonly count: number },
   onTrial: (trial: Trial) => void,
 ): Promise<string[]> {
@@ -14,15 +14,15 @@ export async function forkDamage(
     execArgv: ['--enable-source-maps'],
   });
   const problems: string[] = [];
-  let words = '';
+  let stderr = '';
   child.stderr?.on('data', (chunk: Buffer) => {
-    words = (words + chunk.toString()).slice(-10_000);
+    stderr = (stderr + chunk.toString()).slice(-10_000);
   });
   child.on('message', (trial: Trial) => {
     onTrial(trial);
     if (trial.outcome === 'FAILED') problems.push(`${trial.what}: ${trial.text}`);
   });
   const [code] = await once(child, 'exit');
-  if (code !== 0) problems.push(`the trial process exited with code ${code}: ${words}`);
+  if (code !== 0) problems.push(`the trial process exited with code ${code}: ${stderr}`);
   return problems;
 }

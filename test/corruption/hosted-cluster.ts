@@ -24,21 +24,21 @@ export const ids = ['n0', 'n1', 'n2'];
 /** Small limits, so that both the log and the archive span several files. */
 const limits = { snapshotIntervalBytes: 12_000, diskReserveBytes: 65_536 };
 
-type Hosted = { readonly server: RunningServer; fatal: string | undefined };
+type ServerHandle = { readonly server: RunningServer; fatal: string | undefined };
 
 /**
  * Three servers and a gateway in this process, using real files and ports. Restarting a server
  * takes about 100 ms, compared with a second for a separate process.
  */
-export class HostedCluster {
+export class InProcessCluster {
   readonly folder = mkdtempSync(join(tmpdir(), 'gossip-raft-damage-'));
-  readonly #servers = new Map<string, Hosted>();
+  readonly #servers = new Map<string, ServerHandle>();
   readonly #configuration: LoadedConfiguration;
   readonly #gateways: RunningGateway[] = [];
 
   private constructor(ports: readonly number[]) {
     const nodes = Object.fromEntries(
-      ids.map((id, place) => [id, { host: 'localhost', port: ports[place] }]),
+      ids.map((id, index) => [id, { host: 'localhost', port: ports[index] }]),
     );
     const text = JSON.stringify({ nodes, dataDirectory: './data', timing: 'fast', limits });
     writeFileSync(this.configurationPath, text);
@@ -46,8 +46,8 @@ export class HostedCluster {
     this.#configuration = loadConfiguration(this.configurationPath);
   }
 
-  static async start(): Promise<HostedCluster> {
-    const cluster = new HostedCluster(await freePorts(ids.length));
+  static async start(): Promise<InProcessCluster> {
+    const cluster = new InProcessCluster(await freePorts(ids.length));
     await cluster.#start();
     return cluster;
   }
@@ -67,19 +67,19 @@ export class HostedCluster {
     return join(this.folder, 'configuration.json');
   }
 
-  directoryOf(id: string): string {
+  dataDirectory(id: string): string {
     return join(this.folder, 'data', id);
   }
 
   /** Returns everything the server has logged, across restarts. */
-  logOf(id: string): string {
+  readLog(id: string): string {
     return readFileSync(join(this.folder, 'data', 'logs', `${id}.log`), 'utf8');
   }
 
   /** Starts a server. Returns the error message if it refuses to start. */
   async startServer(id: string): Promise<string | undefined> {
     let fatal: string | undefined;
-    const hosted: { current?: Hosted } = {};
+    const handle: { current?: ServerHandle } = {};
     try {
       const server = await runServer({
         nodeId: id,
@@ -89,16 +89,16 @@ export class HostedCluster {
         settings: serverSettings(this.configurationPath, {}),
         hasTextRecords: false,
         // A standalone server process would exit here.
-        onFatal: sentence => {
-          fatal = sentence;
-          if (hosted.current !== undefined) hosted.current.fatal = sentence;
-          hosted.current?.server.silence();
+        onFatal: message => {
+          fatal = message;
+          if (handle.current !== undefined) handle.current.fatal = message;
+          handle.current?.server.silence();
         },
         onRemoved: () => undefined,
       });
       if (fatal !== undefined) server.silence();
-      hosted.current = { server, fatal };
-      this.#servers.set(id, hosted.current);
+      handle.current = { server, fatal };
+      this.#servers.set(id, handle.current);
       return undefined;
     } catch (error) {
       if (error instanceof StartupError) return error.message;
@@ -107,21 +107,21 @@ export class HostedCluster {
   }
 
   /** Returns the fatal error that stopped a running server, if any. */
-  fatalOf(id: string): string | undefined {
+  fatalError(id: string): string | undefined {
     return this.#servers.get(id)?.fatal;
   }
 
   async stopServer(id: string): Promise<void> {
-    const hosted = this.#servers.get(id);
+    const handle = this.#servers.get(id);
     this.#servers.delete(id);
-    await hosted?.server.stop();
+    await handle?.server.stop();
   }
 
   /**
    * Simulates kill -9: keeps the files as they are now and discards what the clean shutdown writes.
    */
   async crashServer(id: string): Promise<void> {
-    const directory = this.directoryOf(id);
+    const directory = this.dataDirectory(id);
     const image = `${directory}.image`;
     cpSync(directory, image, { recursive: true });
     // Later writes are discarded, so the server must not acknowledge them.

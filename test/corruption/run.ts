@@ -1,5 +1,5 @@
 import type { Trial } from './damage-run.ts';
-import { forkDamage } from './fork-damage.ts';
+import { forkCorruptionTrials } from './fork-damage.ts';
 import { mutations } from './mutations.ts';
 
 /*
@@ -12,14 +12,14 @@ const seed = Number(process.argv[3] ?? 1);
 const startedAt = performance.now();
 const counts = new Map<string, number>();
 
-const print = ({ what, outcome, tookMs, text }: Trial): void => {
+const print = ({ what: label, outcome, tookMs, text }: Trial): void => {
   counts.set(outcome, (counts.get(outcome) ?? 0) + 1);
-  process.stdout.write(`${outcome.padEnd(8)} ${tookMs.toFixed(0).padStart(6)} ms  ${what}`);
+  process.stdout.write(`${outcome.padEnd(8)} ${tookMs.toFixed(0).padStart(6)} ms  ${label}`);
   process.stdout.write(text === '' ? '\n' : `  (${text})\n`);
 };
 
-const problems = await forkDamage({ seed, count }, print);
-const summary = [...counts].map(([outcome, found]) => `${found} ${outcome}`).join(', ');
+const problems = await forkCorruptionTrials({ seed, count }, print);
+const summary = [...counts].map(([outcome, total]) => `${total} ${outcome}`).join(', ');
 const seconds = ((performance.now() - startedAt) / 1000).toFixed(1);
 process.stdout.write(`${summary}, in ${seconds} s\n`);
 for (const problem of problems) process.stdout.write(`${problem}\n`);

@@ -2,12 +2,12 @@ import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import test from 'ava';
 import { allowedImports } from '../architecture/modules.ts';
-import { sourcesIn } from '../architecture/sources.ts';
+import { readSources } from '../architecture/sources.ts';
 import { captureAll, pages, readPage } from './pages.ts';
 
 const protocol = readPage('docs/internals/protocol.md');
-const sources = sourcesIn('src');
-const sourcesAndTests = [...sources, ...sourcesIn('test')];
+const sources = readSources('src');
+const sourcesAndTests = [...sources, ...readSources('test')];
 
 const countTo = (length: number): string[] => Array.from({ length }, (_, index) => `${index + 1}`);
 const toAnchor = (heading: string): string =>

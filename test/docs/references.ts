@@ -1,7 +1,7 @@
 import { requestProblems } from '../../src/api/core/problem.ts';
 import { clusterErrors } from '../../src/common/errors/cluster-error.ts';
 import { GatewayMetrics } from '../../src/gateway/http/metrics/metrics.ts';
-import { figuresOf, memoryFigures } from '../../src/machines/runtime/metrics.ts';
+import { collectMachineMetrics, collectMemoryMetrics } from '../../src/machines/runtime/metrics.ts';
 import { createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
 import { serviceKeysTable, topKeysTable } from '../orchestrator/compose/key-table.ts';
 import { renderCli } from './cli-reference.ts';
@@ -70,7 +70,7 @@ function renderMetrics(): string[] {
       help,
     ]);
   const state = createReplicatedState();
-  const gauges = [...figuresOf(state), ...memoryFigures(state)];
+  const gauges = [...collectMachineMetrics(state), ...collectMemoryMetrics(state)];
   const machineRows = [...new Set(gauges.map(({ machine }) => machine))].map(machine => {
     const names = gauges.filter(gauge => gauge.machine === machine).map(({ name }) => name);
     return [code(machine), codeList(names).replaceAll(/[A-Z]/g, '_$&').toLowerCase()];

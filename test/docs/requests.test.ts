@@ -1,7 +1,7 @@
 import test from 'ava';
 import { routes } from '../../src/gateway/app.ts';
-import { writtenPath } from '../../src/gateway/http/route.ts';
-import { sourcesIn } from '../architecture/sources.ts';
+import { formatRoutePath } from '../../src/gateway/http/route.ts';
+import { readSources } from '../architecture/sources.ts';
 import { pages, readPage } from './pages.ts';
 
 const reference = readPage('docs/reference/http-api.md');
@@ -31,14 +31,14 @@ function findRoutes({ request }: Mention): readonly (typeof routes)[number][] {
   const [method = '', path = ''] = request.split(' ');
   const routeMethod = method === 'HEAD' ? 'get' : method.toLowerCase();
   return routes.filter(
-    route => route.method === routeMethod && toPathPattern(writtenPath(route.path)).test(path),
+    route => route.method === routeMethod && toPathPattern(formatRoutePath(route.path)).test(path),
   );
 }
 
 test('the HTTP reference lists every route', t => {
   const documented = new Set(findMentions(reference).map(({ request }) => request));
   const missing = routes
-    .map(({ method, path }) => `${method.toUpperCase()} ${writtenPath(path)}`)
+    .map(({ method, path }) => `${method.toUpperCase()} ${formatRoutePath(path)}`)
     .filter(request => !documented.has(request));
   t.deepEqual(missing, []);
 });
@@ -53,7 +53,7 @@ test('the HTTP reference lists every query parameter and request header', t => {
 
 test('every route and parameter mentioned in a page or in the source exists', t => {
   let count = 0;
-  for (const { path, text } of [...pages, ...sourcesIn('src')]) {
+  for (const { path, text } of [...pages, ...readSources('src')]) {
     for (const mention of findMentions(text)) {
       const found = findRoutes(mention);
       t.true(found.length > 0, `${path}: there is no ${mention.request}`);

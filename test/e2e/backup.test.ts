@@ -9,7 +9,7 @@ import { decodeResult } from '../../src/machines/runtime/result.ts';
 import { nodeFileSystem } from '../../src/storage/fs/file-system.ts';
 import { readBackup } from '../../src/storage/snapshot/backup-file.ts';
 import type { AckEntriesReply__Output as AckReply } from '../../src/transport/generated/gossipraft/AckEntriesReply.ts';
-import { alone, append, only } from '../fixtures/commands.ts';
+import { append, transactCommand, txn } from '../fixtures/commands.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { Writers } from '../fixtures/writers.ts';
@@ -18,9 +18,9 @@ const run = promisify(execFile);
 
 type Outcome = { readonly code: number; readonly output: string };
 
-async function cli(cluster: TestCluster, ...words: readonly string[]): Promise<Outcome> {
+async function cli(cluster: TestCluster, ...args: readonly string[]): Promise<Outcome> {
   const config = join(cluster.folder, 'client.json');
-  return run(process.execPath, ['dist/main.js', ...words, '--config', config]).then(
+  return run(process.execPath, ['dist/main.js', ...args, '--config', config]).then(
     ({ stdout }) => ({ code: 0, output: stdout }),
     ({ code, stderr }: { code: number; stderr: string }) => ({ code, output: stderr }),
   );
@@ -35,9 +35,9 @@ test.serial('a backup restores keys and journal entries into a new cluster', asy
   await until('enough entries', () => writers.ackedCount > 500);
   await writers.stop();
   const file = join(cluster.folder, 'cluster.backup');
-  const made = await cli(cluster, 'backup', file);
-  t.is(made.code, 0, made.output);
-  t.regex(made.output, /1 keys and \d+ entries, as of log entry \d+/);
+  const backupResult = await cli(cluster, 'backup', file);
+  t.is(backupResult.code, 0, backupResult.output);
+  t.regex(backupResult.output, /1 keys and \d+ entries, as of log entry \d+/);
   t.regex((await cli(cluster, 'backup', file)).output, /already exists; choose another file/);
   const entries = await cluster.entries();
 
@@ -46,8 +46,8 @@ test.serial('a backup restores keys and journal entries into a new cluster', asy
   t.is(restored.code, 0, restored.output);
   t.regex(restored.output, /restored n0, n1, n2 in .*: 1 keys and \d+ entries/);
   for (const id of other.ids) other.startServer(id);
-  other.startClient();
-  await other.reaches('GREEN');
+  other.startGateway();
+  await other.waitForHealth('GREEN');
   for (const id of other.ids) t.deepEqual(await other.entries(id), entries, id);
   const greeting = await other.send('GET', '/v1/kv/greeting');
   t.is(greeting.body, 'hello');
@@ -64,42 +64,42 @@ test.serial('a restored cluster never reuses revisions, fencing tokens or sessio
   const cluster = await TestCluster.start(t);
   const first = await lock(cluster, 'door');
   const { body } = await cluster.send('PUT', '/v1/kv/a', '1');
-  const { revision: written } = JSON.parse(body) as { readonly revision: number };
+  const { revision: writtenRevision } = JSON.parse(body) as { readonly revision: number };
   const session = await openSession(cluster);
   const file = join(cluster.folder, 'cluster.backup');
   t.is((await cli(cluster, 'backup', file)).code, 0);
   // The old cluster keeps running and issues tokens and revisions that are not in the backup.
-  const later = await lock(cluster, 'gate');
+  const laterToken = await lock(cluster, 'gate');
   await cluster.send('PUT', '/v1/kv/a', '2');
   const before = await cluster.view();
 
   const other = await TestCluster.create(t);
   t.is((await cli(other, 'restore', file)).code, 0);
   for (const id of other.ids) other.startServer(id);
-  other.startClient();
-  const view = await other.reaches('GREEN');
+  other.startGateway();
+  const view = await other.waitForHealth('GREEN');
   t.truthy(view.cluster_id);
   t.not(view.cluster_id, before.cluster_id);
 
   const token = await lock(other, 'gate');
-  t.true(token > 1e12 && token > later, `${first}, ${later}, ${token}`);
+  t.true(token > 1e12 && token > laterToken, `${first}, ${laterToken}, ${token}`);
   t.is((await other.send('GET', '/v1/kv/a')).body, '1');
-  t.is((await other.get(`/v1/kv/a?revision=${later}`)).status, 410);
-  for (const from of [written, later + 1]) {
+  t.is((await other.get(`/v1/kv/a?revision=${laterToken}`)).status, 410);
+  for (const from of [writtenRevision, laterToken + 1]) {
     const watch = await other.send('GET', `/v1/watch?prefix=a&from=${from}`);
     t.regex(watch.body, /event:end[\s\S]*"code":"forgotten"/);
   }
-  t.is(await kindOfPut(other, session), 'sessionExpired');
+  t.is(await putResultType(other, session), 'sessionExpired');
   t.true((await openSession(other)) > 1e12);
   // A restored lock is held until its TTL expires, and its fencing token stays valid.
-  const guarded = { 'x-lock': 'door', 'x-fencing-token': String(first) };
-  t.is((await other.send('PUT', '/v1/kv/guarded', 'x', guarded)).status, 201);
+  const lockHeaders = { 'x-lock': 'door', 'x-fencing-token': String(first) };
+  t.is((await other.send('PUT', '/v1/kv/guarded', 'x', lockHeaders)).status, 201);
 });
 
 async function lock(cluster: TestCluster, name: string): Promise<number> {
   const body = JSON.stringify({ holder: 'me', ttl: 600 });
-  const answer = await cluster.send('POST', `/v1/locks/${name}/acquire`, body);
-  return (JSON.parse(answer.body) as { token: number }).token;
+  const response = await cluster.send('POST', `/v1/locks/${name}/acquire`, body);
+  return (JSON.parse(response.body) as { token: number }).token;
 }
 
 async function withLeader<T>(
@@ -107,8 +107,8 @@ async function withLeader<T>(
   run: (connection: ServerConnection) => Promise<T>,
 ): Promise<T> {
   const address = cluster.addressOf(await cluster.leader());
-  const named = { clusterId: '', clusterName: 'gossip-raft' };
-  const connection = new ServerConnection(address, () => named);
+  const identity = { clusterId: '', clusterName: 'gossip-raft' };
+  const connection = new ServerConnection(address, () => identity);
   return run(connection).finally(() => connection.close());
 }
 
@@ -119,7 +119,7 @@ const openSession = (cluster: TestCluster): Promise<number> =>
   });
 
 /** Sends a put in the given session and returns the type of its result. */
-const kindOfPut = (cluster: TestCluster, session: number): Promise<string | undefined> =>
+const putResultType = (cluster: TestCluster, session: number): Promise<string | undefined> =>
   withLeader(cluster, async connection => {
     const acks = connection.openAcks(session);
     const kind = new Promise<string | undefined>((resolve, reject) => {
@@ -130,9 +130,11 @@ const kindOfPut = (cluster: TestCluster, session: number): Promise<string | unde
     });
     const puts = connection.openPuts();
     puts.on('error', () => undefined);
-    const command = encodeCommand(alone({ session, sequence: 1 }, only(append('b', 1, '[{}]'))));
-    const named = { clusterId: '', clusterName: 'gossip-raft' };
-    puts.write({ ...named, requestId: 1, commands: [Buffer.from(command)] });
+    const command = encodeCommand(
+      transactCommand({ session, sequence: 1 }, txn(append('b', 1, '[{}]'))),
+    );
+    const identity = { clusterId: '', clusterName: 'gossip-raft' };
+    puts.write({ ...identity, requestId: 1, commands: [Buffer.from(command)] });
     const found = await kind;
     acks.cancel();
     puts.cancel();
@@ -144,8 +146,8 @@ test.serial('restore accepts a format 1 backup and rejects an empty backup', asy
   const restored = await cli(other, 'restore', 'test/fixtures/format-1.backup');
   t.is(restored.code, 0, restored.output);
   for (const id of other.ids) other.startServer(id);
-  other.startClient();
-  await other.reaches('GREEN');
+  other.startGateway();
+  await other.waitForHealth('GREEN');
   const objects = [{ a: 1 }, { a: 2 }, { a: 3 }, { a: 4 }, { a: 5 }, { a: 'ä€😀' }];
   for (const id of other.ids) {
     t.deepEqual(
@@ -204,7 +206,7 @@ test.serial(
     for (const file of files) {
       const found: string[] = [];
       for await (const part of readBackup(nodeFileSystem, file)) {
-        if (part.type === 'batch') found.push(...objectsIn(part.batch.data));
+        if (part.type === 'batch') found.push(...parseObjects(part.batch.data));
       }
       const expected = entries.slice(0, found.length).map(({ data }) => JSON.stringify(data));
       t.deepEqual(found, expected);
@@ -216,15 +218,15 @@ test.serial(
   },
 );
 
-const objectsIn = (data: Uint8Array): string[] =>
-  (JSON.parse(Buffer.from(data).toString()) as unknown[]).map(one => JSON.stringify(one));
+const parseObjects = (data: Uint8Array): string[] =>
+  (JSON.parse(Buffer.from(data).toString()) as unknown[]).map(object => JSON.stringify(object));
 
 test.serial('restore rejects a corrupt backup and creates no data directory', async t => {
   const cluster = await TestCluster.start(t);
   await cluster.put(Array.from({ length: 100 }, (_, number) => ({ number })));
   const file = join(cluster.folder, 'cluster.backup');
   t.is((await cli(cluster, 'backup', file)).code, 0);
-  const whole = readFileSync(file);
+  const intact = readFileSync(file);
   const other = await TestCluster.create(t);
   const broken = join(other.folder, 'broken.backup');
   for (const [change, text] of [
@@ -232,7 +234,7 @@ test.serial('restore rejects a corrupt backup and creates no data directory', as
     [(bytes: Buffer) => bytes.fill((bytes[400] ?? 0) ^ 1, 400, 401), /is (truncated|corrupt)/],
     [() => Buffer.from('something else'), /is not a backup/],
   ] as const) {
-    writeFileSync(broken, change(Buffer.from(whole)));
+    writeFileSync(broken, change(Buffer.from(intact)));
     const { code, output } = await cli(other, 'restore', broken);
     t.is(code, 1);
     t.regex(output, text);

@@ -6,16 +6,16 @@ import { freePorts } from '../fixtures/free-ports.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-type Ended = { readonly code: number; readonly stderr: string };
+type ExitResult = { readonly code: number; readonly stderr: string };
 
-const run = (...flags: readonly string[]): Promise<Ended> =>
+const run = (...flags: readonly string[]): Promise<ExitResult> =>
   new Promise(resolve => {
     execFile(process.execPath, ['dist/main.js', ...flags], (error, _, stderr) =>
       resolve({ code: Number(error?.code ?? 0), stderr }),
     );
   });
 
-const sentence = /^[^\n]+\n$/;
+const singleLine = /^[^\n]+\n$/;
 
 test.serial(
   'a server refuses a data directory that is in use, from another cluster or corrupt',
@@ -35,8 +35,8 @@ test.serial(
 
     const folder = join(cluster.folder, 'data', 'n0');
     const log = join(folder, readdirSync(folder).find(name => name.endsWith('.wal')) ?? '');
-    const sound = readFileSync(log);
-    const broken = Buffer.from(sound);
+    const intact = readFileSync(log);
+    const broken = Buffer.from(intact);
     broken.write('damage', 200);
     writeFileSync(log, broken);
     const corrupt = await run('server', 'n0', '--config', config);
@@ -45,9 +45,9 @@ test.serial(
       corrupt.stderr,
       /\.wal is corrupt: invalid record at byte \d+.*restore the original file.*recover/,
     );
-    t.regex(corrupt.stderr, sentence);
+    t.regex(corrupt.stderr, singleLine);
 
-    writeFileSync(log, sound);
+    writeFileSync(log, intact);
     writeFileSync(join(folder, 'metadata.json'), '{"formatVersion": 1');
     t.regex((await run('server', 'n0', '--config', config)).stderr, /metadata\.json is corrupt/);
   },
@@ -58,12 +58,18 @@ test.serial('a server rejects and logs messages from another cluster', async t =
   const folder = join(cluster.folder, 'strange');
   mkdirSync(folder);
   const document = JSON.parse(readFileSync(join(cluster.folder, 'n0.json'), 'utf8'));
-  const strange = join(folder, 'c.json');
+  const foreignConfig = join(folder, 'c.json');
   // Start a server that is also named n1 but has another cluster name and port.
   const [port = 0] = await freePorts(1);
   const nodes = { ...document.nodes, n1: { host: 'localhost', port } };
-  writeFileSync(strange, JSON.stringify({ ...document, nodes, clusterName: 'strange' }));
-  const child = execFile(process.execPath, ['dist/main.js', 'server', 'n1', '--config', strange]);
+  writeFileSync(foreignConfig, JSON.stringify({ ...document, nodes, clusterName: 'strange' }));
+  const child = execFile(process.execPath, [
+    'dist/main.js',
+    'server',
+    'n1',
+    '--config',
+    foreignConfig,
+  ]);
   t.teardown(() => child.kill('SIGKILL'));
   await until('n0 to reject the message', () =>
     /rejected a message from .*"n1" belongs to the cluster "strange"/.test(cluster.output('n0')),

@@ -14,7 +14,7 @@ test('the benchmark suites run without lost, duplicate, phantom or rejected writ
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-report-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const names = ['smoke', 'sizes', 'watch', 'start', 'restart', 'endurance'] as const;
-  const results = await runSuites(names, { scale, runs: 1, beside: undefined });
+  const results = await runSuites(names, { scale, runs: 1, startBaseline: undefined });
   for (const { suite, row, runs, problem } of results) {
     t.is(problem, undefined, `${suite}: ${row}`);
     t.is(runs.length, 1, `${suite}: ${row}`);

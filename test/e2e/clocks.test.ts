@@ -2,14 +2,14 @@ import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import test from 'ava';
 import { type ClusterError, connect, type TransactAnswer } from '../../src/sdk/client.ts';
-import { append, only } from '../fixtures/commands.ts';
+import { append, txn } from '../fixtures/commands.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
 const asText = { 'content-type': 'text/plain' };
 const aheadMs = 25 * 60 * 60 * 1000;
 /** A Node.js flag that moves `Date.now()` 25 hours ahead. */
-const isAhead = `--import=data:text/javascript,const now=Date.now;Date.now=()=>now()+${aheadMs}`;
+const clockAheadFlag = `--import=data:text/javascript,const now=Date.now;Date.now=()=>now()+${aheadMs}`;
 
 const transferTo = (cluster: TestCluster, id: string): Promise<string> =>
   until(`${id} leads`, async () => {
@@ -23,13 +23,13 @@ test.serial(
   'a leader whose clock is 25 hours ahead neither stalls TTLs nor expires idempotency keys',
   async t => {
     const cluster = await TestCluster.create(t);
-    cluster.startServer('n0', [isAhead]);
+    cluster.startServer('n0', [clockAheadFlag]);
     cluster.startServer('n1');
     cluster.startServer('n2');
-    cluster.startClient();
+    cluster.startGateway();
     await transferTo(cluster, 'n1');
-    const named = { 'idempotency-key': 'order 66' };
-    const first = await cluster.put([{ order: 66 }], named);
+    const idempotencyHeaders = { 'idempotency-key': 'order 66' };
+    const first = await cluster.put([{ order: 66 }], idempotencyHeaders);
     t.is(first.headers.get('idempotency-window-seconds'), String(24 * 60 * 60));
     await transferTo(cluster, 'n0');
     const ttl = { method: 'PUT', path: '/v1/kv/soon?ttl=2' } as const;
@@ -49,7 +49,7 @@ test.serial(
       );
       return status === 200;
     });
-    const again = await cluster.put([{ order: 66 }], named);
+    const again = await cluster.put([{ order: 66 }], idempotencyHeaders);
     t.is(again.headers.get('idempotent-replayed'), 'true');
     t.is(again.body['first'], first.body['first']);
   },
@@ -60,18 +60,18 @@ test.serial(
   async t => {
     const mebibyte = 1024 * 1024;
     // Each key takes 76 bytes including its stored result.
-    const wanted = mebibyte / 64;
+    const attemptCount = mebibyte / 64;
     const cluster = await TestCluster.start(t, { limits: { idempotencyMaxBytes: mebibyte } });
     const client = connect({ config: join(cluster.folder, 'client.json') });
     t.teardown(async () => client.close());
     const post = (name: string, timeoutMs = 30_000): Promise<TransactAnswer> => {
       const idempotency = { key: name, fingerprint: 'empty' };
-      return client.transact(only(append(randomUUID(), 1, '[{}]')), { timeoutMs, idempotency });
+      return client.transact(txn(append(randomUUID(), 1, '[{}]')), { timeoutMs, idempotency });
     };
     const codes = new Map<string, number>();
     let next = 0;
-    const poster = async (): Promise<void> => {
-      while (next < wanted) {
+    const writer = async (): Promise<void> => {
+      while (next < attemptCount) {
         next += 1;
         const code = await post(`key ${next}`).then(
           () => 'done',
@@ -80,25 +80,25 @@ test.serial(
         codes.set(code, (codes.get(code) ?? 0) + 1);
       }
     };
-    await Promise.all(Array.from({ length: 500 }, poster));
-    const room = codes.get('done') ?? 0;
-    t.true(room > mebibyte / 80 && room < mebibyte / 70, `${room}`);
-    t.deepEqual(Object.fromEntries(codes), { done: room, idempotencyFull: next - room });
+    await Promise.all(Array.from({ length: 500 }, writer));
+    const capacity = codes.get('done') ?? 0;
+    t.true(capacity > mebibyte / 80 && capacity < mebibyte / 70, `${capacity}`);
+    t.deepEqual(Object.fromEntries(codes), { done: capacity, idempotencyFull: next - capacity });
 
     const refused = await cluster.put([{ the: 'next' }], { 'idempotency-key': 'the next' });
     t.is(refused.status, 429);
     t.like(refused.body, { code: 'idempotencyFull', outcome: 'rejected' });
-    t.is((await cluster.put([{ without: 'a key' }])).body['first'], room + 1);
+    t.is((await cluster.put([{ without: 'a key' }])).body['first'], capacity + 1);
     const { result, isReplay } = await post('key 1');
     t.true(isReplay);
     t.like(result.type === 'done' ? result.answers[0] : undefined, { first: 1, last: 1 });
     const { body: metrics } = await cluster.send('GET', '/metrics');
     const leader = await cluster.leader();
-    const figureOf = (name: string): string | undefined =>
+    const readMetric = (name: string): string | undefined =>
       new RegExp(`idempotency_${name}{server="${leader}"} (.*)`).exec(metrics)?.[1];
-    t.is(figureOf('keys'), String(room));
-    t.true(Number(figureOf('bytes')) > 0.99 * mebibyte);
-    t.true(Number(figureOf('bytes')) <= mebibyte);
-    t.is(figureOf('window_seconds'), '86400');
+    t.is(readMetric('keys'), String(capacity));
+    t.true(Number(readMetric('bytes')) > 0.99 * mebibyte);
+    t.true(Number(readMetric('bytes')) <= mebibyte);
+    t.is(readMetric('window_seconds'), '86400');
   },
 );

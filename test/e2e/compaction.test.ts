@@ -7,9 +7,9 @@ import { Writers } from '../fixtures/writers.ts';
 
 const limits = { snapshotIntervalBytes: 20_000, tailMaxBytes: 5000 };
 
-const more = (writers: Writers, count: number): Promise<unknown> => {
-  const enough = writers.ackedCount + count;
-  return until(`${count} more acknowledged entries`, () => writers.ackedCount >= enough);
+const waitForMoreAcks = (writers: Writers, count: number): Promise<unknown> => {
+  const target = writers.ackedCount + count;
+  return until(`${count} more acknowledged entries`, () => writers.ackedCount >= target);
 };
 
 /** Returns the first index of each of a server's log files. */
@@ -19,31 +19,32 @@ const logFiles = (cluster: TestCluster, id: string): number[] =>
     return digits === undefined ? [] : [Number(digits)];
   });
 
-const isCut = (cluster: TestCluster, id: string): boolean => Math.min(...logFiles(cluster, id)) > 1;
+const isCompacted = (cluster: TestCluster, id: string): boolean =>
+  Math.min(...logFiles(cluster, id)) > 1;
 
 test.serial('a server that missed compacted entries catches up from a snapshot', async t => {
   const cluster = await TestCluster.start(t, { limits });
   const writers = new Writers(cluster);
   await cluster.send('PUT', '/v1/kv/early', 'kept');
-  await more(writers, 40);
-  const away = cluster.ids.find(id => !cluster.output(id).includes('election won')) ?? '';
-  await cluster.kill(away);
-  const present = cluster.ids.filter(id => id !== away);
+  await waitForMoreAcks(writers, 40);
+  const offline = cluster.ids.find(id => !cluster.output(id).includes('election won')) ?? '';
+  await cluster.kill(offline);
+  const online = cluster.ids.filter(id => id !== offline);
   await until('the other servers to compact their logs', () =>
-    present.every(id => isCut(cluster, id)),
+    online.every(id => isCompacted(cluster, id)),
   );
-  await more(writers, 40);
-  cluster.startServer(away);
+  await waitForMoreAcks(writers, 40);
+  cluster.startServer(offline);
   await until('the snapshot to be installed', () =>
-    cluster.output(away).includes('installed a snapshot at'),
+    cluster.output(offline).includes('installed a snapshot at'),
   );
-  await cluster.reaches('GREEN');
-  await more(writers, 40);
+  await cluster.waitForHealth('GREEN');
+  await waitForMoreAcks(writers, 40);
   // A restart must also work from the snapshot and archive received from a peer.
   await cluster.kill(...cluster.ids);
   for (const id of cluster.ids) cluster.startServer(id);
-  await cluster.reaches('GREEN');
-  await more(writers, 40);
+  await cluster.waitForHealth('GREEN');
+  await waitForMoreAcks(writers, 40);
   await writers.stop();
   await writers.check(t);
   for (const id of cluster.ids) {
@@ -55,31 +56,31 @@ test.serial('a server that missed compacted entries catches up from a snapshot',
 test.serial('entries appended after an installed snapshot survive a restart', async t => {
   const cluster = await TestCluster.start(t, { limits });
   const writers = new Writers(cluster);
-  await more(writers, 40);
-  const away = cluster.ids.find(id => !cluster.output(id).includes('election won')) ?? '';
-  await cluster.kill(away);
+  await waitForMoreAcks(writers, 40);
+  const offline = cluster.ids.find(id => !cluster.output(id).includes('election won')) ?? '';
+  await cluster.kill(offline);
   await until('the other servers to compact their logs', () =>
-    cluster.ids.every(id => id === away || isCut(cluster, id)),
+    cluster.ids.every(id => id === offline || isCompacted(cluster, id)),
   );
   await writers.stop();
-  cluster.startServer(away);
+  cluster.startServer(offline);
   await until('the snapshot to be installed', () =>
-    cluster.output(away).includes('installed a snapshot at'),
+    cluster.output(offline).includes('installed a snapshot at'),
   );
   // Too few entries to trigger a local snapshot.
   for (let number = 0; number < 10; number += 1) await cluster.put([{ number }]);
   const entries = await cluster.entries();
-  for (let time = 0; time < 2; time += 1) {
-    const all = await cluster.entriesOfAll();
-    for (const own of all) t.deepEqual(own, entries);
-    await cluster.kill(away);
-    const { index } = (await cluster.put([{ time }])).body as { index: number };
+  for (let iteration = 0; iteration < 2; iteration += 1) {
+    const all = await cluster.entriesPerServer();
+    for (const serverEntries of all) t.deepEqual(serverEntries, entries);
+    await cluster.kill(offline);
+    const { index } = (await cluster.put([{ time: iteration }])).body as { index: number };
     entries.push(...(await cluster.entries()).slice(entries.length));
-    cluster.startServer(away);
+    cluster.startServer(offline);
     const log = new RegExp(`up to entry ${index} of`);
-    await until('the server to pull the new entry', () => log.test(cluster.output(away)));
+    await until('the server to pull the new entry', () => log.test(cluster.output(offline)));
     t.is(
-      cluster.output(away).split('installed a snapshot at').length,
+      cluster.output(offline).split('installed a snapshot at').length,
       2,
       'only one snapshot is installed',
     );
@@ -89,14 +90,14 @@ test.serial('entries appended after an installed snapshot survive a restart', as
 test.serial('a new member installs a snapshot when the log is compacted', async t => {
   const cluster = await TestCluster.start(t, { limits });
   const writers = new Writers(cluster);
-  await until('all logs to be compacted', () => cluster.ids.every(id => isCut(cluster, id)));
+  await until('all logs to be compacted', () => cluster.ids.every(id => isCompacted(cluster, id)));
   // Restart, so that no server still has the compacted entries in memory.
   await cluster.kill(...cluster.ids);
   for (const id of cluster.ids) cluster.startServer(id);
-  await cluster.reaches('GREEN');
+  await cluster.waitForHealth('GREEN');
   await cluster.resize(['n0', 'n1', 'n2', 'n3']);
   t.true(cluster.output('n3').includes('installed a snapshot at'));
-  await more(writers, 40);
+  await waitForMoreAcks(writers, 40);
   await writers.stop();
   await writers.check(t);
 });

@@ -3,19 +3,19 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
 import { DockerDriver } from '../../src/orchestrator/drivers/container/docker-driver.ts';
-import type { Running, Work } from '../../src/orchestrator/spec/driver.ts';
+import type { InstanceSpec, RunningInstance } from '../../src/orchestrator/spec/driver.ts';
 import type { Podman } from '../fixtures/podman.ts';
 import { until } from '../fixtures/until.ts';
 
 export type ContainerCase = {
   readonly title: string;
-  readonly play: (t: ExecutionContext, podman: Podman) => Promise<void>;
+  readonly run: (t: ExecutionContext, podman: Podman) => Promise<void>;
 };
 
 const cycles = 20;
 
 /** Creates a Docker driver, configured as in an agent, and a helper that starts a unit with it. */
-function driverFor(t: ExecutionContext, podman: Podman) {
+function createDriver(t: ExecutionContext, podman: Podman) {
   process.env['DOCKER_HOST'] = `unix://${podman.socketPath}`;
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-agent-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
@@ -26,17 +26,17 @@ function driverFor(t: ExecutionContext, podman: Podman) {
       hasDeployment: async () => false,
     });
   const driver = open();
-  const start = (instance: string, unit: object, isUnwanted = new AbortController().signal) => {
-    const work: Work = {
+  const start = (instance: string, unit: object, signal = new AbortController().signal) => {
+    const work: InstanceSpec = {
       ...{ instance, epoch: 7, deployment: 'shop', unit: 'web', replica: 0 },
       content: JSON.stringify(unit),
     };
-    return driver.start(work, isUnwanted);
+    return driver.start(work, signal);
   };
   return { folder, open, start };
 }
 
-const isWell = (running: Running): Promise<true> =>
+const waitUntilHealthy = (running: RunningInstance): Promise<true> =>
   until('the instance to become healthy', async () => (await running.check()) === '');
 
 const health = { intervalMs: 500, timeoutMs: 2000, retries: 10, startMs: 0 };
@@ -44,8 +44,8 @@ const health = { intervalMs: 500, timeoutMs: 2000, retries: 10, startMs: 0 };
 export const containerCases: readonly ContainerCase[] = [
   {
     title: 'a unit starts in dependency order, is adopted by a new driver and is cleaned up',
-    play: async (t, podman) => {
-      const { open, start } = driverFor(t, podman);
+    run: async (t, podman) => {
+      const { open, start } = createDriver(t, podman);
       const { web, image } = podman;
       const files = { kind: 'volume', source: 'files', target: '/data' };
       const running = await start('one', {
@@ -69,32 +69,32 @@ export const containerCases: readonly ContainerCase[] = [
           },
         ],
       });
-      await isWell(running);
-      const [found, ...others] = await open().found();
-      t.like(found, { instance: 'one', epoch: 7, addresses: running.addresses });
+      await waitUntilHealthy(running);
+      const [adopted, ...others] = await open().listRunning();
+      t.like(adopted, { instance: 'one', epoch: 7, addresses: running.addresses });
       t.is(others.length, 0);
-      found?.stop();
+      adopted?.stop();
       t.regex((await running.ended).message, /^web: exit code 137.*\nmake \| made$/);
-      await found?.ended;
-      t.deepEqual(await open().found(), []);
-      t.true(await podman.isEmpty());
+      await adopted?.ended;
+      t.deepEqual(await open().listRunning(), []);
+      t.true(await podman.waitUntilEmpty());
     },
   },
   {
     title: 'a container has no capabilities, receives its environment and needs an allowed image',
-    play: async (t, podman) => {
-      const { start, folder } = driverFor(t, podman);
+    run: async (t, podman) => {
+      const { start, folder } = createDriver(t, podman);
       const { image } = podman;
       const command = ['sh', '-c', 'busybox grep -E "^(Cap|NoNew)" /proc/self/status; busybox env'];
       const running = await start('two', {
         services: [{ name: 'web', image, command, ports: [80], environment: { COLOUR: 'blue' } }],
       });
       t.like(await running.ended, { isSuccess: true });
-      const said = readFileSync(join(folder, 'two', 'output.log'), 'utf8');
-      t.is(said.match(/^Cap\w+:\t0{16}$/gm)?.length, 5, said);
-      t.regex(said, /^NoNewPrivs:\t1$/m);
+      const output = readFileSync(join(folder, 'two', 'output.log'), 'utf8');
+      t.is(output.match(/^Cap\w+:\t0{16}$/gm)?.length, 5, output);
+      t.regex(output, /^NoNewPrivs:\t1$/m);
       for (const line of ['COLOUR=blue', 'PORT=80', 'SERVICE_EPOCH=7', 'SERVICE_INSTANCE=two']) {
-        t.true(said.split('\n').includes(line), line);
+        t.true(output.split('\n').includes(line), line);
       }
       await t.throwsAsync(start('three', { services: [{ name: 'web', image: 'nginx' }] }), {
         message: 'the image nginx is not allowed on this server',
@@ -103,13 +103,13 @@ export const containerCases: readonly ContainerCase[] = [
       await t.throwsAsync(start('three', { services: [missing] }), {
         message: /^the image localhost\/busybox:9 is not on this server/,
       });
-      t.true(await podman.isEmpty());
+      t.true(await podman.waitUntilEmpty());
     },
   },
   {
     title: 'a container that exceeds its memory limit is killed and the reason is reported',
-    play: async (t, podman) => {
-      const { start } = driverFor(t, podman);
+    run: async (t, podman) => {
+      const { start } = createDriver(t, podman);
       const { image } = podman;
       const command = ['sh', '-c', 'echo begin; x=a; while true; do x=$x$x; done'];
       const running = await start('four', {
@@ -122,43 +122,43 @@ export const containerCases: readonly ContainerCase[] = [
   },
   {
     title: 'an instance is not reported as ended while the container engine is down',
-    play: async (t, podman) => {
-      const { open, start } = driverFor(t, podman);
+    run: async (t, podman) => {
+      const { open, start } = createDriver(t, podman);
       const running = await start('five', { services: [podman.web] });
-      await isWell(running);
+      await waitUntilHealthy(running);
       let hasEnded = false;
       const ended = running.ended.finally(() => {
         hasEnded = true;
       });
       await podman.stop();
-      await t.throwsAsync(open().found(), { message: /^no container engine responds/ });
+      await t.throwsAsync(open().listRunning(), { message: /^no container engine responds/ });
       running.stop();
       t.false(hasEnded);
       await podman.start();
       t.like(await ended, { isSuccess: false });
-      t.deepEqual(await open().found(), []);
-      t.true(await podman.isEmpty());
+      t.deepEqual(await open().listRunning(), []);
+      t.true(await podman.waitUntilEmpty());
     },
   },
   {
     title: 'cancelling a start removes the containers created so far',
-    play: async (t, podman) => {
-      const { start } = driverFor(t, podman);
+    run: async (t, podman) => {
+      const { start } = createDriver(t, podman);
       const { web, image } = podman;
-      const unwanted = new AbortController();
-      const waits = { ...web, after: [{ service: 'make', is: 'completed' }] };
-      const make = { name: 'make', image, command: ['sleep', '1000'] };
-      const starting = start('six', { services: [waits, make] }, unwanted.signal);
+      const controller = new AbortController();
+      const dependent = { ...web, after: [{ service: 'make', is: 'completed' }] };
+      const initService = { name: 'make', image, command: ['sleep', '1000'] };
+      const starting = start('six', { services: [dependent, initService] }, controller.signal);
       await until('the first container', async () => (await podman.run('ps', '-q')) !== '');
-      unwanted.abort(new Error('start cancelled'));
+      controller.abort(new Error('start cancelled'));
       await t.throwsAsync(starting, { message: 'start cancelled' });
-      t.true(await podman.isEmpty());
+      t.true(await podman.waitUntilEmpty());
     },
   },
   {
     title: `${cycles} start and kill cycles leak no resources`,
-    play: async (t, podman) => {
-      const { start } = driverFor(t, podman);
+    run: async (t, podman) => {
+      const { start } = createDriver(t, podman);
       const times: number[] = [];
       for (let cycle = 0; cycle < cycles; cycle += 1) {
         const beganAtMs = performance.now();
@@ -169,7 +169,7 @@ export const containerCases: readonly ContainerCase[] = [
       }
       const sorted = times.toSorted((a, b) => a - b).map(Math.round);
       t.log(`create and start: median ${sorted[cycles / 2]} ms, at most ${sorted.at(-1)} ms`);
-      t.true(await podman.isEmpty());
+      t.true(await podman.waitUntilEmpty());
     },
   },
 ];

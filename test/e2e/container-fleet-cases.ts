@@ -1,37 +1,41 @@
 import type { ExecutionContext } from 'ava';
 import type { Instance } from '../../src/machines/services/instance.ts';
-import { startOf } from '../../src/orchestrator/drivers/process/process-record.ts';
-import { Fleet } from '../fixtures/fleet.ts';
+import { readStartTime } from '../../src/orchestrator/drivers/process/process-record.ts';
+import { ServiceCluster } from '../fixtures/fleet.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import type { Podman } from '../fixtures/podman.ts';
 import { until } from '../fixtures/until.ts';
-import { Visitors } from '../fixtures/visitors.ts';
+import { PortProber } from '../fixtures/visitors.ts';
 import type { ContainerCase } from './container-cases.ts';
 
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 const moves = 5;
 
-async function startFleet(t: ExecutionContext, { socketPath }: Podman): Promise<Fleet> {
+async function startFleet(t: ExecutionContext, { socketPath }: Podman): Promise<ServiceCluster> {
   process.env['DOCKER_HOST'] = `unix://${socketPath}`;
-  const fleet = await Fleet.start(t, { allow: { images: ['localhost/busybox'] } }, 'docker');
+  const fleet = await ServiceCluster.start(
+    t,
+    { allow: { images: ['localhost/busybox'] } },
+    'docker',
+  );
   const { cluster } = fleet;
   // Agents outlive their servers and would keep waiting for the stopped container engine.
   t.teardown(async () => {
     await cluster.kill(...cluster.ids.filter(id => cluster.process(id).signalCode === null));
-    for (const pid of cluster.ids.map(id => fleet.agentOf(id))) {
-      if (startOf(pid) !== undefined) process.kill(pid, 'SIGKILL');
+    for (const pid of cluster.ids.map(id => fleet.agentPid(id))) {
+      if (readStartTime(pid) !== undefined) process.kill(pid, 'SIGKILL');
     }
   });
   return fleet;
 }
 
-const epochsIn = async (podman: Podman): Promise<readonly number[]> => {
+const runningEpochs = async (podman: Podman): Promise<readonly number[]> => {
   const format = '{{index .Labels "gossip-raft.epoch"}}';
-  const said = await podman.run('ps', '--format', format);
-  return said.split('\n').filter(Boolean).map(Number);
+  const output = await podman.run('ps', '--format', format);
+  return output.split('\n').filter(Boolean).map(Number);
 };
 
-const fileOf = ({ image }: Podman, port: number): string => `name: shop
+const composeFile = ({ image }: Podman, port: number): string => `name: shop
 ServiceType: Docker
 
 services:
@@ -48,44 +52,45 @@ services:
 export const containerFleetCases: readonly ContainerCase[] = [
   {
     title: 'containers are deployed over TCP, moved without downtime, adopted and rescheduled',
-    play: async (t, podman) => {
+    run: async (t, podman) => {
       const fleet = await startFleet(t, podman);
       const { cluster } = fleet;
       const [port = 0] = await freePorts(1);
       t.regex(
-        await fleet.send('n1', fileOf(podman, port)),
+        await fleet.sendCompose('n1', composeFile(podman, port)),
         /^accepted web \S+ -> n\d \(load \d+\)/,
       );
       const acceptedAtMs = performance.now();
-      await until('a container runs', async () => (await epochsIn(podman)).length === 1);
+      await until('a container runs', async () => (await runningEpochs(podman)).length === 1);
       t.log(`accepted to running: ${Math.round(performance.now() - acceptedAtMs)} ms`);
-      let [one] = await fleet.areWell(1);
+      let [instance] = await fleet.waitForHealthy(1);
       const container = (await podman.run('ps', '--quiet')).trim();
       t.regex(await podman.run('inspect', container), /WORD=café 日本/);
       // httpd answers these probes with 404 and logs them, which the test checks below.
-      const visitors = new Visitors(port);
-      await until('a response on the published port', () => visitors.last !== '');
-      for (let move = 0; one !== undefined && move < moves; move += 1) one = await fleet.move(one);
-      await visitors.leave();
-      t.deepEqual(visitors.failures, []);
-      t.log(`${moves} moves: ${visitors.tookMs.length} connections, none failed`);
-      t.deepEqual(await epochsIn(podman), [one?.epoch]);
+      const probes = new PortProber(port);
+      await until('a response on the published port', () => probes.lastResponse !== '');
+      for (let move = 0; instance !== undefined && move < moves; move += 1)
+        instance = await fleet.move(instance);
+      await probes.stop();
+      t.deepEqual(probes.failures, []);
+      t.log(`${moves} moves: ${probes.latenciesMs.length} connections, none failed`);
+      t.deepEqual(await runningEpochs(podman), [instance?.epoch]);
       const logs = await (await fetch(`${cluster.url}/v1/deployments/shop/logs`)).text();
       t.regex(logs, /response:404/);
 
-      const node = one?.node ?? '';
-      const agent = fleet.agentOf(node);
+      const node = instance?.node ?? '';
+      const agent = fleet.agentPid(node);
       process.kill(agent, 'SIGKILL');
-      await until('the agent to restart', () => ![0, agent].includes(fleet.agentOf(node)));
+      await until('the agent to restart', () => ![0, agent].includes(fleet.agentPid(node)));
       await cluster.kill(node);
-      const elsewhere = async (): Promise<Instance | false | undefined> => {
-        const [last] = await fleet.areWell(1);
+      const findRescheduled = async (): Promise<Instance | false | undefined> => {
+        const [last] = await fleet.waitForHealthy(1);
         return last?.node !== node && last;
       };
-      const last = await until('the instance to run on another server', elsewhere, patienceMs);
-      t.deepEqual(await epochsIn(podman), [last.epoch]);
-      await fleet.say({ op: 'services.remove', name: 'shop', by: 'somebody' });
-      t.true(await podman.isEmpty());
+      const last = await until('the instance to run on another server', findRescheduled, timeoutMs);
+      t.deepEqual(await runningEpochs(podman), [last.epoch]);
+      await fleet.transact({ op: 'services.remove', name: 'shop', by: 'somebody' });
+      t.true(await podman.waitUntilEmpty());
     },
   },
 ];

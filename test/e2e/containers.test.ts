@@ -1,5 +1,5 @@
 import test from 'ava';
-import { isApart, problemApart, testApart } from '../fixtures/apart.ts';
+import { checkIsolation, isIsolated, testIsolated } from '../fixtures/apart.ts';
 import { Podman } from '../fixtures/podman.ts';
 import { testUnless } from '../fixtures/prerequisites.ts';
 import { containerCases } from './container-cases.ts';
@@ -7,17 +7,17 @@ import { containerFleetCases } from './container-fleet-cases.ts';
 
 /* Runs services in real containers, inside isolated Linux namespaces. */
 
-if (isApart) {
+if (isIsolated) {
   const podman = new Podman();
   test.before(() => podman.open());
   test.after.always(() => podman.close());
-  for (const { title, play } of [...containerCases, ...containerFleetCases]) {
-    test.serial(title, t => play(t, podman));
+  for (const { title, run } of [...containerCases, ...containerFleetCases]) {
+    test.serial(title, t => run(t, podman));
   }
 } else {
-  const missing = await problemApart(['podman', 'runc', 'iptables', 'busybox']);
+  const missing = await checkIsolation(['podman', 'runc', 'iptables', 'busybox']);
   testUnless(missing)('services run in Podman containers', async t => {
-    const output = await testApart('test/e2e/containers.test.ts');
+    const output = await testIsolated('test/e2e/containers.test.ts');
     t.log(output);
     t.true(output.includes(`${containerCases.length + containerFleetCases.length} tests passed`));
   });

@@ -11,49 +11,49 @@ const run = promisify(execFile);
 const documents = pages.map(({ path }) => path);
 const base = 'http://127.0.0.1:8000';
 /** Time limit for curl, needed because a watch never ends. */
-const patienceSeconds = 3;
+const timeoutSeconds = 3;
 
 type Example = {
   readonly document: string;
   readonly line: string;
   /** The example response that follows the command in the document, if any. */
-  readonly shown: string | undefined;
+  readonly documented: string | undefined;
 };
 
-function examplesOf(document: string): Example[] {
+function extractExamples(document: string): Example[] {
   const blocks = [...readFileSync(document, 'utf8').matchAll(/```(\w+)\n([\s\S]*?)```/g)];
-  return blocks.flatMap(([, language, text = ''], place) => {
+  return blocks.flatMap(([, language, text = ''], index) => {
     if (language !== 'sh') return [];
     const lines = text.split('\n').filter(line => line.startsWith('curl '));
-    const [, nextLanguage, nextText] = blocks[place + 1] ?? [];
-    const shown = nextLanguage === 'json' ? nextText : undefined;
-    return lines.map((line, at) => ({
+    const [, nextLanguage, nextText] = blocks[index + 1] ?? [];
+    const documented = nextLanguage === 'json' ? nextText : undefined;
+    return lines.map((line, lineIndex) => ({
       document,
       line,
-      shown: at === lines.length - 1 ? shown : undefined,
+      documented: lineIndex === lines.length - 1 ? documented : undefined,
     }));
   });
 }
 
-async function answerOf(line: string, url: string): Promise<{ status: number; text: string }> {
-  const command = `${line.replaceAll(base, url)} -m ${patienceSeconds} -w '\\n%{http_code}'`;
+async function runCurl(line: string, url: string): Promise<{ status: number; text: string }> {
+  const command = `${line.replaceAll(base, url)} -m ${timeoutSeconds} -w '\\n%{http_code}'`;
   const { stdout } = await run('sh', ['-c', command]).catch((error: { stdout: string }) => error);
-  const place = stdout.lastIndexOf('\n');
-  return { status: Number(stdout.slice(place + 1)), text: stdout.slice(0, place) };
+  const index = stdout.lastIndexOf('\n');
+  return { status: Number(stdout.slice(index + 1)), text: stdout.slice(0, index) };
 }
 
 test('every curl example in the documentation succeeds and returns the documented fields', async t => {
-  const examples = documents.flatMap(examplesOf);
+  const examples = documents.flatMap(extractExamples);
   t.true(examples.length >= 30, `${examples.length} lines`);
   const cluster = await TestCluster.start(t);
-  for (const { document, line, shown } of examples) {
+  for (const { document, line, documented } of examples) {
     t.true(line.includes(base), `${document}: ${line}`);
-    const { status, text } = await answerOf(line, cluster.url);
-    const what = `${document}: ${line}\n${text}`;
-    t.true(status >= 200 && status < 300, `${status} ${what}`);
-    if (shown === undefined) continue;
+    const { status, text } = await runCurl(line, cluster.url);
+    const context = `${document}: ${line}\n${text}`;
+    t.true(status >= 200 && status < 300, `${status} ${context}`);
+    if (documented === undefined) continue;
     const names = (json: string): Set<string> => new Set(Object.keys(JSON.parse(json)));
-    t.deepEqual(names(text), names(shown), what);
+    t.deepEqual(names(text), names(documented), context);
   }
 });
 
@@ -69,11 +69,11 @@ test('the curl command suggested in an error hint succeeds', async t => {
     `curl -s -X POST ${base}/put_key -d '{"hello":"world"}'`,
   ];
   for (const line of refused) {
-    const { status, text } = await answerOf(`${line} -H 'Origin: ${base}'`, cluster.url);
+    const { status, text } = await runCurl(`${line} -H 'Origin: ${base}'`, cluster.url);
     t.true(status === 403 || status === 415, `${line}: ${text}`);
     const { hint } = JSON.parse(text) as { hint: string };
-    const [, shown = ''] = /(curl .*)$/.exec(hint) ?? [];
-    const answer = await answerOf(shown.replace('curl ', 'curl -s '), cluster.url);
-    t.true(answer.status >= 200 && answer.status < 300, `${shown}: ${answer.text}`);
+    const [, documented = ''] = /(curl .*)$/.exec(hint) ?? [];
+    const response = await runCurl(documented.replace('curl ', 'curl -s '), cluster.url);
+    t.true(response.status >= 200 && response.status < 300, `${documented}: ${response.text}`);
   }
 });

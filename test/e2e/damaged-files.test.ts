@@ -16,7 +16,7 @@ async function readAll(cluster: TestCluster, server = ''): Promise<string | unde
     const path = `/v1/entries?from=${found.length + 1}&limit=1000${server}`;
     const { status, body } = await cluster.get<Page>(path);
     if (status !== 200 || body.entries.length === 0) return undefined;
-    const isInOrder = body.entries.every(({ seq }, place) => seq === found.length + place + 1);
+    const isInOrder = body.entries.every(({ seq }, index) => seq === found.length + index + 1);
     if (!isInOrder) throw new Error('the response skips or renumbers entries');
     found.push(...body.entries.map(({ data }) => data));
   }
@@ -24,63 +24,64 @@ async function readAll(cluster: TestCluster, server = ''): Promise<string | unde
 }
 
 /** Ways to corrupt or delete one file of a data directory. */
-const damages: readonly (readonly [string, RegExp, (content: Buffer) => Buffer | undefined])[] = [
-  ['a deleted archive file', /\.jrn$/, () => undefined],
-  ['a partly zeroed archive file', /\.jrn$/, content => content.fill(0, 100, 600)],
-  ['a deleted log file', /\.wal$/, () => undefined],
-  ['a log file with a zeroed header', /\.wal$/, content => content.fill(0, 0, 96)],
-  ['a truncated log file', /\.wal$/, content => content.subarray(0, 300)],
-  ['a snapshot with a flipped bit', /\.snap$/, content => content.fill(0x55, 60, 61)],
-];
+const corruptions: readonly (readonly [string, RegExp, (content: Buffer) => Buffer | undefined])[] =
+  [
+    ['a deleted archive file', /\.jrn$/, () => undefined],
+    ['a partly zeroed archive file', /\.jrn$/, content => content.fill(0, 100, 600)],
+    ['a deleted log file', /\.wal$/, () => undefined],
+    ['a log file with a zeroed header', /\.wal$/, content => content.fill(0, 0, 96)],
+    ['a truncated log file', /\.wal$/, content => content.subarray(0, 300)],
+    ['a snapshot with a flipped bit', /\.snap$/, content => content.fill(0x55, 60, 61)],
+  ];
 
 test('a server repairs each kind of corrupt file and never returns wrong data', async t => {
   t.timeout(300_000);
   const limits = { snapshotIntervalBytes: 60_000 };
   const cluster = await TestCluster.start(t, { limits });
-  const posted: unknown[] = [];
+  const appended: unknown[] = [];
   for (let batch = 0; batch < batchCount; batch += 1) {
-    const objects = Array.from({ length: batchSize }, (_, place) => ({
+    const objects = Array.from({ length: batchSize }, (_, index) => ({
       batch,
-      place,
+      place: index,
       text: 'x'.repeat(40),
     }));
     t.is((await cluster.put(objects)).status, 200);
-    posted.push(...objects);
+    appended.push(...objects);
   }
-  const expected = JSON.stringify(posted);
+  const expected = JSON.stringify(appended);
   t.is(await readAll(cluster), expected);
   const folder = join(cluster.folder, 'data', 'n1');
-  for (const [what, pattern, damage] of damages) {
+  for (const [label, pattern, corrupt] of corruptions) {
     await cluster.kill('n1');
     const names = readdirSync(folder).filter(name => pattern.test(name));
-    t.true(names.length > 0, `${what}: a matching file exists`);
+    t.true(names.length > 0, `${label}: a matching file exists`);
     const path = join(folder, names.toSorted((a, b) => (a < b ? -1 : 1)).at(-1) ?? '');
-    const broken = damage(readFileSync(path));
+    const broken = corrupt(readFileSync(path));
     if (broken === undefined) rmSync(path);
     else writeFileSync(path, broken);
     cluster.startServer('n1');
-    t.is(await readAll(cluster), expected, `${what}: a linearizable read`);
-    const healed = await until(`the repair of ${what}`, () => readAll(cluster, '&server=n1'));
-    t.is(healed, expected, what);
-    await until(`GREEN health after ${what}`, async () => {
+    t.is(await readAll(cluster), expected, `${label}: a linearizable read`);
+    const repaired = await until(`the repair of ${label}`, () => readAll(cluster, '&server=n1'));
+    t.is(repaired, expected, label);
+    await until(`GREEN health after ${label}`, async () => {
       const { health } = await cluster.view();
       return health === 'GREEN';
     });
-    t.is((await cluster.put([{ more: what }])).status, 200);
+    t.is((await cluster.put([{ more: label }])).status, 200);
   }
 });
 
 test('entries corrupt on all servers are reported by health and return 503, while other requests succeed', async t => {
   const cluster = await TestCluster.start(t, { limits: { snapshotIntervalBytes: 30_000 } });
-  const objects = Array.from({ length: batchSize }, (_, place) => ({
-    place,
+  const objects = Array.from({ length: batchSize }, (_, index) => ({
+    place: index,
     text: 'x'.repeat(40),
   }));
   for (let batch = 0; batch < batchCount; batch += 1) await cluster.put(objects);
   const oldest = (id: string): { path: string; lastSeq: number; name: string } => {
     const folder = join(cluster.folder, 'data', id);
     const names = readdirSync(folder).filter(name => name.endsWith('.jrn'));
-    const name = names.find(one => /^entries-\d+-1-/.test(one)) ?? '';
+    const name = names.find(file => /^entries-\d+-1-/.test(file)) ?? '';
     return { name, path: join(folder, name), lastSeq: Number(name.split('-')[3]) };
   };
   const files = await until('archives', () => {

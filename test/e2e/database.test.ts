@@ -7,12 +7,12 @@ import { until } from '../fixtures/until.ts';
 
 /* Tests reading the SQLite mirror `raft.db` while the server writes it. */
 
-const pathOf = (cluster: TestCluster, id: string): string =>
+const databasePath = (cluster: TestCluster, id: string): string =>
   join(cluster.folder, 'data', id, 'raft.db');
 
 /** Opens the database read-only, runs one query and closes it. */
-function ask(cluster: TestCluster, id: string, sql: string): readonly unknown[] {
-  const database = new Database(pathOf(cluster, id), { readonly: true });
+function query(cluster: TestCluster, id: string, sql: string): readonly unknown[] {
+  const database = new Database(databasePath(cluster, id), { readonly: true });
   try {
     return database.prepare(sql).raw().all();
   } finally {
@@ -25,51 +25,51 @@ const addJobs = async (cluster: TestCluster, count: number): Promise<void> => {
     queue: 'mail',
     payload: { number },
   }));
-  const answer = await cluster.send('POST', '/v1/jobs', JSON.stringify(jobs));
-  if (answer.status !== 201) throw new Error(answer.body);
+  const response = await cluster.send('POST', '/v1/jobs', JSON.stringify(jobs));
+  if (response.status !== 201) throw new Error(response.body);
 };
 
 test('raft.db is readable during writes, catches up with the log and survives kill -9', async t => {
   const cluster = await TestCluster.start(t, { hasDatabase: true });
-  let isOver = false;
+  let isStopped = false;
   const writing = (async () => {
     let count = 0;
-    for (; !isOver; count += 500) await addJobs(cluster, 500);
+    for (; !isStopped; count += 500) await addJobs(cluster, 500);
     return count;
   })();
-  const seen: number[] = [];
-  const jobsThere = 'SELECT count(*) FROM jobs';
-  await until('the first jobs', () => Number(ask(cluster, 'n0', jobsThere)) > 0);
+  const jobCounts: number[] = [];
+  const countJobsSql = 'SELECT count(*) FROM jobs';
+  await until('the first jobs', () => Number(query(cluster, 'n0', countJobsSql)) > 0);
   for (let read = 0; read < 200; read += 1) {
-    const [[jobs, applied]] = ask(
+    const [[jobs, applied]] = query(
       cluster,
       'n0',
       'SELECT (SELECT count(*) FROM jobs), applied_index FROM raft_meta',
     ) as [[number, number]];
     t.true(applied > 0);
-    seen.push(jobs);
+    jobCounts.push(jobs);
     await new Promise(resolve => setTimeout(resolve, 20));
   }
   t.deepEqual(
-    seen,
-    seen.toSorted((a, b) => a - b),
+    jobCounts,
+    jobCounts.toSorted((a, b) => a - b),
   );
-  isOver = true;
+  isStopped = true;
   const count = await writing;
   for (const id of cluster.ids) {
     const ready = `SELECT ready FROM queues WHERE name = 'mail'`;
     await until(
       `all jobs in the database of ${id}`,
-      () => String(ask(cluster, id, ready)) === String(count),
+      () => String(query(cluster, id, ready)) === String(count),
     );
-    t.is(String(ask(cluster, id, jobsThere)), String(count));
+    t.is(String(query(cluster, id, countJobsSql)), String(count));
   }
   t.regex(
-    String(ask(cluster, 'n1', 'SELECT text FROM raft_log ORDER BY "index" LIMIT 1')),
+    String(query(cluster, 'n1', 'SELECT text FROM raft_log ORDER BY "index" LIMIT 1')),
     /NO-OP/,
   );
   await cluster.kill('n0');
-  t.is(String(ask(cluster, 'n0', 'PRAGMA integrity_check')), 'ok');
+  t.is(String(query(cluster, 'n0', 'PRAGMA integrity_check')), 'ok');
 });
 
 test('a corrupt raft.db is rebuilt at startup', async t => {
@@ -77,14 +77,14 @@ test('a corrupt raft.db is rebuilt at startup', async t => {
   await addJobs(cluster, 2500);
   await cluster.kill('n0');
   writeFileSync(
-    pathOf(cluster, 'n0'),
+    databasePath(cluster, 'n0'),
     'no database at all, but long enough to look like one'.repeat(99),
   );
   cluster.startServer('n0');
   const sql = 'SELECT count(*), min(payload), max(state) FROM jobs';
   await until('the jobs table to be rebuilt', () => {
     try {
-      return String(ask(cluster, 'n0', sql)) === '2500,{"number":0},ready';
+      return String(query(cluster, 'n0', sql)) === '2500,{"number":0},ready';
     } catch {
       return false;
     }

@@ -13,25 +13,25 @@ test.serial(
   'a rejected membership edit is shown with its reason and applied once it is safe',
   async t => {
     const cluster = await TestCluster.start(t);
-    await cluster.reaches('GREEN');
+    await cluster.waitForHealth('GREEN');
     await cluster.kill('n2');
     await until('n2 to be seen as down', async () => {
       const { members } = await cluster.view();
       return (members.find(({ id }) => id === 'n2')?.age_ms ?? 0) > silenceMs;
     });
     // With n2 down, a cluster of n0 and n2 would have no majority.
-    await cluster.plan(['n0', 'n2']);
-    cluster.writeFiles('n0');
-    const shown = await until('the rejection', async () => {
+    await cluster.planMembers(['n0', 'n2']);
+    cluster.writeConfigFiles('n0');
+    const change = await until('the rejection', async () => {
       const { changes } = await cluster.view();
       return changes.find(text => text.includes('removal of n1: rejected'));
     });
     t.regex(
-      shown,
+      change,
       /the configuration file requests removal of n1: rejected, there would be no majority/,
     );
     cluster.startServer('n2');
-    await cluster.isSettled();
+    await cluster.waitForMembership();
     t.is(
       cluster.output('n0').match(/removal of n1: rejected/g)?.length,
       1,
@@ -47,20 +47,20 @@ test.serial(
     const leader = await cluster.leader();
     const paths = [...cluster.ids, 'client'].map(id => join(cluster.folder, `${id}.json`));
     const before = paths.map(path => readFileSync(path, 'utf8'));
-    for (const [place, path] of paths.entries()) {
-      const document = JSON.parse(before[place] ?? '');
+    for (const [index, path] of paths.entries()) {
+      const document = JSON.parse(before[index] ?? '');
       // The gateway already uses this port.
-      document.nodes[leader].port = cluster.clientPort;
+      document.nodes[leader].port = cluster.gatewayPort;
       writeFileSync(path, JSON.stringify(document));
     }
     await until('the rejection', () =>
       cluster.output(leader).includes(`the leader ${leader} cannot listen on`),
     );
-    for (const [place, path] of paths.entries()) writeFileSync(path, before[place] ?? '');
-    const isTaken = async (): Promise<boolean> => {
+    for (const [index, path] of paths.entries()) writeFileSync(path, before[index] ?? '');
+    const isWriteAccepted = async (): Promise<boolean> => {
       return (await cluster.put([{ text: 'x' }])).status === 200;
     };
-    t.true(await until('a successful write', isTaken));
+    t.true(await until('a successful write', isWriteAccepted));
   },
 );
 
@@ -87,7 +87,7 @@ test.serial(
   async t => {
     const [port = 0] = await freePorts(1);
     const cluster = await LocalCluster.start(t, '--port', String(port));
-    await cluster.says(/ready in/);
+    await cluster.waitForOutput(/ready in/);
     const path = join(cluster.folder, 'cluster-configuration.json');
     const url = `http://127.0.0.1:${port}`;
     const set = (value: string): Promise<Response> =>
@@ -100,15 +100,15 @@ test.serial(
     const document = JSON.parse(readFileSync(path, 'utf8'));
     const { n2: _, ...rest } = document.nodes;
     writeFileSync(path, JSON.stringify({ ...document, nodes: rest }));
-    await cluster.says(/n2 {2}this server was removed from the cluster/);
-    await cluster.says(/n2 {2}stopped/);
+    await cluster.waitForOutput(/n2 {2}this server was removed from the cluster/);
+    await cluster.waitForOutput(/n2 {2}stopped/);
     t.true((await set('meanwhile')).ok);
     writeFileSync(path, JSON.stringify(document));
-    await cluster.says(/n2 is now a voter/);
+    await cluster.waitForOutput(/n2 is now a voter/);
     const value = await until('n2 to catch up', async () => {
-      const answer = await fetch(`${url}/v1/kv/key?consistency=local&server=n2`);
-      const text = await answer.text();
-      return answer.ok && text === 'meanwhile' ? text : undefined;
+      const response = await fetch(`${url}/v1/kv/key?consistency=local&server=n2`);
+      const text = await response.text();
+      return response.ok && text === 'meanwhile' ? text : undefined;
     });
     t.is(value, 'meanwhile');
   },

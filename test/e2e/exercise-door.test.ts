@@ -8,19 +8,24 @@ import { until } from '../fixtures/until.ts';
 
 type Reply = { readonly Data: string; readonly LeaderID: string; readonly Success: boolean };
 
-const sizeMax = { 'grpc.max_send_message_length': -1 };
+const channelOptions = { 'grpc.max_send_message_length': -1 };
 const deadlineMs = 10_000;
 
-const clientAt = (t: ExecutionContext, cluster: TestCluster, id: string): Client => {
+const connectTo = (t: ExecutionContext, cluster: TestCluster, id: string): Client => {
   const { host, port } = cluster.addressOf(id);
-  const client = new Client(`${host}:${port}`, credentials.createInsecure(), sizeMax);
+  const client = new Client(`${host}:${port}`, credentials.createInsecure(), channelOptions);
   t.teardown(() => client.close());
   return client;
 };
 
 /** Returns a ServeClient caller. Clients use various service names with the same messages. */
-function askerAt(t: ExecutionContext, cluster: TestCluster, id: string, service = 'raft.Raft') {
-  const client = clientAt(t, cluster, id);
+function createCaller(
+  t: ExecutionContext,
+  cluster: TestCluster,
+  id: string,
+  service = 'raft.Raft',
+) {
+  const client = connectTo(t, cluster, id);
   const { requestSerialize, responseDeserialize } = Raft.service.ServeClient;
   return (line: string): Promise<Reply> =>
     new Promise((resolve, reject) => {
@@ -39,7 +44,7 @@ function askerAt(t: ExecutionContext, cluster: TestCluster, id: string, service 
 }
 
 /** Lists the server's services through gRPC reflection. */
-function servicesOf(client: Client): Promise<string> {
+function listServices(client: Client): Promise<string> {
   const raw = (bytes: Buffer): Buffer => bytes;
   const path = '/grpc.reflection.v1.ServerReflection/ServerReflectionInfo';
   const call = client.makeBidiStreamRequest(path, raw, raw, { deadline: Date.now() + deadlineMs });
@@ -59,56 +64,62 @@ test('ServeClient handles SET and GET on the leader, and other servers return th
     timing: 'default',
     limits: { bodyMaxBytes: 100_000 },
   });
-  const askers = new Map(cluster.ids.map(id => [id, askerAt(t, cluster, id)]));
+  const callers = new Map(cluster.ids.map(id => [id, createCaller(t, cluster, id)]));
   /** Tries each server until one identifies itself as the leader. */
-  const ask = (line: string): Promise<Reply> =>
+  const callLeader = (line: string): Promise<Reply> =>
     until(`a reply to ${line.slice(0, 40)}`, async () => {
-      for (const [id, askHere] of askers) {
-        const reply = await askHere(line);
+      for (const [id, callServer] of callers) {
+        const reply = await callServer(line);
         if (reply.LeaderID === id) return reply;
       }
       return undefined;
     });
-  const done = (line: string) =>
+  const callUntilSuccess = (line: string) =>
     until(`success of ${line.slice(0, 40)}`, async () => {
-      const { Success, Data } = await ask(line);
+      const { Success, Data } = await callLeader(line);
       return Success ? { Data } : undefined;
     });
-  t.like(await done('SET name1 Jaggu  the 1st ✓ '), { Data: '' });
-  t.like(await done('GET name1'), { Data: 'Jaggu  the 1st ✓' });
-  t.like(await done('  GET   name1  '), { Data: 'Jaggu  the 1st ✓' });
-  t.like(await done('GET absent'), { Data: '' });
+  t.like(await callUntilSuccess('SET name1 Jaggu  the 1st ✓ '), { Data: '' });
+  t.like(await callUntilSuccess('GET name1'), { Data: 'Jaggu  the 1st ✓' });
+  t.like(await callUntilSuccess('  GET   name1  '), { Data: 'Jaggu  the 1st ✓' });
+  t.like(await callUntilSuccess('GET absent'), { Data: '' });
   t.is((await cluster.send('GET', '/v1/kv/name1')).body, 'Jaggu  the 1st ✓');
   for (const line of ['', 'GET', 'SET', 'SET name2', 'get name1', 'DEL name1', 'GET name1 x']) {
     const usage = 'expected "SET key value" or "GET key"';
-    t.like(await ask(line), { Success: false, Data: usage }, line);
+    t.like(await callLeader(line), { Success: false, Data: usage }, line);
   }
   for (const line of ['SET \0lock x', 'GET \0lock', `SET ${'k'.repeat(1025)} x`]) {
-    t.like(await ask(line), { Success: false });
+    t.like(await callLeader(line), { Success: false });
   }
-  const large = await ask(`SET large ${'x'.repeat(100_001)}`);
+  const large = await callLeader(`SET large ${'x'.repeat(100_001)}`);
   t.like(large, { Success: false, Data: 'a value must have at most 100000 bytes' });
-  t.like(await done(`SET large ${'x'.repeat(100_000)}`), { Data: '' });
+  t.like(await callUntilSuccess(`SET large ${'x'.repeat(100_000)}`), { Data: '' });
 
   for (const service of ['raft.Raft', 'Raft', 'raft.RaftService', 'RaftService']) {
-    const told = await until(`a follower to return the leader ID through ${service}`, async () => {
-      for (const id of cluster.ids) {
-        const reply = await askerAt(t, cluster, id, service)('SET name1 other');
-        if (!['', id].includes(reply.LeaderID)) return { ...reply };
-      }
-      return undefined;
-    });
-    t.like(told, { Data: '', Success: false });
+    const redirect = await until(
+      `a follower to return the leader ID through ${service}`,
+      async () => {
+        for (const id of cluster.ids) {
+          const reply = await createCaller(t, cluster, id, service)('SET name1 other');
+          if (!['', id].includes(reply.LeaderID)) return { ...reply };
+        }
+        return undefined;
+      },
+    );
+    t.like(redirect, { Data: '', Success: false });
   }
   const [first = ''] = cluster.ids;
-  const services = await servicesOf(clientAt(t, cluster, first));
-  for (const one of ['raft.Raft', 'gossipraft.ClientToServer', 'gossipraft.ServerToServer']) {
-    t.true(services.includes(one), one);
+  const services = await listServices(connectTo(t, cluster, first));
+  for (const name of ['raft.Raft', 'gossipraft.ClientToServer', 'gossipraft.ServerToServer']) {
+    t.true(services.includes(name), name);
   }
 
   const [, ...others] = cluster.ids;
   await cluster.kill(...others);
-  const alone = askerAt(t, cluster, first);
-  await until('an empty leader ID', async () => (await alone('GET name1')).LeaderID === '');
-  t.deepEqual({ ...(await alone('SET name1 x')) }, { Data: '', LeaderID: '', Success: false });
+  const callSurvivor = createCaller(t, cluster, first);
+  await until('an empty leader ID', async () => (await callSurvivor('GET name1')).LeaderID === '');
+  t.deepEqual(
+    { ...(await callSurvivor('SET name1 x')) },
+    { Data: '', LeaderID: '', Success: false },
+  );
 });

@@ -3,9 +3,9 @@ import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { Writers } from '../fixtures/writers.ts';
 
-const more = (writers: Writers, count: number): Promise<unknown> => {
-  const enough = writers.ackedCount + count;
-  return until(`${count} more acknowledged entries`, () => writers.ackedCount >= enough);
+const waitForMoreAcks = (writers: Writers, count: number): Promise<unknown> => {
+  const target = writers.ackedCount + count;
+  return until(`${count} more acknowledged entries`, () => writers.ackedCount >= target);
 };
 
 test.serial(
@@ -13,13 +13,13 @@ test.serial(
   async t => {
     const cluster = await TestCluster.start(t);
     const writers = new Writers(cluster);
-    for (let time = 0; time < 5; time += 1) {
-      await more(writers, 40);
+    for (let iteration = 0; iteration < 5; iteration += 1) {
+      await waitForMoreAcks(writers, 40);
       const leader = await cluster.leader();
       await cluster.kill(leader);
-      await more(writers, 10);
+      await waitForMoreAcks(writers, 10);
       cluster.startServer(leader);
-      await cluster.reaches('GREEN');
+      await cluster.waitForHealth('GREEN');
     }
     await writers.stop();
     await writers.check(t);
@@ -29,13 +29,13 @@ test.serial(
 test.serial('acknowledged writes survive kill -9 of all servers', async t => {
   const cluster = await TestCluster.start(t);
   const writers = new Writers(cluster);
-  for (let time = 0; time < 2; time += 1) {
-    await more(writers, 100);
+  for (let iteration = 0; iteration < 2; iteration += 1) {
+    await waitForMoreAcks(writers, 100);
     await cluster.kill(...cluster.ids);
     for (const id of cluster.ids) cluster.startServer(id);
-    await cluster.reaches('GREEN');
+    await cluster.waitForHealth('GREEN');
   }
-  await more(writers, 20);
+  await waitForMoreAcks(writers, 20);
   await writers.stop();
   await writers.check(t);
 });
@@ -43,14 +43,14 @@ test.serial('acknowledged writes survive kill -9 of all servers', async t => {
 test.serial('writes continue while a follower, and then the leader, is suspended', async t => {
   const cluster = await TestCluster.start(t);
   const writers = new Writers(cluster);
-  await more(writers, 40);
+  await waitForMoreAcks(writers, 40);
   const leader = await cluster.leader();
   const follower = cluster.ids.find(id => id !== leader) ?? '';
   for (const id of [follower, leader]) {
     cluster.signal(id, 'SIGSTOP');
-    await more(writers, 40);
+    await waitForMoreAcks(writers, 40);
     cluster.signal(id, 'SIGCONT');
-    await cluster.reaches('GREEN');
+    await cluster.waitForHealth('GREEN');
   }
   await writers.stop();
   await writers.check(t);
@@ -62,14 +62,14 @@ test.serial(
     const cluster = await TestCluster.start(t);
     t.is((await cluster.put([{ number: 1 }])).status, 200);
     await cluster.kill('n2');
-    await cluster.reaches('YELLOW');
+    await cluster.waitForHealth('YELLOW');
     t.is((await cluster.put([{ number: 2 }])).status, 200);
 
     await cluster.kill('n1');
-    await cluster.reaches('RED');
+    await cluster.waitForHealth('RED');
     const refused = await until('a rejected put', async () => {
-      const answer = await cluster.put([{ number: 3 }], { 'x-deadline-ms': '300' });
-      return answer.status === 503 ? answer : undefined;
+      const response = await cluster.put([{ number: 3 }], { 'x-deadline-ms': '300' });
+      return response.status === 503 ? response : undefined;
     });
     t.like(refused.body, { code: 'noLeader', outcome: 'rejected', status: 503 });
     t.is((await fetch(`${cluster.url}/readyz`)).status, 503);
@@ -77,7 +77,7 @@ test.serial(
 
     cluster.startServer('n1');
     cluster.startServer('n2');
-    await cluster.reaches('GREEN');
+    await cluster.waitForHealth('GREEN');
     t.is((await cluster.put([{ number: 4 }])).status, 200);
     const numbers = (await cluster.entries()).map(
       ({ data }) => (data as { number: number }).number,
@@ -124,7 +124,7 @@ test.serial('an Idempotency-Key deduplicates across a gateway restart and a fail
   t.is(first.status, 200);
   t.is(first.headers.get('idempotent-replayed'), null);
   await cluster.kill('client', await cluster.leader());
-  cluster.startClient();
+  cluster.startGateway();
   await cluster.leader();
   const again = await cluster.put([{ order: 17 }], headers);
   t.is(again.status, 200);
@@ -146,15 +146,15 @@ test.serial(
     const leader = await cluster.leader();
     const followers = cluster.ids.filter(id => id !== leader);
     for (const id of followers) cluster.signal(id, 'SIGSTOP');
-    const open = await cluster.put([{ fate: 'open' }], { 'x-deadline-ms': '400' });
-    t.is(open.status, 504);
-    t.like(open.body, { code: 'outcomeUnknown', outcome: 'unknown' });
+    const timedOut = await cluster.put([{ fate: 'open' }], { 'x-deadline-ms': '400' });
+    t.is(timedOut.status, 504);
+    t.like(timedOut.body, { code: 'outcomeUnknown', outcome: 'unknown' });
     for (const id of followers) cluster.signal(id, 'SIGCONT');
-    const fate = await until('the batch is committed', async () => {
-      const { status, body } = await cluster.get(`/v1/batches/${open.body['batch']}`);
+    const batchStatus = await until('the batch is committed', async () => {
+      const { status, body } = await cluster.get(`/v1/batches/${timedOut.body['batch']}`);
       return status === 200 ? body : undefined;
     });
-    t.like(fate, { state: 'committed', count: 1, first: 2, last: 2 });
+    t.like(batchStatus, { state: 'committed', count: 1, first: 2, last: 2 });
   },
 );
 
@@ -165,8 +165,8 @@ test.serial('writes beyond uncommittedMaxBytes are rejected with 429', async t =
   const text = 'x'.repeat(600);
   const first = cluster.put([{ text }], { 'x-deadline-ms': '2000' });
   const second = await until('a 429 response', async () => {
-    const answer = await cluster.put([{ text }], { 'x-deadline-ms': '100' });
-    return answer.status === 429 ? answer : undefined;
+    const response = await cluster.put([{ text }], { 'x-deadline-ms': '100' });
+    return response.status === 429 ? response : undefined;
   });
   t.like(second.body, { code: 'overloaded', outcome: 'rejected' });
   t.is(second.headers.get('retry-after'), '1');
@@ -176,16 +176,16 @@ test.serial('writes beyond uncommittedMaxBytes are rejected with 429', async t =
 
 test('puts succeed when the leader is killed shortly after startup', async t => {
   const cluster = await TestCluster.start(t);
-  for (let time = 0; time < 3; time += 1) {
+  for (let iteration = 0; iteration < 3; iteration += 1) {
     const leader = await cluster.leader();
-    t.is((await cluster.put([{ time }])).status, 200);
-    const underWay = cluster.put([{ time }], { 'x-deadline-ms': '20000' });
+    t.is((await cluster.put([{ time: iteration }])).status, 200);
+    const inFlight = cluster.put([{ time: iteration }], { 'x-deadline-ms': '20000' });
     await cluster.kill(leader);
-    const next = cluster.put([{ time }], { 'x-deadline-ms': '20000' });
-    for (const { status, body } of await Promise.all([underWay, next])) {
+    const next = cluster.put([{ time: iteration }], { 'x-deadline-ms': '20000' });
+    for (const { status, body } of await Promise.all([inFlight, next])) {
       t.is(status, 200, JSON.stringify(body));
     }
     cluster.startServer(leader);
-    await cluster.reaches('GREEN');
+    await cluster.waitForHealth('GREEN');
   }
 });

@@ -5,13 +5,13 @@ import test from 'ava';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-const isGreen = (cluster: TestCluster) =>
+const waitUntilGreen = (cluster: TestCluster) =>
   until('GREEN health', async () => {
     const view = await cluster.view().catch(() => undefined);
     return view?.health === 'GREEN' ? view : undefined;
   });
 
-const puts = (cluster: TestCluster) =>
+const waitForPut = (cluster: TestCluster) =>
   until('a successful put', async () => (await cluster.put([{ still: 'here' }])).status === 200);
 
 async function stop(cluster: TestCluster, id: string): Promise<void> {
@@ -27,11 +27,11 @@ test.serial(
     const ours = await TestCluster.start(t);
     const theirs = await TestCluster.start(t);
     const file = join(ours.folder, 'n0.json');
-    const right = readFileSync(file, 'utf8');
-    const wrong = JSON.parse(right);
-    wrong.nodes.n1.port = theirs.addressOf('n1').port;
+    const correctConfig = readFileSync(file, 'utf8');
+    const wrongConfig = JSON.parse(correctConfig);
+    wrongConfig.nodes.n1.port = theirs.addressOf('n1').port;
     await stop(ours, 'n0');
-    writeFileSync(file, JSON.stringify(wrong));
+    writeFileSync(file, JSON.stringify(wrongConfig));
     ours.startServer('n0');
     await until('n0 to log the cluster ID mismatch', () =>
       /the address of n1, .* now belongs to the cluster [0-9a-f-]{36}/.test(ours.output('n0')),
@@ -39,13 +39,13 @@ test.serial(
     await until('n1 of the other cluster to log the mismatch', () =>
       /dropped a message from n0 of the cluster [0-9a-f-]{36}/.test(theirs.output('n1')),
     );
-    await puts(ours);
-    await puts(theirs);
+    await waitForPut(ours);
+    await waitForPut(theirs);
     await stop(ours, 'n0');
-    writeFileSync(file, right);
+    writeFileSync(file, correctConfig);
     ours.startServer('n0');
-    await isGreen(ours);
-    await isGreen(theirs);
+    await waitUntilGreen(ours);
+    await waitUntilGreen(theirs);
     t.is((await theirs.view()).members.length, 3);
   },
 );
@@ -55,31 +55,31 @@ test.serial(
   async t => {
     t.timeout(120_000);
     const cluster = await TestCluster.start(t);
-    await puts(cluster);
+    await waitForPut(cluster);
     await cluster.kill('n0', 'n1', 'n2');
-    const [place, old, young] = ['n2', 'old', 'young'].map(name =>
+    const [dataDirectory, oldCopy, newCopy] = ['n2', 'old', 'young'].map(name =>
       join(cluster.folder, 'data', name),
     );
-    cpSync(place ?? '', old ?? '', { recursive: true });
+    cpSync(dataDirectory ?? '', oldCopy ?? '', { recursive: true });
     for (const id of cluster.ids) {
       cluster.wipe(id);
       cluster.startServer(id);
     }
-    await isGreen(cluster);
+    await waitUntilGreen(cluster);
     await cluster.kill('n2');
-    cpSync(place ?? '', young ?? '', { recursive: true });
-    rmSync(place ?? '', { recursive: true });
-    cpSync(old ?? '', place ?? '', { recursive: true });
+    cpSync(dataDirectory ?? '', newCopy ?? '', { recursive: true });
+    rmSync(dataDirectory ?? '', { recursive: true });
+    cpSync(oldCopy ?? '', dataDirectory ?? '', { recursive: true });
     cluster.startServer('n2');
     await until('n2 to log the cluster ID mismatch', () =>
       /now belongs to the cluster [0-9a-f-]{36}/.test(cluster.output('n2')),
     );
-    await puts(cluster);
+    await waitForPut(cluster);
     await cluster.kill('n2');
-    rmSync(place ?? '', { recursive: true });
-    cpSync(young ?? '', place ?? '', { recursive: true });
+    rmSync(dataDirectory ?? '', { recursive: true });
+    cpSync(newCopy ?? '', dataDirectory ?? '', { recursive: true });
     cluster.startServer('n2');
-    await isGreen(cluster);
+    await waitUntilGreen(cluster);
     t.pass();
   },
 );

@@ -12,7 +12,7 @@ const test = testUnless(missingNamespaces());
 const ids = ['n0', 'n1', 'n2'];
 
 /** Mounts a 64 MiB file system and returns its path. */
-function smallDisk(t: ExecutionContext): string {
+function mountSmallDisk(t: ExecutionContext): string {
   const path = mkdtempSync(join(tmpdir(), 'gossip-raft-disk-'));
   t.teardown(() => rmSync(path, { recursive: true }));
   execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=64m', 'tmpfs', path], { stdio: 'pipe' });
@@ -21,29 +21,29 @@ function smallDisk(t: ExecutionContext): string {
 }
 
 /** Creates a file that uses all free space on the disk, and returns its path. */
-function fillUp(disk: string, name: string): string {
+function fillDisk(disk: string, name: string): string {
   const { bavail, bsize } = statfsSync(disk);
   const path = join(disk, name);
   writeFileSync(path, Buffer.alloc(bavail * bsize));
   return path;
 }
 
-type Rig = {
+type Fixture = {
   readonly cluster: TestCluster;
   /** Each server has its own disk, so space freed by one is not available to another. */
   readonly diskOf: (id: string) => string;
   readonly isRefused: () => Promise<boolean>;
-  readonly isTaken: () => Promise<boolean>;
+  readonly isAccepted: () => Promise<boolean>;
 };
 
-async function rigOn(t: ExecutionContext): Promise<Rig> {
-  const disks = ids.map(() => smallDisk(t));
+async function startFixture(t: ExecutionContext): Promise<Fixture> {
+  const disks = ids.map(() => mountSmallDisk(t));
   const cluster = await TestCluster.create(t, { limits: { snapshotIntervalBytes: mebibyte } });
   const root = join(cluster.folder, 'data');
   mkdirSync(root);
-  for (const [place, id] of ids.entries()) symlinkSync(disks[place] ?? '', join(root, id));
+  for (const [index, id] of ids.entries()) symlinkSync(disks[index] ?? '', join(root, id));
   for (const id of ids) cluster.startServer(id);
-  cluster.startClient();
+  cluster.startGateway();
   await cluster.leader();
   t.is((await cluster.put([{ before: 1 }])).status, 200);
   return {
@@ -54,22 +54,22 @@ async function rigOn(t: ExecutionContext): Promise<Rig> {
       const { code, outcome } = body as unknown as { code?: string; outcome?: string };
       return status === 507 && code === 'diskFull' && outcome === 'rejected';
     },
-    isTaken: async () => (await cluster.put([{ after: 1 }])).status === 200,
+    isAccepted: async () => (await cluster.put([{ after: 1 }])).status === 200,
   };
 }
 
 test('full disks reject writes but serve reads, also after a restart, and recover when space is freed', async t => {
-  const { cluster, diskOf, isRefused, isTaken } = await rigOn(t);
-  const isRead = async (): Promise<void> => {
+  const { cluster, diskOf, isRefused, isAccepted } = await startFixture(t);
+  const assertReadable = async (): Promise<void> => {
     const { status, body } = await cluster.get<{ entries: readonly unknown[] }>(
       '/v1/entries?from=1',
     );
     t.is(status, 200);
     t.true(body.entries.length >= 1);
   };
-  const fillers = ids.map(id => fillUp(diskOf(id), 'filler'));
+  const fillers = ids.map(id => fillDisk(diskOf(id), 'filler'));
   await until('writes are refused', isRefused);
-  await isRead();
+  await assertReadable();
   const { health, reason } = await until('health to report three full disks', async () => {
     const view = await cluster.view();
     return view.reason.includes('n0, n1, n2 have a full disk') ? view : undefined;
@@ -78,42 +78,42 @@ test('full disks reject writes but serve reads, also after a restart, and recove
   for (const id of ids) t.is(cluster.process(id).exitCode, null, `${id} is still running`);
 
   await cluster.kill(...ids);
-  fillers.push(...ids.map(id => fillUp(diskOf(id), 'more')));
+  fillers.push(...ids.map(id => fillDisk(diskOf(id), 'more')));
   for (const id of ids) cluster.startServer(id);
   await cluster.leader();
-  await isRead();
+  await assertReadable();
   await until('writes are still refused', isRefused);
 
   for (const filler of fillers) rmSync(filler);
-  await until('writes are accepted', isTaken);
+  await until('writes are accepted', isAccepted);
   t.true(ids.some(id => /the disk has free space again/.test(cluster.output(id))));
 });
 
 test('a follower with a full disk catches up later, and a leader with one rejects writes until a transfer', async t => {
-  const { cluster, diskOf, isRefused, isTaken } = await rigOn(t);
+  const { cluster, diskOf, isRefused, isAccepted } = await startFixture(t);
   const leader = await cluster.leader();
   const [follower = '', other = ''] = ids.filter(id => id !== leader);
-  const filler = fillUp(diskOf(follower), 'filler');
+  const filler = fillDisk(diskOf(follower), 'filler');
   await until('health to report the full disk', async () =>
     (await cluster.view()).reason.includes(`${follower} has a full disk`),
   );
-  t.true(await isTaken(), 'the others are a majority');
+  t.true(await isAccepted(), 'the others are a majority');
   rmSync(filler);
-  await cluster.reaches('GREEN');
-  const [own = []] = await cluster.entriesOfAll();
-  t.true(own.length >= 2);
+  await cluster.waitForHealth('GREEN');
+  const [entries = []] = await cluster.entriesPerServer();
+  t.true(entries.length >= 2);
 
-  const second = fillUp(diskOf(leader), 'filler');
+  const second = fillDisk(diskOf(leader), 'filler');
   await until('the leader to reject writes', isRefused);
   await cluster.send('POST', '/v1/leader/transfer', JSON.stringify({ to: other }));
-  await until('the new leader to accept writes', isTaken);
+  await until('the new leader to accept writes', isAccepted);
   rmSync(second);
-  await cluster.reaches('GREEN');
+  await cluster.waitForHealth('GREEN');
 });
 
 test('a server that has no disk space to persist its vote exits with a one-line error', async t => {
-  const { cluster, diskOf, isRefused } = await rigOn(t);
-  for (const id of ids) fillUp(diskOf(id), 'filler');
+  const { cluster, diskOf, isRefused } = await startFixture(t);
+  for (const id of ids) fillDisk(diskOf(id), 'filler');
   await until('writes are refused', isRefused);
   const leader = await cluster.leader();
   const others = ids.filter(id => id !== leader);
@@ -121,14 +121,14 @@ test('a server that has no disk space to persist its vote exits with a one-line 
     for (const name of ['reserve', 'reserve-metadata']) {
       rmSync(join(diskOf(id), name), { force: true });
     }
-    fillUp(diskOf(id), 'more');
+    fillDisk(diskOf(id), 'more');
   }
   await cluster.kill(leader);
   const stopped = await Promise.race(
-    others.map(async id => ({ id, code: await cluster.exitOf(id) })),
+    others.map(async id => ({ id, code: await cluster.waitForExit(id) })),
   );
   t.is(stopped.code, 1);
-  const said = cluster.output(stopped.id);
-  t.regex(said, /cannot write to the metadata: the disk is full; free some space and restart/);
-  t.notRegex(said, /\n {4}at |Unhandled|Error:/);
+  const output = cluster.output(stopped.id);
+  t.regex(output, /cannot write to the metadata: the disk is full; free some space and restart/);
+  t.notRegex(output, /\n {4}at |Unhandled|Error:/);
 });

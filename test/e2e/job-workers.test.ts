@@ -18,43 +18,43 @@ test.serial(
 
 test.serial('jobs in every state survive kill -9 of all servers', async t => {
   const cluster = await TestCluster.start(t);
-  const ask = async (method: string, path: string, body?: object) => {
-    const answer = await cluster.send(method, path, body && JSON.stringify(body));
-    if (answer.status >= 300) throw new Error(answer.body);
-    return JSON.parse(answer.body);
+  const request = async (method: string, path: string, body?: object) => {
+    const response = await cluster.send(method, path, body && JSON.stringify(body));
+    if (response.status >= 300) throw new Error(response.body);
+    return JSON.parse(response.body);
   };
-  const add = (id: string, more: object = {}) =>
-    ask('POST', '/v1/jobs', { id, payload: id, leaseMs: 600_000, queue: id, ...more });
+  const add = (id: string, fields: object = {}) =>
+    request('POST', '/v1/jobs', { id, payload: id, leaseMs: 600_000, queue: id, ...fields });
   const claim = async (queue: string) =>
-    (await ask('POST', '/v1/jobs/claim', { worker: 'w', queues: [queue] })).jobs[0];
-  const say = async (id: string, action: string, more: object = {}) =>
-    ask('POST', `/v1/jobs/${id}/${action}`, { token: (await claim(id)).token, ...more });
+    (await request('POST', '/v1/jobs/claim', { worker: 'w', queues: [queue] })).jobs[0];
+  const claimAndSettle = async (id: string, action: string, fields: object = {}) =>
+    request('POST', `/v1/jobs/${id}/${action}`, { token: (await claim(id)).token, ...fields });
   await add('scheduled', { delayMs: 600_000 });
   await add('blocked', { after: ['scheduled'] });
   await add('ready');
   await add('claimed');
   await claim('claimed');
   await add('failed');
-  await say('failed', 'fail', { error: 'no', delayMs: 600_000 });
+  await claimAndSettle('failed', 'fail', { error: 'no', delayMs: 600_000 });
   await add('done');
-  await say('done', 'complete', { result: 7 });
+  await claimAndSettle('done', 'complete', { result: 7 });
   await add('dead');
-  await say('dead', 'fail', { error: 'no', retry: false });
+  await claimAndSettle('dead', 'fail', { error: 'no', retry: false });
   await add('cancelled');
-  await ask('DELETE', '/v1/jobs/cancelled');
+  await request('DELETE', '/v1/jobs/cancelled');
   await add('expired', { ttlMs: 1 });
   const states = async (): Promise<readonly string[]> => {
-    const { jobs } = await ask('GET', '/v1/jobs');
+    const { jobs } = await request('GET', '/v1/jobs');
     return jobs.map(({ id, state }: Record<string, string>) => `${id} ${state}`);
   };
-  const all = (await states()).map(text => text.split(' ')[0] ?? '').map(id => `${id} ${id}`);
+  const expected = (await states()).map(text => text.split(' ')[0] ?? '').map(id => `${id} ${id}`);
   await until(
     'every job to reach its expected state',
-    async () => String(await states()) === String(all),
+    async () => String(await states()) === String(expected),
   );
   await cluster.kill(...cluster.ids);
   for (const id of cluster.ids) cluster.startServer(id);
-  await cluster.reaches('GREEN');
-  t.deepEqual(await states(), all);
-  t.is(all.length, 9);
+  await cluster.waitForHealth('GREEN');
+  t.deepEqual(await states(), expected);
+  t.is(expected.length, 9);
 });

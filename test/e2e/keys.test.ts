@@ -2,19 +2,19 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { ServerConnection } from '../../src/client/connection/server-connection.ts';
-import { keyAt } from '../fixtures/commands.ts';
-import { linearizableRun, type Misfortune } from '../fixtures/linearizable-run.ts';
-import { nameOnly, TestCluster } from '../fixtures/test-cluster.ts';
+import { readKeyFrom } from '../fixtures/commands.ts';
+import { type LeaderFault, runLinearizabilityTest } from '../fixtures/linearizable-run.ts';
+import { identityWithoutId, TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-const logOf = (cluster: TestCluster, id: string): string => {
+const readTextLog = (cluster: TestCluster, id: string): string => {
   const folder = `logs_node_${id.slice(1)}`;
   return readFileSync(join(cluster.folder, 'data', folder, 'logs.txt'), 'utf8');
 };
 
-const sameLogs = (cluster: TestCluster, ids = cluster.ids): Promise<string> =>
+const waitForEqualLogs = (cluster: TestCluster, ids = cluster.ids): Promise<string> =>
   until('the same logs.txt everywhere', () => {
-    const [first = '', ...others] = ids.map(id => logOf(cluster, id));
+    const [first = '', ...others] = ids.map(id => readTextLog(cluster, id));
     return first !== '' && others.every(other => other === first) ? first : undefined;
   });
 
@@ -43,7 +43,7 @@ test.serial(
     }
     t.is(await metric(cluster, 'gossip_raft_server_reads_total{server="'), 3);
     t.is(await metric(cluster, 'gossip_raft_server_read_rounds_total'), 0);
-    const log = await sameLogs(cluster);
+    const log = await waitForEqualLogs(cluster);
     // On a busy machine there may be several elections before the first write.
     t.regex(
       log,
@@ -57,8 +57,8 @@ test.serial(
     t.is((await cluster.send('PUT', '/v1/kv/name4', 'x', asText)).status, 201);
     cluster.startServer(first);
     cluster.startServer(second);
-    await cluster.reaches('GREEN');
-    t.regex(await sameLogs(cluster), /SET name4 x/);
+    await cluster.waitForHealth('GREEN');
+    t.regex(await waitForEqualLogs(cluster), /SET name4 x/);
 
     await cluster.kill(leader);
     await until('a new leader', async () => {
@@ -67,8 +67,8 @@ test.serial(
     });
     t.is((await cluster.send('PUT', '/v1/kv/name5', 'y', asText)).status, 201);
     cluster.startServer(leader);
-    await cluster.reaches('GREEN');
-    t.regex(await sameLogs(cluster), /SET name5 y/);
+    await cluster.waitForHealth('GREEN');
+    t.regex(await waitForEqualLogs(cluster), /SET name5 y/);
     t.not(await cluster.leader(), leader, 'the old leader rejoins as a follower');
   },
 );
@@ -89,9 +89,9 @@ test.serial(
       cluster.output(leader).includes('lost contact with the majority'),
     );
     const before = await cluster.view();
-    const short = { 'x-deadline-ms': '1000' };
-    t.is((await cluster.send('GET', '/v1/kv/a', undefined, short)).status, 503);
-    t.true([503, 504].includes((await cluster.send('PUT', '/v1/kv/a', 'c', short)).status));
+    const shortDeadline = { 'x-deadline-ms': '1000' };
+    t.is((await cluster.send('GET', '/v1/kv/a', undefined, shortDeadline)).status, 503);
+    t.true([503, 504].includes((await cluster.send('PUT', '/v1/kv/a', 'c', shortDeadline)).status));
     const after = await cluster.view();
     t.is(after.leader, null);
     t.is(after.term, before.term, 'pre-vote keeps a minority from increasing the term');
@@ -102,7 +102,7 @@ test.serial('5,000 concurrent increments apply exactly once across two leader ki
   const cluster = await TestCluster.start(t);
   let acknowledged = 0;
   const client = async (): Promise<void> => {
-    for (let time = 0; time < 500; time += 1) {
+    for (let iteration = 0; iteration < 500; iteration += 1) {
       const { status, body } = await cluster.send('POST', '/v1/kv/count/incr', undefined, {
         'x-deadline-ms': '30000',
       });
@@ -111,11 +111,11 @@ test.serial('5,000 concurrent increments apply exactly once across two leader ki
     }
   };
   const clients = Promise.all(Array.from({ length: 10 }, client));
-  for (const enough of [1200, 3000]) {
-    await until(`${enough} acknowledged increments`, () => acknowledged >= enough);
+  for (const target of [1200, 3000]) {
+    await until(`${target} acknowledged increments`, () => acknowledged >= target);
     const leader = await cluster.leader();
     await cluster.kill(leader);
-    await until('increments to resume', () => acknowledged >= enough + 300);
+    await until('increments to resume', () => acknowledged >= target + 300);
     cluster.startServer(leader);
   }
   await clients;
@@ -127,20 +127,23 @@ test.serial('a leader suspended beyond its lease never serves a stale read', asy
   t.timeout(300_000);
   const cluster = await TestCluster.start(t);
   const connections = new Map(
-    cluster.ids.map(id => [id, new ServerConnection(cluster.addressOf(id), () => nameOnly)]),
+    cluster.ids.map(id => [
+      id,
+      new ServerConnection(cluster.addressOf(id), () => identityWithoutId),
+    ]),
   );
   await cluster.send('PUT', '/v1/kv/a', 'round 0');
   for (let round = 1; round <= 12; round += 1) {
-    const sleeper = await cluster.leader();
-    cluster.signal(sleeper, 'SIGSTOP');
+    const suspended = await cluster.leader();
+    cluster.signal(suspended, 'SIGSTOP');
     await until('the new leader to accept the write', async () => {
-      const answer = await cluster.send('PUT', '/v1/kv/a', `round ${round}`);
-      return answer.status < 300;
+      const response = await cluster.send('PUT', '/v1/kv/a', `round ${round}`);
+      return response.status < 300;
     });
-    const connection = connections.get(sleeper);
-    const asked = connection && keyAt(connection, 'a', 'CONSISTENCY_LEASE', 2000);
-    cluster.signal(sleeper, 'SIGCONT');
-    const value = (await asked)?.value;
+    const connection = connections.get(suspended);
+    const pendingRead = connection && readKeyFrom(connection, 'a', 'CONSISTENCY_LEASE', 2000);
+    cluster.signal(suspended, 'SIGCONT');
+    const value = (await pendingRead)?.value;
     t.true(value === undefined || value === `round ${round}`, `round ${round}: ${value}`);
   }
   for (const connection of connections.values()) connection.close();
@@ -150,30 +153,30 @@ test.serial('no request fails during leadership transfers under load', async t =
   const cluster = await TestCluster.start(t);
   const failures: string[] = [];
   let done = 0;
-  let isOver = false;
+  let isStopped = false;
   const client = async (number: number): Promise<void> => {
-    while (!isOver) {
+    while (!isStopped) {
       const { status, body } = await cluster.send('PUT', `/v1/kv/k${number}`, String(done));
       if (status >= 300) failures.push(body);
       done += 1;
     }
   };
   const clients = Promise.all([0, 1, 2, 3].map(client));
-  for (let time = 0; time < 5; time += 1) {
-    const enough = done + 100;
-    await until('more completed requests', () => done >= enough);
+  for (let iteration = 0; iteration < 5; iteration += 1) {
+    const target = done + 100;
+    await until('more completed requests', () => done >= target);
     const before = await cluster.leader();
     const to = cluster.ids.find(id => id !== before) ?? '';
-    const answer = await cluster.send('POST', '/v1/leader/transfer', JSON.stringify({ to }));
-    t.is(answer.status, 200, answer.body);
-    t.is(JSON.parse(answer.body).leader, to);
+    const response = await cluster.send('POST', '/v1/leader/transfer', JSON.stringify({ to }));
+    t.is(response.status, 200, response.body);
+    t.is(JSON.parse(response.body).leader, to);
   }
   // On SIGTERM the leader transfers leadership before it exits.
   const leader = await cluster.leader();
   cluster.signal(leader, 'SIGTERM');
-  const enough = done + 200;
-  await until('more completed requests', () => done >= enough);
-  isOver = true;
+  const target = done + 200;
+  await until('more completed requests', () => done >= target);
+  isStopped = true;
   await clients;
   t.deepEqual(failures, []);
 });
@@ -184,7 +187,7 @@ test.serial('a watch delivers every change exactly once across leader kills', as
   const response = await fetch(`${cluster.url}/v1/watch?prefix=w&from=1`, {
     signal: aborted.signal,
   });
-  const seen: string[] = [];
+  const received: string[] = [];
   const reading = (async () => {
     let text = '';
     const decoder = new TextDecoder();
@@ -194,7 +197,7 @@ test.serial('a watch delivers every change exactly once across leader kills', as
       text = events.pop() ?? '';
       for (const event of events) {
         const [, data] = /^data:(.*)$/m.exec(event) ?? [];
-        if (/^event:put$/m.test(event)) seen.push(JSON.parse(data ?? '').value);
+        if (/^event:put$/m.test(event)) received.push(JSON.parse(data ?? '').value);
       }
     }
   })().catch(() => undefined);
@@ -208,18 +211,18 @@ test.serial('a watch delivers every change exactly once across leader kills', as
     for (const { id, reachable } of (await cluster.view()).members) {
       if (!reachable) cluster.startServer(id);
     }
-    await cluster.reaches('GREEN');
+    await cluster.waitForHealth('GREEN');
   }
-  await until('all watch events', () => seen.length >= expected.length);
-  t.deepEqual(seen, expected);
+  await until('all watch events', () => received.length >= expected.length);
+  t.deepEqual(received, expected);
   aborted.abort();
   await reading;
 });
 
-for (const misfortune of ['kill -9', 'SIGSTOP', 'cut links'] as const satisfies Misfortune[]) {
-  test.serial(`client histories are linearizable under a leader fault: ${misfortune}`, async t => {
-    const cluster = await TestCluster.start(t, { hasProxies: misfortune === 'cut links' });
-    const { verdict, history } = await linearizableRun(cluster, misfortune, 3);
+for (const fault of ['kill -9', 'SIGSTOP', 'cut links'] as const satisfies LeaderFault[]) {
+  test.serial(`client histories are linearizable under a leader fault: ${fault}`, async t => {
+    const cluster = await TestCluster.start(t, { hasProxies: fault === 'cut links' });
+    const { verdict, history } = await runLinearizabilityTest(cluster, fault, 3);
     t.is(verdict.type, 'linearizable', JSON.stringify(verdict));
     t.log(`${history}, in ${verdict.steps} steps`);
   });

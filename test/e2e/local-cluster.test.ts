@@ -17,15 +17,15 @@ test.serial(
   async t => {
     const [port = 0] = await freePorts(1);
     const cluster = await LocalCluster.start(t, '--port', String(port), '--workloads');
-    const [, leader = ''] = await cluster.says(/leader (n\d), ready in/);
-    await cluster.says(/health GREEN: all 3 servers are healthy; 1 may fail/);
-    const killed = cluster.pidOf(leader);
+    const [, leader = ''] = await cluster.waitForOutput(/leader (n\d), ready in/);
+    await cluster.waitForOutput(/health GREEN: all 3 servers are healthy; 1 may fail/);
+    const killed = cluster.serverPid(leader);
     process.kill(killed, 'SIGKILL');
-    await cluster.says(
+    await cluster.waitForOutput(
       new RegExp(`${leader} was killed \\(SIGKILL\\): 2 of 3 servers running; restarting`),
     );
-    await cluster.nextPidOf(leader, killed);
-    await cluster.says(new RegExp(`${leader} {2}listens on`), 2);
+    await cluster.waitForRestart(leader, killed);
+    await cluster.waitForOutput(new RegExp(`${leader} {2}listens on`), 2);
     const put = await fetch(`http://127.0.0.1:${port}/v1/kv/greeting`, {
       method: 'PUT',
       body: 'hello',
@@ -38,12 +38,12 @@ test.serial(
       return nodes.match(/"process":\{"usable":true/g)?.length === 3;
     });
 
-    const pids = ['n0', 'n1', 'n2'].map(name => cluster.pidOf(name));
+    const pids = ['n0', 'n1', 'n2'].map(name => cluster.serverPid(name));
     const before = cluster.output.length;
     t.is(await cluster.stop('SIGINT'), 0);
-    const last = cluster.output.slice(before);
-    t.notRegex(last, /transferring|warn|error|lost|killed/, last);
-    t.is(last.match(/n\d {2}stopped/g)?.length, 3, last);
+    const shutdownOutput = cluster.output.slice(before);
+    t.notRegex(shutdownOutput, /transferring|warn|error|lost|killed/, shutdownOutput);
+    t.is(shutdownOutput.match(/n\d {2}stopped/g)?.length, 3, shutdownOutput);
     t.deepEqual(pids.filter(isAlive), []);
   },
 );
@@ -51,8 +51,8 @@ test.serial(
 test.serial('all servers exit when the dev process is killed', async t => {
   const [port = 0] = await freePorts(1);
   const cluster = await LocalCluster.start(t, '--port', String(port));
-  await cluster.says(/ready in/);
-  const pids = ['n0', 'n1', 'n2'].map(name => cluster.pidOf(name));
+  await cluster.waitForOutput(/ready in/);
+  const pids = ['n0', 'n1', 'n2'].map(name => cluster.serverPid(name));
   cluster.process.kill('SIGKILL');
   await until('all servers to exit', () => !pids.some(isAlive));
   t.notRegex(cluster.output, /transferring/);
@@ -61,15 +61,15 @@ test.serial('all servers exit when the dev process is killed', async t => {
 test.serial('dev stops restarting a server that crashes five times in a minute', async t => {
   const [port = 0] = await freePorts(1);
   const cluster = await LocalCluster.start(t, '--port', String(port));
-  await cluster.says(/ready in/);
-  let pid = cluster.pidOf('n1');
+  await cluster.waitForOutput(/ready in/);
+  let pid = cluster.serverPid('n1');
   process.kill(pid, 'SIGKILL');
   for (let count = 2; count <= 5; count += 1) {
-    pid = await cluster.nextPidOf('n1', pid);
+    pid = await cluster.waitForRestart('n1', pid);
     process.kill(pid, 'SIGKILL');
-    await cluster.says(/n1 was killed/, count);
+    await cluster.waitForOutput(/n1 was killed/, count);
   }
-  const [line] = await cluster.says(/n1 was killed.*will not be restarted.*/);
+  const [line] = await cluster.waitForOutput(/n1 was killed.*will not be restarted.*/);
   t.regex(line, /2 of 3 servers running; it failed 5 times within a minute/);
 });
 
@@ -81,10 +81,10 @@ test.serial('dev picks the next free HTTP port unless --port was given', async t
   });
   t.teardown(() => blocker.close());
   const cluster = await LocalCluster.start(t);
-  const [, port] = await cluster.says(/port 8000 is in use; serving HTTP on (\d+)/);
-  await cluster.says(new RegExp(`HTTP +http://127\\.0\\.0\\.1:${port} `));
+  const [, port] = await cluster.waitForOutput(/port 8000 is in use; serving HTTP on (\d+)/);
+  await cluster.waitForOutput(new RegExp(`HTTP +http://127\\.0\\.0\\.1:${port} `));
 
   const strict = await LocalCluster.start(t, '--port', '8000');
-  await strict.says(/cannot listen on 127\.0\.0\.1:8000: the port is in use/);
+  await strict.waitForOutput(/cannot listen on 127\.0\.0\.1:8000: the port is in use/);
   t.is(await until('the process to exit', () => strict.process.exitCode ?? undefined), 1);
 });

@@ -19,7 +19,7 @@ test.serial('run.sh grows and shrinks a stopped cluster and keeps its data', asy
   const env = {
     ...process.env,
     RAFT_RUN_DIR: cluster.folder,
-    RAFT_HTTP_PORT: String(cluster.clientPort),
+    RAFT_HTTP_PORT: String(cluster.gatewayPort),
     RAFT_PORT: String((await freePorts(1))[0]),
     RAFT_WITHOUT_CONTAINERS: '1',
   };
@@ -46,7 +46,7 @@ test.serial(
     const servers = (await freePorts(2)).map((port, index) => [`n${index}`, `localhost:${port}`]);
     for (const size of [2, 1, 2]) {
       writeFileSync(config, JSON.stringify({ nodes: Object.fromEntries(servers.slice(0, size)) }));
-      const args = ['dist/main.js', 'dev', '-c', config, '--port', String(cluster.clientPort)];
+      const args = ['dist/main.js', 'dev', '-c', config, '--port', String(cluster.gatewayPort)];
       const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
       t.teardown(() => stopChild(child));
       let output = '';

@@ -12,10 +12,10 @@ import {
   ServerToServer,
 } from '../../src/transport/grpc/proto-definitions.ts';
 import { mutateBytes } from '../common/codec/mutate-bytes.ts';
-import { append, only } from '../fixtures/commands.ts';
+import { append, txn } from '../fixtures/commands.ts';
 import { testUnless } from '../fixtures/prerequisites.ts';
 import { buildRelease, missingRelease, type Release } from '../fixtures/release-build.ts';
-import { nameOnly, TestCluster } from '../fixtures/test-cluster.ts';
+import { identityWithoutId, TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
 const options = { timeoutMs: 30_000 };
@@ -35,12 +35,12 @@ async function upgradeFrom(
   const { main } = buildRelease(release);
   const cluster = await TestCluster.create(t, { count: 1 });
   cluster.startServer('n0', [], main);
-  cluster.startClient(main);
+  cluster.startGateway(main);
   await cluster.leader();
   await write(cluster);
   await cluster.kill('n0', 'client');
   cluster.startServer('n0');
-  cluster.startClient();
+  cluster.startGateway();
   await cluster.leader();
   await until('the upgrade', async () => (await cluster.get('/v1/kv')).status === 200);
   return cluster;
@@ -51,7 +51,7 @@ test.serial('invalid appends are rejected while the rest of their batch commits'
   const client = connectTo(t, cluster);
   const outcomes = await Promise.all(
     ['[{"n":1}]', '{"a":1}', '[7]', '[{"n":2}]'].map(json =>
-      client.transact(only(append(json, 1, json)), options).then(
+      client.transact(txn(append(json, 1, json)), options).then(
         ({ result }) => result.type,
         ({ code, outcome, message }: ClusterError) => `${outcome} ${code} ${message.split(' ')[0]}`,
       ),
@@ -92,7 +92,7 @@ test.serial('a server survives empty and undecodable requests on every RPC', asy
   for (const { service } of [ClientToServer, ServerToServer, Raft]) {
     for (const { path, requestSerialize } of Object.values(service)) {
       const empty = Buffer.from(
-        requestSerialize({ ...nameOnly, envelope: { ...nameOnly, to: 'n0' } }),
+        requestSerialize({ ...identityWithoutId, envelope: { ...identityWithoutId, to: 'n0' } }),
       );
       const mutated = Array.from({ length: 10 }, () => mutateBytes(empty, random));
       await Promise.all([empty, Buffer.of(0x0a, 0xff), ...mutated].map(bytes => send(path, bytes)));
@@ -105,7 +105,7 @@ test.serial('a server survives empty and undecodable requests on every RPC', asy
 testUnless(missingRelease('0.3.0'))('malformed entries of 0.3.0 are read as JSON', async t => {
   const cluster = await upgradeFrom(t, '0.3.0', async old => {
     await connectTo(t, old).transact(
-      only(append('a', 1, '{"a":1}'), append('b', 1, '[{\n"b":2}]')),
+      txn(append('a', 1, '{"a":1}'), append('b', 1, '[{\n"b":2}]')),
       options,
     );
   });
@@ -115,7 +115,7 @@ testUnless(missingRelease('0.3.0'))('malformed entries of 0.3.0 are read as JSON
   ];
   t.like(await cluster.entries(), expected);
   cluster.signal('n0', 'SIGTERM');
-  await cluster.exitOf('n0');
+  await cluster.waitForExit('n0');
   const file = join(cluster.folder, 'export.jsonl');
   execFileSync(process.execPath, [
     'dist/main.js',

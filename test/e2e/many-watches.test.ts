@@ -16,7 +16,7 @@ const sequence = <T>(length: number, create: (index: number) => T): T[] =>
 /** Opens one connection per path, and resolves when all have a response. */
 async function openStreams(t: ExecutionContext, cluster: TestCluster, paths: readonly string[]) {
   const streams = paths.map(path => {
-    const stream = { text: '', socket: connect(cluster.clientPort, '127.0.0.1') };
+    const stream = { text: '', socket: connect(cluster.gatewayPort, '127.0.0.1') };
     stream.socket.write(`GET ${path} HTTP/1.0\r\nX-Deadline-Ms: 60000\r\n\r\n`);
     for (const event of ['data', 'error']) {
       stream.socket.on(event, chunk => {

@@ -8,21 +8,16 @@ import { Writers } from '../fixtures/writers.ts';
 
 const run = promisify(execFile);
 
-const more = (writers: Writers, count: number): Promise<unknown> => {
-  const enough = writers.ackedCount + count;
-  return until(`${count} more acknowledged entries`, () => writers.ackedCount >= enough);
+const waitForMoreAcks = (writers: Writers, count: number): Promise<unknown> => {
+  const target = writers.ackedCount + count;
+  return until(`${count} more acknowledged entries`, () => writers.ackedCount >= target);
 };
 
 /** Runs a CLI command with the gateway's configuration file. */
-const cli = (cluster: TestCluster, ...words: readonly string[]): Promise<{ stdout: string }> =>
-  run(process.execPath, [
-    'dist/main.js',
-    ...words,
-    '--config',
-    join(cluster.folder, 'client.json'),
-  ]);
+const cli = (cluster: TestCluster, ...args: readonly string[]): Promise<{ stdout: string }> =>
+  run(process.execPath, ['dist/main.js', ...args, '--config', join(cluster.folder, 'client.json')]);
 
-const says = (cluster: TestCluster, id: string, text: string): Promise<unknown> =>
+const waitForLog = (cluster: TestCluster, id: string, text: string): Promise<unknown> =>
   until(`${id} to log "${text}"`, () => cluster.output(id).includes(text));
 
 test.serial(
@@ -30,21 +25,21 @@ test.serial(
   async t => {
     const cluster = await TestCluster.start(t);
     const writers = new Writers(cluster);
-    await more(writers, 40);
+    await waitForMoreAcks(writers, 40);
     await cluster.resize(['n0', 'n1', 'n2', 'n3', 'n4']);
-    await more(writers, 40);
+    await waitForMoreAcks(writers, 40);
     await cluster.resize(['n0', 'n1', 'n2', 'n3', 'n4', 'n5', 'n6']);
-    await more(writers, 40);
+    await waitForMoreAcks(writers, 40);
     await cluster.resize(['n2', 'n5', 'n6']);
     for (const id of ['n0', 'n1', 'n3', 'n4']) {
-      t.is(await cluster.exitOf(id), 0, id);
+      t.is(await cluster.waitForExit(id), 0, id);
       t.true(cluster.output(id).includes('was removed from the cluster; shutting down'), id);
     }
-    await more(writers, 40);
+    await waitForMoreAcks(writers, 40);
     await cluster.resize(['n6']);
-    await more(writers, 40);
+    await waitForMoreAcks(writers, 40);
     await cluster.resize(['n6', 'n7', 'n8']);
-    await more(writers, 40);
+    await waitForMoreAcks(writers, 40);
     await writers.stop();
     await writers.check(t);
   },
@@ -53,24 +48,24 @@ test.serial(
 test.serial('member replace --with replaces every server under load', async t => {
   const cluster = await TestCluster.start(t);
   const writers = new Writers(cluster);
-  for (const [old, young] of [
+  for (const [old, replacement] of [
     ['n0', 'n3'],
     ['n1', 'n4'],
     ['n2', 'n5'],
   ] as const) {
-    await more(writers, 40);
-    await cluster.plan([...cluster.ids.filter(id => id !== old), young]);
-    cluster.writeFiles(young);
-    cluster.startServer(young);
-    await says(cluster, young, 'waiting to be added');
-    const { host, port } = cluster.addressOf(young);
+    await waitForMoreAcks(writers, 40);
+    await cluster.planMembers([...cluster.ids.filter(id => id !== old), replacement]);
+    cluster.writeConfigFiles(replacement);
+    cluster.startServer(replacement);
+    await waitForLog(cluster, replacement, 'waiting to be added');
+    const { host, port } = cluster.addressOf(replacement);
     const { stdout } = await cli(
       cluster,
-      ...['member', 'replace', old, '--with', young, '--address', `${host}:${port}`],
+      ...['member', 'replace', old, '--with', replacement, '--address', `${host}:${port}`],
     );
     t.regex(stdout, /done: .* is the leader/);
-    t.is(await cluster.exitOf(old), 0);
-    await cluster.isSettled();
+    t.is(await cluster.waitForExit(old), 0);
+    await cluster.waitForMembership();
   }
   await writers.stop();
   await writers.check(t);
@@ -79,25 +74,25 @@ test.serial('member replace --with replaces every server under load', async t =>
 test.serial('all server addresses can be changed under load', async t => {
   const cluster = await TestCluster.start(t);
   const writers = new Writers(cluster);
-  await more(writers, 40);
+  await waitForMoreAcks(writers, 40);
   const before = cluster.ids.map(id => cluster.addressOf(id).port);
-  for (const id of cluster.ids) await cluster.planMove(id);
-  cluster.writeFiles(...cluster.ids);
+  for (const id of cluster.ids) await cluster.planNewPort(id);
+  cluster.writeConfigFiles(...cluster.ids);
   for (const id of cluster.ids) {
     const { port } = cluster.addressOf(id);
     t.false(before.includes(port));
-    await says(cluster, id, `listens on localhost:${port} now`);
+    await waitForLog(cluster, id, `listens on localhost:${port} now`);
   }
-  await more(writers, 40);
+  await waitForMoreAcks(writers, 40);
   // The new addresses survive a restart of all servers.
   await cluster.kill(...cluster.ids);
-  cluster.writeFiles('client');
+  cluster.writeConfigFiles('client');
   for (const id of cluster.ids) cluster.startServer(id);
-  const { members } = await cluster.reaches('GREEN');
+  const { members } = await cluster.waitForHealth('GREEN');
   for (const { id, address } of members) {
     t.is(address, `localhost:${cluster.addressOf(id).port}`);
   }
-  await more(writers, 40);
+  await waitForMoreAcks(writers, 40);
   await writers.stop();
   await writers.check(t);
 });
@@ -108,11 +103,11 @@ test.serial(
     const cluster = await TestCluster.start(t);
     const writers = new Writers(cluster);
     const fresh = ['n3', 'n4', 'n5', 'n6'];
-    await cluster.plan([...cluster.ids, ...fresh]);
-    cluster.writeFiles(...fresh);
+    await cluster.planMembers([...cluster.ids, ...fresh]);
+    cluster.writeConfigFiles(...fresh);
     for (const id of fresh) cluster.startServer(id);
-    for (const id of fresh) await says(cluster, id, 'waiting to be added');
-    await more(writers, 100);
+    for (const id of fresh) await waitForLog(cluster, id, 'waiting to be added');
+    await waitForMoreAcks(writers, 100);
     const view = await cluster.view();
     t.deepEqual(
       view.members.map(({ id }) => id),
@@ -122,10 +117,10 @@ test.serial(
     for (const id of fresh) {
       const { host, port } = cluster.addressOf(id);
       const body = JSON.stringify({ address: `${host}:${port}` });
-      const answer = await cluster.send('PUT', `/v1/members/${id}`, body);
-      t.is(answer.status, 202, answer.body);
+      const response = await cluster.send('PUT', `/v1/members/${id}`, body);
+      t.is(response.status, 202, response.body);
     }
-    await cluster.isSettled();
+    await cluster.waitForMembership();
     await writers.stop();
     await writers.check(t);
   },
@@ -136,24 +131,24 @@ test.serial(
   async t => {
     const cluster = await TestCluster.start(t);
     const send = async (method: string, path: string, body?: object) => {
-      const answer = await cluster.send(method, path, body && JSON.stringify(body));
-      return { status: answer.status, detail: JSON.parse(answer.body).detail as string };
+      const response = await cluster.send(method, path, body && JSON.stringify(body));
+      return { status: response.status, detail: JSON.parse(response.body).detail as string };
     };
     const [leader, other, third] = (await cluster.view()).members
       .toSorted((a, b) => Number(b.role === 'leader') - Number(a.role === 'leader'))
       .map(({ id }) => id) as [string, string, string];
     t.is((await send('POST', `/v1/members/${leader}/replace`)).status, 409);
     t.is((await send('POST', '/v1/members/n9/replace')).status, 404);
-    const taking = await send('POST', `/v1/members/${leader}/replace`, { with: other });
-    t.is(taking.status, 409);
-    t.regex(taking.detail, new RegExp(`${other} is already a voting member`));
+    const replaceWithVoter = await send('POST', `/v1/members/${leader}/replace`, { with: other });
+    t.is(replaceWithVoter.status, 409);
+    t.regex(replaceWithVoter.detail, new RegExp(`${other} is already a voting member`));
     t.is((await send('PUT', '/v1/members/n9', { address: 'nowhere' })).status, 422);
     t.is((await send('PUT', '/v1/members/n9', { port: 1 })).status, 422);
     t.is((await send('PUT', '/v1/members/..%2Fetc', { address: 'localhost:1' })).status, 400);
     const { host, port } = cluster.addressOf(other);
-    const taken = await send('PUT', '/v1/members/n9', { address: `${host}:${port}` });
-    t.is(taken.status, 409);
-    t.regex(taken.detail, new RegExp(`the address belongs to ${other}`));
+    const addressInUse = await send('PUT', '/v1/members/n9', { address: `${host}:${port}` });
+    t.is(addressInUse.status, 409);
+    t.regex(addressInUse.detail, new RegExp(`the address belongs to ${other}`));
 
     await cluster.kill(third);
     await until('an election timeout without contact from the killed server', async () => {
@@ -162,14 +157,14 @@ test.serial(
       );
       return (body.facts.find(({ owner }) => owner === third)?.age_ms ?? 0) > 400;
     });
-    const lost = await send('DELETE', `/v1/members/${other}`);
-    t.is(lost.status, 409, lost.detail);
-    t.regex(lost.detail, /there would be no majority/);
+    const unsafeRemoval = await send('DELETE', `/v1/members/${other}`);
+    t.is(unsafeRemoval.status, 409, unsafeRemoval.detail);
+    t.regex(unsafeRemoval.detail, /there would be no majority/);
     t.is((await send('DELETE', `/v1/members/${third}`)).status, 202);
-    const all = cluster.ids;
-    const place = cluster.addressOf(third);
-    await cluster.plan(all.filter(id => id !== third));
-    await cluster.isSettled();
+    const allIds = cluster.ids;
+    const address = cluster.addressOf(third);
+    await cluster.planMembers(allIds.filter(id => id !== third));
+    await cluster.waitForMembership();
     t.is((await cluster.put([{ number: 1 }])).status, 200);
     t.is(
       (await send('DELETE', `/v1/members/${third}`)).status,
@@ -178,18 +173,18 @@ test.serial(
     );
     // The server was down during its removal. It learns of it after starting, and exits.
     cluster.startServer(third);
-    t.is(await cluster.exitOf(third), 0);
+    t.is(await cluster.waitForExit(third), 0);
     t.regex(cluster.output(third), /data is still in .*: to rejoin, start the server and add it/);
     // On later starts it knows that it was removed, and waits to be added again.
     cluster.startServer(third);
-    await says(cluster, third, 'this server was removed from the cluster before this start');
+    await waitForLog(cluster, third, 'this server was removed from the cluster before this start');
     t.is(cluster.process(third).exitCode, null);
     const added = await send('PUT', `/v1/members/${third}`, {
-      address: `${place.host}:${place.port}`,
+      address: `${address.host}:${address.port}`,
     });
     t.is(added.status, 202, added.detail);
-    await cluster.plan(all);
-    await cluster.isSettled();
+    await cluster.planMembers(allIds);
+    await cluster.waitForMembership();
   },
 );
 
@@ -198,33 +193,37 @@ test.serial(
   async t => {
     const cluster = await TestCluster.start(t);
     const writers = new Writers(cluster);
-    await more(writers, 40);
+    await waitForMoreAcks(writers, 40);
     const follower = cluster.ids.find(id => !cluster.output(id).includes('election won')) ?? '';
     await cluster.kill(follower);
     cluster.wipe(follower);
     cluster.startServer(follower);
-    await says(cluster, follower, 'it is registered with another data directory');
+    await waitForLog(cluster, follower, 'it is registered with another data directory');
     await until('health to report the wiped server', async () => {
       const { members, health } = await cluster.view();
       const isFresh = members.find(({ id }) => id === follower)?.role === 'fresh';
       return isFresh && health === 'YELLOW';
     });
     t.regex((await cli(cluster, 'member', 'replace', follower)).stdout, /done/);
-    await cluster.isSettled();
+    await cluster.waitForMembership();
 
     // Restarting a server with a file that lists fewer members must not change the membership.
-    const [kept = '', ...others] = cluster.ids;
-    const all = cluster.ids;
-    await cluster.kill(kept);
-    await cluster.plan([kept]);
-    cluster.writeFiles(kept);
-    cluster.startServer(kept);
-    await cluster.reaches('GREEN');
-    await more(writers, 40);
-    t.deepEqual(new Set((await cluster.view()).members.map(({ id }) => id)), new Set(all));
-    cluster.breakFile(others[0] ?? '');
-    await says(cluster, others[0] ?? '', 'the membership is unchanged until the file is fixed');
-    await more(writers, 40);
+    const [restarted = '', ...others] = cluster.ids;
+    const allIds = cluster.ids;
+    await cluster.kill(restarted);
+    await cluster.planMembers([restarted]);
+    cluster.writeConfigFiles(restarted);
+    cluster.startServer(restarted);
+    await cluster.waitForHealth('GREEN');
+    await waitForMoreAcks(writers, 40);
+    t.deepEqual(new Set((await cluster.view()).members.map(({ id }) => id)), new Set(allIds));
+    cluster.writeInvalidConfig(others[0] ?? '');
+    await waitForLog(
+      cluster,
+      others[0] ?? '',
+      'the membership is unchanged until the file is fixed',
+    );
+    await waitForMoreAcks(writers, 40);
     await writers.stop();
   },
 );

@@ -5,7 +5,7 @@ import test, { type ExecutionContext } from 'ava';
 import { mebibyte } from '../../src/common/types.ts';
 import { type Answer, ClusterError, connect, type Operation } from '../../src/sdk/client.ts';
 import { Queue, Worker } from '../../src/sdk/jobs/index.ts';
-import { only, putKey } from '../fixtures/commands.ts';
+import { putKey, txn } from '../fixtures/commands.ts';
 import { testUnless } from '../fixtures/prerequisites.ts';
 import { buildRelease, missingRelease } from '../fixtures/release-build.ts';
 import { createBatch, removeBatch, stateFillers } from '../fixtures/state-fillers.ts';
@@ -37,7 +37,7 @@ function connectWriter(t: ExecutionContext, cluster: TestCluster) {
   t.teardown(() => client.close());
   return async (operations: Operation[]): Promise<readonly Answer[] | undefined> => {
     try {
-      const { result } = await client.transact(only(...operations), { timeoutMs: 60_000 });
+      const { result } = await client.transact(txn(...operations), { timeoutMs: 60_000 });
       if (result.type === 'aborted') throw new Error(result.reason);
       return result.answers;
     } catch (error) {
@@ -82,7 +82,7 @@ for (const filler of stateFillers) {
 test.serial('overwriting one key fits a 128 MB heap, also with a larger text mirror', async t => {
   const cluster = await TestCluster.create(t, { count: 1, hasTextRecords: true });
   cluster.startServer('n0', smallHeap);
-  cluster.startClient();
+  cluster.startGateway();
   await cluster.leader();
   for (let count = 0; count < 300; count += 1) t.true((await put(cluster, 'key')) < 300);
   await cluster.kill('n0');
@@ -113,12 +113,12 @@ test.serial('the smallest heap sets the quota, and a full member installs a snap
   const cluster = await TestCluster.create(t, { timing: 'default', limits });
   const start = (id: string) => cluster.startServer(id, id === 'n2' ? smallHeap : []);
   for (const id of cluster.ids) start(id);
-  cluster.startClient();
+  cluster.startGateway();
   await waitForMetric(cluster, 'quota_bytes', 32 * mebibyte);
   await waitForMetric(cluster, 'quota_warning', 0);
   for (let count = 0; count < 50; count += 1) t.true((await put(cluster, `k${count}`)) < 300);
   await waitForMetric(cluster, 'quota_warning', 1);
-  t.regex((await cluster.reaches('YELLOW')).reason, /8\d % of the memory quota/);
+  t.regex((await cluster.waitForHealth('YELLOW')).reason, /8\d % of the memory quota/);
   const burst = await Promise.all(Array.from({ length: 16 }, (_, n) => put(cluster, `burst${n}`)));
   t.is(burst.filter(status => status === 507).length, 8);
 
@@ -142,8 +142,8 @@ testUnless(missingRelease('0.3.0'))(
     const cluster = await TestCluster.create(t, { count: 2, timing: 'default' });
     cluster.startServer('n0', smallHeap);
     cluster.startServer('n1', [], buildRelease('0.3.0').main);
-    cluster.startClient();
-    await cluster.reaches('GREEN');
+    cluster.startGateway();
+    await cluster.waitForHealth('GREEN');
     await until('n0 to lead', async () => {
       await cluster.send('POST', '/v1/leader/transfer', '{"to":"n0"}');
       return (await cluster.leader()) === 'n0';
@@ -161,6 +161,6 @@ testUnless(missingRelease('0.3.0'))(
     await new Promise(resolve => worker.once('completed', resolve));
     t.is((await cluster.send('DELETE', '/v1/kv?prefix=k')).status, 200);
     t.is(await put(cluster, 'new'), 201);
-    await cluster.reaches('GREEN');
+    await cluster.waitForHealth('GREEN');
   },
 );

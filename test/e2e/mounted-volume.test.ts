@@ -58,7 +58,7 @@ test('dev, export, restore and recover work on a mounted volume with foreign fil
   const cluster = await TestCluster.create(t, { count: 1, workloads: { drivers: ['mock'] } });
   const [backup, lines] = [join(cluster.folder, 'backup'), join(cluster.folder, 'lines')];
   const first = createVolume(t, cluster, 'first');
-  const dev = first.start('dev', '--port', String(cluster.clientPort));
+  const dev = first.start('dev', '--port', String(cluster.gatewayPort));
   await dev.logs('Ctrl-C');
   t.is((await cluster.send('PUT', '/v1/kv/greeting', 'hello')).status, 201);
   await first.run('backup', backup);
@@ -89,8 +89,8 @@ test('a server that is removed from the cluster leaves the files on its volume',
   const { path, start, run } = createVolume(t, cluster, 'volume');
   const server = start('server', 'n0');
   cluster.startServer('n1');
-  cluster.startClient();
-  await cluster.isSettled();
+  cluster.startGateway();
+  await cluster.waitForMembership();
   await run('member', 'remove', 'n0');
   t.is((await server.ended).code, 0);
   t.true(existsSync(join(path, 'metadata.json')));

@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { Fleet, unitOf } from '../fixtures/fleet.ts';
+import { createProcessUnit, ServiceCluster } from '../fixtures/fleet.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
 import type { TestCluster } from '../fixtures/test-cluster.ts';
@@ -51,10 +51,10 @@ async function openStream(t: ExecutionContext, url: string, accept = 'text/event
 }
 
 test('all streams deliver events and keep-alives through a default nginx proxy', async t => {
-  const fleet = await Fleet.start(t);
+  const fleet = await ServiceCluster.start(t);
   const api = `${await startNginx(t, fleet.cluster)}/v1`;
-  await fleet.deploy('shop', unitOf('web'));
-  const [instance] = await fleet.areWell(1);
+  await fleet.deploy('shop', createProcessUnit('web'));
+  const [instance] = await fleet.waitForHealthy(1);
   const keys = await openStream(t, `${api}/watch?key=a`);
   const locks = await openStream(t, `${api}/locks/l/watch`);
   const jobs = await openStream(t, `${api}/jobs/events`);

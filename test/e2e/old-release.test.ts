@@ -32,7 +32,7 @@ testWith010('a 0.1.0 gateway and command line report the version mismatch', asyn
   const { main } = buildRelease('0.1.0');
   const cluster = await TestCluster.create(t, { count: 1 });
   await startServer(cluster, 'dist/main.js');
-  cluster.startClient(main);
+  cluster.startGateway(main);
   await until('the gateway listens', () => cluster.send('GET', '/livez').catch(() => undefined));
   const paths = ['/v1/kv/a', '/v1/entries', '/v1/batches/b', '/v1/watch?from=1'];
   const responses = await Promise.all([
@@ -59,7 +59,7 @@ testWith010('0.1.0 refuses an upgraded data directory and leaves it unchanged', 
   await cluster.kill('n0');
   await startServer(cluster, 'dist/main.js', 'the data is upgraded');
   cluster.signal('n0', 'SIGTERM');
-  await cluster.exitOf('n0');
+  await cluster.waitForExit('n0');
   const directory = join(cluster.folder, 'data', 'n0');
   const readFiles = () =>
     readdirSync(directory)

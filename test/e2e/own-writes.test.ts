@@ -8,44 +8,44 @@ import { until } from '../fixtures/until.ts';
  * applied that index.
  */
 
-const soonMs = 500;
+const shortDeadlineMs = 500;
 
 test('a lagging server answers a minIndex read only after it has applied the write', async t => {
   const cluster = await TestCluster.start(t, { hasProxies: true });
   const ids = ['n0', 'n1', 'n2'];
   await cluster.send('PUT', '/v1/kv/own', 'before');
   const leader = await cluster.leader();
-  const [behind = '', other = ''] = ids.filter(id => id !== leader);
+  const [lagging = '', other = ''] = ids.filter(id => id !== leader);
   const read = (query: string, deadlineMs = 30_000) =>
     cluster.send('GET', `/v1/kv/own?consistency=local&${query}`, undefined, {
       'x-deadline-ms': String(deadlineMs),
     });
   await until(
     'the follower to apply the first write',
-    async () => (await read(`server=${behind}`)).body === 'before',
+    async () => (await read(`server=${lagging}`)).body === 'before',
   );
 
-  for (const id of [leader, other]) cluster.cut(behind, id);
+  for (const id of [leader, other]) cluster.partition(lagging, id);
   const written = await cluster.send('PUT', '/v1/kv/own', 'after');
   const index = written.headers.get('x-raft-index');
-  t.is((await read(`server=${behind}`)).body, 'before', 'the partitioned follower is stale');
+  t.is((await read(`server=${lagging}`)).body, 'before', 'the partitioned follower is stale');
   let isAnswered = false;
-  const waiting = read(`server=${behind}&minIndex=${index}`).finally(() => {
+  const pendingRead = read(`server=${lagging}&minIndex=${index}`).finally(() => {
     isAnswered = true;
   });
   // Up-to-date servers respond meanwhile, whether or not the request names one.
   t.is((await read(`minIndex=${index}`)).body, 'after');
   t.is((await read(`server=${other}&minIndex=${index}`)).body, 'after');
-  const late = await read(`server=${behind}&minIndex=${index}`, soonMs);
-  t.is(late.status, 503);
-  t.regex(late.body, /this server has applied entries up to \d+, but the read requires \d+/);
-  await wait(soonMs);
+  const timedOut = await read(`server=${lagging}&minIndex=${index}`, shortDeadlineMs);
+  t.is(timedOut.status, 503);
+  t.regex(timedOut.body, /this server has applied entries up to \d+, but the read requires \d+/);
+  await wait(shortDeadlineMs);
   t.false(isAnswered, 'the read waits for the write');
 
-  for (const id of [leader, other]) cluster.mend(behind, id);
-  const answer = await waiting;
-  t.is(answer.body, 'after');
-  t.is(answer.headers.get('x-raft-server'), behind);
-  t.is(answer.headers.get('x-raft-consistency'), 'local');
-  t.true(Number(answer.headers.get('x-raft-index')) >= Number(index));
+  for (const id of [leader, other]) cluster.heal(lagging, id);
+  const response = await pendingRead;
+  t.is(response.body, 'after');
+  t.is(response.headers.get('x-raft-server'), lagging);
+  t.is(response.headers.get('x-raft-consistency'), 'local');
+  t.true(Number(response.headers.get('x-raft-index')) >= Number(index));
 });

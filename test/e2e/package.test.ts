@@ -50,10 +50,10 @@ test.serial(
   async t => {
     const installed = new InstalledPackage(t);
     const { folder } = installed;
-    const needed =
+    const allowedFiles =
       /^(package\.json|README\.md|LICENSE|proto\/\w+\.proto|dist\/[\w-]+\.js|dist\/src\/.+\.(js|d\.ts))$/;
     t.deepEqual(
-      installed.files.filter(path => !needed.test(path)),
+      installed.files.filter(path => !allowedFiles.test(path)),
       [],
       'the package contains no unexpected files',
     );

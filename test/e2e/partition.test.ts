@@ -8,12 +8,12 @@ test.serial(
   async t => {
     const cluster = await TestCluster.start(t, { timing: 'default', hasProxies: true });
     const leader = await cluster.leader();
-    const [cutOff = '', between = ''] = cluster.ids.filter(id => id !== leader);
-    const { term } = await cluster.reaches('GREEN');
-    cluster.cut(leader, cutOff);
-    await until(`${cutOff} pulls from ${between}`, async () => {
-      const member = (await cluster.view()).members.find(({ id }) => id === cutOff);
-      return member?.sync_source === between;
+    const [partitioned = '', relay = ''] = cluster.ids.filter(id => id !== leader);
+    const { term } = await cluster.waitForHealth('GREEN');
+    cluster.partition(leader, partitioned);
+    await until(`${partitioned} pulls from ${relay}`, async () => {
+      const member = (await cluster.view()).members.find(({ id }) => id === partitioned);
+      return member?.sync_source === relay;
     });
     const writers = new Writers(cluster, 2);
     const endAt = Date.now() + 30_000;
@@ -28,9 +28,9 @@ test.serial(
       60_000,
     );
     t.true(writers.ackedCount > 100);
-    cluster.mend(leader, cutOff);
-    await until(`${cutOff} pulls from the leader again`, async () => {
-      const member = (await cluster.view()).members.find(({ id }) => id === cutOff);
+    cluster.heal(leader, partitioned);
+    await until(`${partitioned} pulls from the leader again`, async () => {
+      const member = (await cluster.view()).members.find(({ id }) => id === partitioned);
       return member?.sync_source === leader;
     });
     await writers.stop();
@@ -43,14 +43,14 @@ test.serial(
   'five servers that reach only their neighbours keep a stable leader and commit writes',
   async t => {
     const cluster = await TestCluster.start(t, { count: 5, timing: 'default', hasProxies: true });
-    await cluster.reaches('GREEN');
-    for (const [place, one] of cluster.ids.entries()) {
-      for (const other of cluster.ids.slice(place + 2)) cluster.cut(one, other);
+    await cluster.waitForHealth('GREEN');
+    for (const [index, id] of cluster.ids.entries()) {
+      for (const other of cluster.ids.slice(index + 2)) cluster.partition(id, other);
     }
     const writers = new Writers(cluster, 2);
     await until('writes over the chain', () => writers.ackedCount > 100, 60_000);
     const settled = await cluster.view();
-    const writtenThen = writers.ackedCount;
+    const ackedBefore = writers.ackedCount;
     const endAt = Date.now() + 10_000;
     await until('ten seconds over the chain', async () => {
       const view = await cluster.view();
@@ -58,7 +58,7 @@ test.serial(
       t.is(view.leader, settled.leader);
       return Date.now() > endAt;
     });
-    t.true(writers.ackedCount > writtenThen + 20);
+    t.true(writers.ackedCount > ackedBefore + 20);
     await writers.stop();
     await writers.check(t);
   },

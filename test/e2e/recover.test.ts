@@ -11,8 +11,8 @@ const run = promisify(execFile);
 
 type Outcome = { readonly code: number; readonly output: string };
 
-const cli = (...words: readonly string[]): Promise<Outcome> =>
-  run(process.execPath, ['dist/main.js', ...words]).then(
+const cli = (...args: readonly string[]): Promise<Outcome> =>
+  run(process.execPath, ['dist/main.js', ...args]).then(
     ({ stdout }) => ({ code: 0, output: stdout }),
     ({ code, stderr }: { code: number; stderr: string }) => ({ code, output: stderr }),
   );
@@ -41,23 +41,23 @@ test.serial(
     cluster.wipe('n0');
     cluster.wipe('n1');
 
-    const dry = await cli('recover', directory, '--config', config, '--dry-run');
-    t.is(dry.code, 0, dry.output);
-    t.regex(dry.output, /server n2 of the cluster "gossip-raft" \(.+\), term \d+\n/);
+    const dryRun = await cli('recover', directory, '--config', config, '--dry-run');
+    t.is(dryRun.code, 0, dryRun.output);
+    t.regex(dryRun.output, /server n2 of the cluster "gossip-raft" \(.+\), term \d+\n/);
     t.regex(
-      dry.output,
+      dryRun.output,
       new RegExp(`journal entries +${entries.length}, up to ${entries.length}\n`),
     );
-    t.regex(dry.output, /other members +n0, n1\n/);
-    t.regex(dry.output, /only those servers can show whether there are any\n/);
-    t.regex(dry.output, /will be treated as committed/);
-    const unasked = await cli('recover', directory, '--config', config);
-    t.is(unasked.code, 1);
-    t.regex(unasked.output, /stdin is not a terminal\. Nothing was changed\. Pass --yes/);
+    t.regex(dryRun.output, /other members +n0, n1\n/);
+    t.regex(dryRun.output, /only those servers can show whether there are any\n/);
+    t.regex(dryRun.output, /will be treated as committed/);
+    const unconfirmed = await cli('recover', directory, '--config', config);
+    t.is(unconfirmed.code, 1);
+    t.regex(unconfirmed.output, /stdin is not a terminal\. Nothing was changed\. Pass --yes/);
 
     const exported = join(cluster.folder, 'n2.lines');
-    const out = await cli('export', directory, exported);
-    t.is(out.code, 0, out.output);
+    const exportResult = await cli('export', directory, exported);
+    t.is(exportResult.code, 0, exportResult.output);
     const lines = readFileSync(exported, 'utf8').trim().split('\n');
     const objects = lines.map(line => JSON.parse(line)).filter(({ type }) => type === 'object');
     t.deepEqual(
@@ -71,7 +71,7 @@ test.serial(
     // Restart the gateway, which is bound to the old cluster ID.
     await cluster.kill('client');
     cluster.startServer('n2');
-    cluster.startClient();
+    cluster.startGateway();
     await until('n2 leads', async () => {
       const view = await cluster.view().catch(() => undefined);
       return view?.leader === 'n2';
@@ -88,8 +88,8 @@ test.serial(
       const added = await cli('member', 'add', id, `${host}:${port}`, '--config', config);
       t.is(added.code, 0, added.output);
     }
-    await cluster.isSettled();
-    const view = await cluster.reaches('GREEN');
+    await cluster.waitForMembership();
+    const view = await cluster.waitForHealth('GREEN');
     t.not(view.cluster_id, before.cluster_id);
     t.is(view.members.filter(({ voter }) => voter).length, 3);
     const next = await cluster.put([{ after: 'the recovery' }]);
@@ -116,19 +116,19 @@ test.serial(
       .sort((a, b) => Number(a.split('-')[1]) - Number(b.split('-')[1]));
     t.true(archived.length >= 2);
 
-    const damaged = join(cluster.folder, 'damaged');
-    cpSync(directory, damaged, { recursive: true });
-    rmSync(join(damaged, 'lock'), { force: true });
-    const [gone = ''] = archived;
-    const [, , first, last] = gone.split(/[-.]/).map(Number);
-    rmSync(join(damaged, gone));
-    const namesBefore = readdirSync(damaged);
+    const corrupt = join(cluster.folder, 'damaged');
+    cpSync(directory, corrupt, { recursive: true });
+    rmSync(join(corrupt, 'lock'), { force: true });
+    const [deletedFile = ''] = archived;
+    const [, , first, last] = deletedFile.split(/[-.]/).map(Number);
+    rmSync(join(corrupt, deletedFile));
+    const namesBefore = readdirSync(corrupt);
     const file = join(cluster.folder, 'n0.lines');
-    const { code, output } = await cli('export', damaged, file);
+    const { code, output } = await cli('export', corrupt, file);
     t.is(code, 1);
     t.regex(output, /the data directory is corrupt, so the export is incomplete:/);
     t.regex(output, /journal entries \d+ to \d+ are missing/);
-    t.deepEqual(readdirSync(damaged), namesBefore);
+    t.deepEqual(readdirSync(corrupt), namesBefore);
     const lines = readFileSync(file, 'utf8')
       .trim()
       .split('\n')
@@ -144,16 +144,19 @@ test.serial(
       else t.deepEqual(found.get(seq), data, `object ${seq}`);
     }
 
-    rmSync(join(damaged, 'metadata.json'));
-    const nameless = await cli('export', damaged, join(cluster.folder, 'nameless.lines'));
-    t.regex(nameless.output, /metadata\.json is missing, so the server and cluster are unknown/);
-    t.regex(nameless.output, /journal entries before \d+ are missing/);
+    rmSync(join(corrupt, 'metadata.json'));
+    const withoutMetadata = await cli('export', corrupt, join(cluster.folder, 'nameless.lines'));
+    t.regex(
+      withoutMetadata.output,
+      /metadata\.json is missing, so the server and cluster are unknown/,
+    );
+    t.regex(withoutMetadata.output, /journal entries before \d+ are missing/);
 
     const config = join(cluster.folder, 'n0.json');
-    const refused = await cli('recover', damaged, '--config', config, '--yes');
+    const refused = await cli('recover', corrupt, '--config', config, '--yes');
     t.is(refused.code, 1, refused.output);
     t.deepEqual(
-      readdirSync(damaged),
+      readdirSync(corrupt),
       namesBefore.filter(name => name !== 'metadata.json'),
     );
   },

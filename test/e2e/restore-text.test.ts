@@ -17,7 +17,7 @@ type Keys = {
 };
 
 /** Returns the keys and journal entries of a cluster, without revisions or log indexes. */
-async function contentOf(cluster: TestCluster) {
+async function readContent(cluster: TestCluster) {
   const { body } = await cluster.get<Keys>('/v1/kv?prefix=&limit=1000');
   const entries = await cluster.entries();
   return {
@@ -67,22 +67,22 @@ test('restore --from-text rebuilds the store from the text log kept after a disk
   cluster.startServer('n0');
   await cluster.leader();
   t.is((await cluster.put([{ after: 'a restart' }])).status, 200);
-  const before = await contentOf(cluster);
+  const before = await readContent(cluster);
   t.deepEqual([before.keys.length, before.entries.length], [7, 7]);
   await new Promise(resolve => setTimeout(resolve, 200));
   await cluster.kill('n0', 'client');
   cluster.wipe('n0');
 
   cluster.startServer('n0');
-  cluster.startClient();
+  cluster.startGateway();
   await cluster.leader();
-  const kept = join(cluster.folder, 'data', 'logs_node_0', 'logs.before.txt');
-  await until('logs.before.txt to be created', () => existsSync(kept));
+  const oldTextLog = join(cluster.folder, 'data', 'logs_node_0', 'logs.before.txt');
+  await until('logs.before.txt to be created', () => existsSync(oldTextLog));
   t.regex(cluster.output('n0'), /the old text log is kept as .*logs\.before\.txt/);
-  t.deepEqual(await contentOf(cluster), { keys: [], entries: [] });
+  t.deepEqual(await readContent(cluster), { keys: [], entries: [] });
   const config = join(cluster.folder, 'n0.json');
-  const words = ['dist/main.js', 'restore', '--from-text', kept, '--config', config];
-  const { stdout } = await run(process.execPath, words);
+  const args = ['dist/main.js', 'restore', '--from-text', oldTextLog, '--config', config];
+  const { stdout } = await run(process.execPath, args);
   t.regex(stdout, /restored from \d+ lines of/);
-  t.deepEqual(await contentOf(cluster), before);
+  t.deepEqual(await readContent(cluster), before);
 });

@@ -2,12 +2,12 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
 import { ServerConnection } from '../../src/client/connection/server-connection.ts';
-import { keyAt } from '../fixtures/commands.ts';
-import { nameOnly, TestCluster } from '../fixtures/test-cluster.ts';
+import { readKeyFrom } from '../fixtures/commands.ts';
+import { identityWithoutId, TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
 /** The leader uses 5 s for both. A voter that applied its own lease would vote 4 s too early. */
-const shorter = { profile: 'default', electionMs: 2000, leaseMs: 500 };
+const shorterTiming = { profile: 'default', electionMs: 2000, leaseMs: 500 };
 
 test('a partitioned leader serves no stale lease read while followers have shorter timeouts', async t => {
   t.timeout(90_000);
@@ -19,7 +19,7 @@ test('a partitioned leader serves no stale lease read while followers have short
     const path = join(cluster.folder, `${id}.json`);
     const file = JSON.parse(readFileSync(path, 'utf8'));
     await cluster.kill(id);
-    writeFileSync(path, JSON.stringify({ ...file, timing: shorter }));
+    writeFileSync(path, JSON.stringify({ ...file, timing: shorterTiming }));
     cluster.startServer(id);
     await until(`${id} follows`, async () => {
       const { members } = await cluster.view();
@@ -28,24 +28,24 @@ test('a partitioned leader serves no stale lease read while followers have short
   }
   t.is(await cluster.leader(), leader);
   t.is((await cluster.send('PUT', '/v1/kv/a', 'old')).status, 201);
-  const connection = new ServerConnection(cluster.addressOf(leader), () => nameOnly);
+  const connection = new ServerConnection(cluster.addressOf(leader), () => identityWithoutId);
   const read = async (): Promise<string | undefined> =>
-    (await keyAt(connection, 'a', 'CONSISTENCY_LEASE', 1000))?.value;
+    (await readKeyFrom(connection, 'a', 'CONSISTENCY_LEASE', 1000))?.value;
   await until('a lease read from the leader', async () => (await read()) === 'old');
-  for (const id of cluster.ids) if (id !== leader) cluster.cut(leader, id);
+  for (const id of cluster.ids) if (id !== leader) cluster.partition(leader, id);
   let isWritten = false;
   const writing = until('the majority to accept a write', async () => {
     const { status } = await cluster.send('PUT', '/v1/kv/a', 'new');
     isWritten = status < 300;
     return isWritten;
   });
-  let byLease = 0;
-  while (!isWritten) if ((await read()) !== undefined) byLease += 1;
+  let leaseReadCount = 0;
+  while (!isWritten) if ((await read()) !== undefined) leaseReadCount += 1;
   await writing;
-  for (let again = 0; again < 50; again += 1) {
+  for (let attempt = 0; attempt < 50; attempt += 1) {
     const value = await read();
-    t.true(value === undefined || value === 'new', `read ${again} after the write: ${value}`);
+    t.true(value === undefined || value === 'new', `read ${attempt} after the write: ${value}`);
   }
-  t.log(`the partitioned leader served ${byLease} lease reads, all before the write`);
+  t.log(`the partitioned leader served ${leaseReadCount} lease reads, all before the write`);
   connection.close();
 });

@@ -29,29 +29,29 @@ test('run.sh starts servers that all accept /submit, and stop.sh stops them', as
     rmSync(folder, { recursive: true });
   });
   t.regex((await script('run.sh')).stdout, /^3 servers run as/);
-  const ask = async (place: number, path: string, body?: string, headers = {}) => {
-    const answer = await fetch(`http://127.0.0.1:${http + place}${path}`, {
+  const request = async (index: number, path: string, body?: string, headers = {}) => {
+    const response = await fetch(`http://127.0.0.1:${http + index}${path}`, {
       headers: { 'content-type': 'application/json', ...headers },
       ...(body === undefined ? {} : { method: 'POST', body }),
     });
-    return { status: answer.status, body: (await answer.json()) as Body };
+    return { status: response.status, body: (await response.json()) as Body };
   };
 
-  const { leader } = (await ask(0, '/hello')).body;
-  for (const place of [0, 1, 2]) {
-    const command = `{"id":${place},"command":{"set":"x"}}`;
-    t.like(await ask(place, '/submit', command), { status: 200, body: { id: String(place) } });
+  const { leader } = (await request(0, '/hello')).body;
+  for (const index of [0, 1, 2]) {
+    const command = `{"id":${index},"command":{"set":"x"}}`;
+    t.like(await request(index, '/submit', command), { status: 200, body: { id: String(index) } });
     // A command with the same ID is deduplicated, even on another server.
-    t.like((await ask((place + 1) % 3, '/submit', command)).body, { duplicate: true });
-    const alone = await ask(place, '/submit', command, { 'x-no-forward': '1' });
-    const leads = leader === `n${place}`;
-    t.is(alone.status, leads ? 200 : 421, JSON.stringify(alone.body));
-    if (leads) continue;
-    const door = `http://127.0.0.1:${http + Number(String(leader).slice(1))}`;
-    t.like(alone.body, { title: 'Not a leader', leader, leader_address: door });
+    t.like((await request((index + 1) % 3, '/submit', command)).body, { duplicate: true });
+    const unforwarded = await request(index, '/submit', command, { 'x-no-forward': '1' });
+    const isLeader = leader === `n${index}`;
+    t.is(unforwarded.status, isLeader ? 200 : 421, JSON.stringify(unforwarded.body));
+    if (isLeader) continue;
+    const leaderUrl = `http://127.0.0.1:${http + Number(String(leader).slice(1))}`;
+    t.like(unforwarded.body, { title: 'Not a leader', leader, leader_address: leaderUrl });
   }
-  t.like(await ask(0, '/submit'), { status: 405, body: { title: 'Invalid request method' } });
-  const broken = await ask(0, '/submit', '{"id"');
+  t.like(await request(0, '/submit'), { status: 405, body: { title: 'Invalid request method' } });
+  const broken = await request(0, '/submit', '{"id"');
   t.like(broken, { status: 400, body: { title: 'Error parsing request body' } });
   await t.throwsAsync(script('run.sh'), { message: /already running/ });
   t.is((await script('stop.sh')).stdout, 'All servers have stopped.\n');

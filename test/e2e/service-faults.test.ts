@@ -1,81 +1,81 @@
 import test from 'ava';
 import type { Instance } from '../../src/machines/services/instance.ts';
-import { Fleet, unitOf } from '../fixtures/fleet.ts';
+import { createProcessUnit, ServiceCluster } from '../fixtures/fleet.ts';
 import { until } from '../fixtures/until.ts';
 
 /* Tests process services while servers and agents are killed, restarted and suspended. */
 
-const patienceMs = 60_000;
-const pidsOf = (fleet: Fleet): readonly number[] =>
+const timeoutMs = 60_000;
+const runningPids = (fleet: ServiceCluster): readonly number[] =>
   fleet
     .processes()
     .map(({ pid }) => pid)
     .sort((a, b) => a - b);
-const nodesOf = (all: readonly Instance[]): readonly (string | undefined)[] =>
-  all.map(({ node }) => node);
+const nodeIds = (instances: readonly Instance[]): readonly (string | undefined)[] =>
+  instances.map(({ node }) => node);
 
 test.serial('running instances are adopted, not duplicated, after all servers restart', async t => {
-  const fleet = await Fleet.start(t);
+  const fleet = await ServiceCluster.start(t);
   const { cluster } = fleet;
   // Use long fencing timeouts, because a server can take seconds to start on a busy machine.
-  await fleet.silence(40_000, 60_500);
-  await fleet.deploy('shop', unitOf('web', { replicas: 3 }));
-  const before = await fleet.areWell(3);
-  const pids = pidsOf(fleet);
+  await fleet.setFencingTimeouts(40_000, 60_500);
+  await fleet.deploy('shop', createProcessUnit('web', { replicas: 3 }));
+  const before = await fleet.waitForHealthy(3);
+  const pids = runningPids(fleet);
   await cluster.kill(...cluster.ids);
   for (const id of cluster.ids) cluster.startServer(id);
-  const isSame = async (): Promise<boolean> => {
-    const all = await fleet.instances();
-    return all.length === 3 && all.every(({ state }) => state === 'healthy');
+  const areAllHealthy = async (): Promise<boolean> => {
+    const instances = await fleet.instances();
+    return instances.length === 3 && instances.every(({ state }) => state === 'healthy');
   };
-  await until('all instances to be healthy', () => isSame().catch(() => false), patienceMs);
+  await until('all instances to be healthy', () => areAllHealthy().catch(() => false), timeoutMs);
   t.deepEqual(
     (await fleet.instances()).map(({ epoch }) => epoch),
     before.map(({ epoch }) => epoch),
   );
-  t.deepEqual(pidsOf(fleet), pids);
+  t.deepEqual(runningPids(fleet), pids);
 });
 
 test.serial(
   'a graceful shutdown moves services immediately, even if the agent was killed',
   async t => {
-    const fleet = await Fleet.start(t);
+    const fleet = await ServiceCluster.start(t);
     // These timeouts are longer than the wait below, so the move cannot depend on them.
-    await fleet.silence(40_000, 60_500);
-    await fleet.deploy('shop', unitOf('web'));
-    const [{ node = '', id = '' } = {}] = await fleet.areWell(1);
+    await fleet.setFencingTimeouts(40_000, 60_500);
+    await fleet.deploy('shop', createProcessUnit('web'));
+    const [{ node = '', id = '' } = {}] = await fleet.waitForHealthy(1);
     // The replacement agent must start without reading the configuration file.
-    fleet.cluster.breakFile(node);
-    process.kill(fleet.agentOf(node), 'SIGKILL');
+    fleet.cluster.writeInvalidConfig(node);
+    process.kill(fleet.agentPid(node), 'SIGKILL');
     fleet.cluster.signal(node, 'SIGTERM');
-    t.is(await fleet.cluster.exitOf(node), 0);
-    const elsewhere = async (): Promise<boolean> => {
-      const [one] = await fleet.areWell(1);
-      return one?.id === id && one.node !== node;
+    t.is(await fleet.cluster.waitForExit(node), 0);
+    const hasMoved = async (): Promise<boolean> => {
+      const [current] = await fleet.waitForHealthy(1);
+      return current?.id === id && current.node !== node;
     };
-    t.true(await until('the instance to run on another server', elsewhere, 30_000));
+    t.true(await until('the instance to run on another server', hasMoved, 30_000));
     t.is(fleet.processes().length, 1);
   },
 );
 
 test.serial('the instances of a suspended server stop before they are rescheduled', async t => {
-  const fleet = await Fleet.start(t);
+  const fleet = await ServiceCluster.start(t);
   const { cluster } = fleet;
-  await fleet.deploy('shop', unitOf('web', { replicas: 3 }));
-  const before = await fleet.areWell(3);
+  await fleet.deploy('shop', createProcessUnit('web', { replicas: 3 }));
+  const before = await fleet.waitForHealthy(3);
   const [{ node = '' } = {}] = before;
-  const old = before.find(one => one.node === node)?.epoch;
+  const oldEpoch = before.find(current => current.node === node)?.epoch;
   cluster.signal(node, 'SIGSTOP');
   // The agent keeps running but loses contact with its server, so it fences its instances.
-  const isElsewhere = async () => !nodesOf(await fleet.instances()).includes(node);
+  const isRescheduled = async () => !nodeIds(await fleet.instances()).includes(node);
   await until(
     'the instances to be rescheduled',
-    () => isElsewhere().catch(() => false),
-    patienceMs,
+    () => isRescheduled().catch(() => false),
+    timeoutMs,
   );
-  t.false(fleet.processes().some(({ epoch }) => epoch === old));
+  t.false(fleet.processes().some(({ epoch }) => epoch === oldEpoch));
   cluster.signal(node, 'SIGCONT');
-  const after = await fleet.areWell(3);
+  const after = await fleet.waitForHealthy(3);
   t.deepEqual(
     fleet
       .processes()
@@ -86,50 +86,51 @@ test.serial('the instances of a suspended server stop before they are reschedule
 });
 
 test.serial('a suspended agent is replaced, and a dead instance is then restarted', async t => {
-  const fleet = await Fleet.start(t);
-  await fleet.deploy('shop', unitOf('web'));
-  const [{ node = '', epoch = 0 } = {}] = await fleet.areWell(1);
-  const agent = fleet.agentOf(node);
+  const fleet = await ServiceCluster.start(t);
+  await fleet.deploy('shop', createProcessUnit('web'));
+  const [{ node = '', epoch = 0 } = {}] = await fleet.waitForHealthy(1);
+  const agent = fleet.agentPid(node);
   process.kill(agent, 'SIGSTOP');
-  for (const pid of pidsOf(fleet)) process.kill(-pid, 'SIGKILL');
-  await until('a new agent', () => ![0, agent].includes(fleet.agentOf(node)), patienceMs);
-  const isAgainWell = async (): Promise<boolean> => {
-    const [one] = await fleet.areWell(1);
-    return one !== undefined && one.epoch > epoch;
+  for (const pid of runningPids(fleet)) process.kill(-pid, 'SIGKILL');
+  await until('a new agent', () => ![0, agent].includes(fleet.agentPid(node)), timeoutMs);
+  const hasRestarted = async (): Promise<boolean> => {
+    const [current] = await fleet.waitForHealthy(1);
+    return current !== undefined && current.epoch > epoch;
   };
-  t.true(await until('the instance to restart', isAgainWell, patienceMs));
+  t.true(await until('the instance to restart', hasRestarted, timeoutMs));
   t.is(fleet.processes().length, 1);
 });
 
 test.serial(
   'exactly one instance remains when the leader is killed at any step of a move',
   async t => {
-    const fleet = await Fleet.start(t);
+    const fleet = await ServiceCluster.start(t);
     const { cluster } = fleet;
-    await fleet.silence(40_000, 60_500);
-    await fleet.deploy('shop', unitOf('web'));
+    await fleet.setFencingTimeouts(40_000, 60_500);
+    await fleet.deploy('shop', createProcessUnit('web'));
     for (const step of ['starting', 'healthy', 'draining'] as const) {
-      const [{ id: instance = '' } = {}] = await fleet.areWell(1);
+      const [{ id: instance = '' } = {}] = await fleet.waitForHealthy(1);
       const leader = await cluster.leader();
-      await fleet.say({
+      await fleet.transact({
         op: 'services.move',
         deployment: undefined,
         instance,
         to: undefined,
         by: 'me',
       });
-      const isThere = async () => (await fleet.instances()).some(({ state }) => state === step);
+      const hasReachedStep = async () =>
+        (await fleet.instances()).some(({ state }) => state === step);
       // The step may finish before polling sees it.
-      await until(step, isThere, 3000).catch(() => undefined);
+      await until(step, hasReachedStep, 3000).catch(() => undefined);
       await cluster.kill(leader);
       cluster.startServer(leader);
       // The old instance may be the one that remains, if the move's target was the killed leader.
-      const isOne = async (): Promise<boolean> => {
-        const [one] = await fleet.areWell(1);
+      const hasSingleInstance = async (): Promise<boolean> => {
+        const [current] = await fleet.waitForHealthy(1);
         const running = fleet.processes();
-        return running.length === 1 && running[0]?.epoch === one?.epoch;
+        return running.length === 1 && running[0]?.epoch === current?.epoch;
       };
-      t.true(await until('exactly one running instance', isOne, patienceMs), step);
+      t.true(await until('exactly one running instance', hasSingleInstance, timeoutMs), step);
     }
   },
 );

@@ -1,27 +1,30 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import test from 'ava';
-import { hasGroup, recordsIn } from '../../src/orchestrator/drivers/process/process-record.ts';
+import {
+  isGroupAlive,
+  readRecords,
+} from '../../src/orchestrator/drivers/process/process-record.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
 /* Tests the output files of servers that run services. */
 
-type Placed = { readonly instance: string; readonly node: string };
+type Placement = { readonly instance: string; readonly node: string };
 
 test('servers record a placement in identical decision files, their logs and timing CSVs', async t => {
   const workloads = { allow: { commands: ['sleep'] } };
   const cluster = await TestCluster.create(t, { workloads, timing: 'default' });
   const data = join(cluster.folder, 'data');
   const processes = () =>
-    cluster.ids.flatMap(id => recordsIn(join(data, 'services', id)).filter(hasGroup));
+    cluster.ids.flatMap(id => readRecords(join(data, 'services', id)).filter(isGroupAlive));
   // Kill leftover service processes instead of waiting for the agents to do it.
   t.teardown(() => {
     for (const { pid } of processes()) process.kill(-pid, 'SIGKILL');
   });
   writeFileSync(join(cluster.folder, '.env'), 'LOG_PATH=decisions/\nTIME=1\n');
   for (const id of cluster.ids) cluster.startServer(id);
-  cluster.startClient();
+  cluster.startGateway();
   await until('a usable driver on all servers', async () => {
     const { body } = await cluster
       .get<{ nodes: { drivers: object }[] }>('/v1/nodes')
@@ -33,10 +36,10 @@ test('servers record a placement in identical decision files, their logs and tim
   });
 
   const services = { web: { command: ['sleep', '3600'], stop_grace_period: '1s' } };
-  const wanted = JSON.stringify({ name: 'shop', ServiceType: 'Process', services });
-  const answer = await cluster.send('POST', '/v1/deployments', wanted);
-  t.is(answer.status, 200, answer.body);
-  const [{ instance, node }] = JSON.parse(answer.body).instances as [Placed];
+  const compose = JSON.stringify({ name: 'shop', ServiceType: 'Process', services });
+  const response = await cluster.send('POST', '/v1/deployments', compose);
+  t.is(response.status, 200, response.body);
+  const [{ instance, node }] = JSON.parse(response.body).instances as [Placement];
   const unit = join(data, 'services', node, instance, 'unit.json');
   await until('unit.json to be written', () => existsSync(unit));
   t.like(JSON.parse(readFileSync(unit, 'utf8')), { services: [{ name: 'web' }] });
@@ -68,15 +71,15 @@ test('servers record a placement in identical decision files, their logs and tim
   const resources = readFileSync(join(data, 'resources', `${node}.csv`), 'utf8');
   t.regex(resources, /^Times,Cpu,Mem\n\d{4}-\S+,[\d.]+,[\d.]+\n/);
 
-  const sentence = `placed web on ${node}: it is wanted`;
-  const isTold = (id: string): boolean => cluster.output(id).split(sentence).length === 2;
-  t.true(cluster.ids.every(isTold), 'each server logs the placement once');
+  const message = `placed web on ${node}: it is wanted`;
+  const isLoggedOnce = (id: string): boolean => cluster.output(id).split(message).length === 2;
+  t.true(cluster.ids.every(isLoggedOnce), 'each server logs the placement once');
   // A restarted server applies the entry again, but must not log it again.
   const other = cluster.ids.find(id => id !== node) ?? '';
   await cluster.kill(other);
   cluster.startServer(other);
-  await cluster.reaches('GREEN');
-  t.true(isTold(other));
+  await cluster.waitForHealth('GREEN');
+  t.true(isLoggedOnce(other));
 
   t.is((await cluster.send('DELETE', '/v1/deployments/shop')).status, 200);
   await until('unit.json to be removed', () => !existsSync(unit));

@@ -1,19 +1,19 @@
 import test from 'ava';
-import { Fleet, serverProgram, unitOf } from '../fixtures/fleet.ts';
+import { createProcessUnit, ServiceCluster, serverProgram } from '../fixtures/fleet.ts';
 import { until } from '../fixtures/until.ts';
 
 /* Tests services that run as processes on real servers. */
 
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 
 test.serial(
   'instances are spread across servers and rescheduled without duplicates when one dies',
   async t => {
-    const fleet = await Fleet.start(t);
+    const fleet = await ServiceCluster.start(t);
     const { cluster } = fleet;
-    t.like(await fleet.deploy('shop', unitOf('web', { replicas: 3 })), { type: 'done' });
-    const before = await fleet.areWell(3);
-    t.is(new Set(before.map(one => one.node)).size, 3, 'one instance per server');
+    t.like(await fleet.deploy('shop', createProcessUnit('web', { replicas: 3 })), { type: 'done' });
+    const before = await fleet.waitForHealthy(3);
+    t.is(new Set(before.map(instance => instance.node)).size, 3, 'one instance per server');
     for (const { addresses, epoch } of before) {
       const [{ address = '' } = {}] = addresses;
       t.is(await (await fetch(`http://${address}`)).text(), String(epoch));
@@ -23,38 +23,34 @@ test.serial(
     const after = await until(
       'the instances to be rescheduled',
       async () => {
-        const all = await fleet.areWell(3);
-        return all.every(one => one.node !== leader) && all;
+        const instances = await fleet.waitForHealthy(3);
+        return instances.every(instance => instance.node !== leader) && instances;
       },
-      patienceMs,
+      timeoutMs,
     );
     const running = fleet.processes().map(({ epoch }) => epoch);
     t.deepEqual(
       running.sort((a, b) => a - b),
       after.map(({ epoch }) => epoch).sort((a, b) => a - b),
     );
-    await fleet.say({ op: 'services.remove', name: 'shop', by: 'somebody' });
+    await fleet.transact({ op: 'services.remove', name: 'shop', by: 'somebody' });
     await until('all processes to exit', () => fleet.processes().length === 0);
   },
 );
 
 test.serial('removing a member moves its services first', async t => {
-  const fleet = await Fleet.start(t);
-  t.like(await fleet.deploy('shop', unitOf('web')), { type: 'done' });
-  const [{ node = '' } = {}] = await fleet.areWell(1);
+  const fleet = await ServiceCluster.start(t);
+  t.like(await fleet.deploy('shop', createProcessUnit('web')), { type: 'done' });
+  const [{ node = '' } = {}] = await fleet.waitForHealthy(1);
   // The request waits for the drain, and may time out on a busy machine.
   const remove = () => fleet.cluster.send('DELETE', `/v1/members/${node}`);
-  await until(
-    'the removal to be accepted',
-    async () => (await remove()).status === 202,
-    patienceMs,
-  );
-  const all = await fleet.instances();
-  t.true(all.some(one => one.state === 'healthy' && one.node !== node));
+  await until('the removal to be accepted', async () => (await remove()).status === 202, timeoutMs);
+  const instances = await fleet.instances();
+  t.true(instances.some(instance => instance.state === 'healthy' && instance.node !== node));
 });
 
 test.serial('a compose file sent to the TCP port of a follower starts its processes', async t => {
-  const fleet = await Fleet.start(t);
+  const fleet = await ServiceCluster.start(t);
   const { cluster } = fleet;
   const leader = await cluster.leader();
   const follower = cluster.ids.find(id => id !== leader) ?? '';
@@ -72,16 +68,16 @@ services:
     expose: [5432]
     stop_grace_period: 500ms
 `;
-  const [web = '', store = '', warning] = (await fleet.send(follower, file)).split('\n');
+  const [web = '', store = '', warning] = (await fleet.sendCompose(follower, file)).split('\n');
   t.regex(web, /^accepted web [a-z]+-[a-z]+-\d+ -> n\d \(load \d+\)$/);
   t.is(store, web.replace('web', 'store'), 'dependent services share an instance');
   t.is(warning, 'warning: "version" is ignored: the Compose format is no longer versioned');
-  const [instance] = await fleet.areWell(1);
+  const [instance] = await fleet.waitForHealthy(1);
   t.is(instance?.addresses.length, 2);
   t.is(fleet.processes().length, 2);
-  const again = await fleet.send(leader, file);
+  const again = await fleet.sendCompose(leader, file);
   t.true(again.startsWith(web.replace(/\(load.*/, '')), 'redeploying keeps the placement');
-  t.regex(await fleet.send(leader, 'services: {}'), /^rejected: .*"ServiceType" is missing/);
-  await fleet.say({ op: 'services.remove', name: 'web-store', by: 'somebody' });
+  t.regex(await fleet.sendCompose(leader, 'services: {}'), /^rejected: .*"ServiceType" is missing/);
+  await fleet.transact({ op: 'services.remove', name: 'web-store', by: 'somebody' });
   await until('all processes to exit', () => fleet.processes().length === 0);
 });

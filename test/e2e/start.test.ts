@@ -10,9 +10,9 @@ test.serial(
   'journal entries get the same consecutive sequence numbers on every server',
   async t => {
     const cluster = await TestCluster.start(t);
-    const one = await cluster.put([{ hello: 'world' }]);
-    t.is(one.status, 200);
-    t.like(one.body, {
+    const single = await cluster.put([{ hello: 'world' }]);
+    t.is(single.status, 200);
+    t.like(single.body, {
       msg: 'Data entries have been acknowledged by the server: [ack].',
       event: 'ack',
       count: 1,
@@ -20,11 +20,11 @@ test.serial(
       last: 1,
       leader: await cluster.leader(),
     });
-    const three = await cluster.put([{ a: 1 }, { b: 2 }, { c: 3 }]);
-    t.like(three.body, { count: 3, first: 2, last: 4 });
+    const batch = await cluster.put([{ a: 1 }, { b: 2 }, { c: 3 }]);
+    t.like(batch.body, { count: 3, first: 2, last: 4 });
     const key = await cluster.put({ k: 'v' }, {}, '/put_key');
     t.like(key.body, { count: 1, first: 5, last: 5 });
-    for (const entries of await cluster.entriesOfAll()) {
+    for (const entries of await cluster.entriesPerServer()) {
       t.deepEqual(
         entries.map(({ seq, data }) => [seq, data]),
         [
@@ -36,17 +36,20 @@ test.serial(
         ],
       );
     }
-    t.is((await cluster.reaches('GREEN')).health, 'GREEN');
+    t.is((await cluster.waitForHealth('GREEN')).health, 'GREEN');
   },
 );
 
 test.serial('a batch of 1,000 entries is committed in order', async t => {
   const cluster = await TestCluster.start(t);
-  const objects = Array.from({ length: 1000 }, (_, place) => ({ place, text: 'x'.repeat(100) }));
+  const objects = Array.from({ length: 1000 }, (_, index) => ({
+    place: index,
+    text: 'x'.repeat(100),
+  }));
   const { status, body } = await cluster.put(objects);
   t.is(status, 200);
   t.like(body, { count: 1000, first: 1, last: 1000 });
-  for (const entries of await cluster.entriesOfAll()) {
+  for (const entries of await cluster.entriesPerServer()) {
     t.deepEqual(
       entries.map(({ data }) => data),
       objects,
@@ -56,7 +59,7 @@ test.serial('a batch of 1,000 entries is committed in order', async t => {
 
 test.serial('servers can start in any order, after the gateway', async t => {
   const cluster = await TestCluster.create(t);
-  cluster.startClient();
+  cluster.startGateway();
   await until('RED without servers', async () => {
     const view = await cluster.view().catch(() => undefined);
     return view?.health === 'RED';
@@ -90,16 +93,16 @@ test.serial(
       });
     const children = [
       ...cluster.ids.map(id => run('start-server.sh', id, '--data-dir', 'elsewhere')),
-      run('start-client.sh', String(cluster.clientPort)),
+      run('start-client.sh', String(cluster.gatewayPort)),
     ];
     t.teardown(() => {
       for (const child of children) child.kill('SIGKILL');
     });
     await cluster.leader();
     t.is((await cluster.put([{ hello: 'world' }])).status, 200);
-    for (const [place, child] of children.entries()) {
+    for (const [index, child] of children.entries()) {
       const exited = once(child, 'exit');
-      child.kill(place % 2 === 0 ? 'SIGTERM' : 'SIGINT');
+      child.kill(index % 2 === 0 ? 'SIGTERM' : 'SIGINT');
       t.deepEqual(await exited, [0, null]);
     }
     const log = readFileSync(join(cluster.folder, 'elsewhere/logs/n0.log'), 'utf8');
@@ -110,13 +113,13 @@ test.serial(
 
 test.serial('an idle server logs at most one line per second', async t => {
   const cluster = await TestCluster.start(t);
-  await cluster.reaches('GREEN');
+  await cluster.waitForHealth('GREEN');
   const quietMs = 3000;
   const before = cluster.ids.map(id => cluster.output(id).length);
   const startedAt = Date.now();
   await until('the idle period to pass', () => Date.now() - startedAt > quietMs);
-  for (const [place, id] of cluster.ids.entries()) {
-    const lines = cluster.output(id).slice(before[place]).split('\n').length - 1;
+  for (const [index, id] of cluster.ids.entries()) {
+    const lines = cluster.output(id).slice(before[index]).split('\n').length - 1;
     t.true(lines <= quietMs / 1000, `${id}: ${lines} lines`);
   }
 });

@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { stopChild } from '../../src/cli/run/local-servers.ts';
-import { viewCluster } from '../../src/client/cluster/cluster-view.ts';
+import { fetchClusterView } from '../../src/client/cluster/cluster-view.ts';
 import { connect } from '../../src/sdk/client.ts';
 import { reportedQueuesMax } from '../../src/server/rpc/queue-activity.ts';
-import { addingJob, only } from '../fixtures/commands.ts';
+import { addJobOperation, txn } from '../fixtures/commands.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
 import { buildRelease, missingRelease } from '../fixtures/release-build.ts';
@@ -26,13 +26,13 @@ const waitForBody = (url: string, pattern: RegExp) =>
   });
 
 async function addJobs(cluster: TestCluster, queues: readonly string[]): Promise<void> {
-  const operation = addingJob('1');
+  const operation = addJobOperation('1');
   if (operation.op !== 'jobs.add') throw new Error('expected jobs.add');
   const jobs = queues.flatMap(queue => operation.jobs.map(job => ({ ...job, queue })));
   const client = connect({ config: join(cluster.folder, 'client.json') });
   try {
     while (jobs.length > 0) {
-      await client.transact(only({ ...operation, jobs: jobs.splice(0, 500) }), {
+      await client.transact(txn({ ...operation, jobs: jobs.splice(0, 500) }), {
         timeoutMs: 30_000,
       });
     }
@@ -67,7 +67,7 @@ test.serial('/metrics reports stored queues after a restart, and without a leade
   await until('snapshots', () => cluster.ids.every(hasSnapshot));
   await cluster.kill('client', ...cluster.ids);
   for (const id of cluster.ids) cluster.startServer(id);
-  cluster.startClient();
+  cluster.startGateway();
   const url = `${cluster.url}/metrics`;
   const depth = /^gossip_raft_queue_jobs\{queue="idle",state="ready"\} 2$/m;
   t.true(depth.test((await waitForBody(url, /^gossip_raft_queues_omitted 3$/m)).body));
@@ -79,11 +79,11 @@ testUnless(missingRelease('0.1.0'))('/readyz names the upgrade during its outage
   const { main } = buildRelease('0.1.0');
   const cluster = await TestCluster.create(t, { timing: 'default' });
   for (const id of cluster.ids) cluster.startServer(id, [], main);
-  cluster.startClient(main);
+  cluster.startGateway(main);
   await cluster.leader();
   await until('a write', async () => (await cluster.send('PUT', '/v1/kv/a', '1')).status < 300);
   await cluster.kill('client');
-  cluster.startClient();
+  cluster.startGateway();
   const url = `${cluster.url}/readyz`;
   t.is((await waitForBody(url, /n0, n1, n2, still running version 0\.1/)).status, 503);
   await cluster.kill(...cluster.ids);
@@ -97,7 +97,7 @@ testUnless(missingRelease('0.1.0'))('/readyz names the upgrade during its outage
 
 const hasIPv6 = Object.values(networkInterfaces())
   .flat()
-  .some(one => one?.address === '::1');
+  .some(info => info?.address === '::1');
 const testWithIPv6 = testUnless(hasIPv6 ? undefined : 'the loopback interface has no IPv6 address');
 
 testWithIPv6('a server on IPv6 is not ready until it is added as a member', async t => {
@@ -126,7 +126,7 @@ testWithIPv6('a server on IPv6 is not ready until it is added as a member', asyn
   // This file lists only n0, yet a new client's first view includes n1.
   const client = connect({ config });
   t.teardown(() => client.close());
-  t.like((await viewCluster(client)).members[1], {
+  t.like((await fetchClusterView(client)).members[1], {
     address: `[::1]:${otherPort}`,
     reachable: true,
   });

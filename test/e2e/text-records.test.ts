@@ -9,18 +9,18 @@ test.serial(
   async t => {
     const cluster = await TestCluster.start(t, { hasTextRecords: true });
     const leader = await cluster.leader();
-    const own = leader.slice(1);
-    const folder = join(cluster.folder, 'data', `logs_node_${own}`);
+    const nodeNumber = leader.slice(1);
+    const folder = join(cluster.folder, 'data', `logs_node_${nodeNumber}`);
     const dump = (): string => readFileSync(join(folder, 'dump.txt'), 'utf8');
     await until('a lease renewal', () =>
-      dump().includes(`Leader ${own} sending heartbeat & Renewing Lease`),
+      dump().includes(`Leader ${nodeNumber} sending heartbeat & Renewing Lease`),
     );
     t.true(
-      dump().indexOf(`Node ${own} became the leader`) < dump().indexOf('& Renewing Lease'),
+      dump().indexOf(`Node ${nodeNumber} became the leader`) < dump().indexOf('& Renewing Lease'),
       'the election is recorded before the lease renewal',
     );
     await cluster.kill(...cluster.ids.filter(id => id !== leader));
-    const lines = `Leader ${own} lease renewal failed. Stepping Down.\n${own} Stepping down\n`;
+    const lines = `Leader ${nodeNumber} lease renewal failed. Stepping Down.\n${nodeNumber} Stepping down\n`;
     await until('the step-down lines', () => dump().includes(lines));
     for (const path of [
       join(folder, 'dump.txt'),

@@ -5,7 +5,7 @@ import { until } from '../fixtures/until.ts';
 
 test('a TTL ends despite repeated leader changes, unless the key is kept alive', async t => {
   const cluster = await TestCluster.start(t, { timing: 'default' });
-  await cluster.reaches('GREEN');
+  await cluster.waitForHealth('GREEN');
   const startedAtMs = performance.now();
   const { lease } = JSON.parse((await cluster.send('PUT', '/v1/kv/kept?ttl=6', 'x')).body);
   await cluster.send('PUT', '/v1/kv/token?ttl=6', 'x');

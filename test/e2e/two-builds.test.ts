@@ -5,9 +5,9 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { version } from '../../src/common/platform/package.ts';
-import { knownLevel } from '../../src/machines/runtime/transaction.ts';
+import { supportedLevel } from '../../src/machines/runtime/transaction.ts';
 import type * as ClientModule from '../../src/sdk/client.ts';
-import { nextLevel, nextVersion, secondBuild } from '../fixtures/second-build.ts';
+import { buildNextVersion, nextLevel, nextVersion } from '../fixtures/second-build.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { Writers } from '../fixtures/writers.ts';
@@ -19,9 +19,9 @@ const run = promisify(execFile);
 test.serial(
   'a rolling upgrade under load loses no write and raises the feature level only at the end',
   async t => {
-    const folder = secondBuild('second-build');
+    const folder = buildNextVersion('second-build');
     t.teardown(() => rmSync(folder, { recursive: true, force: true }));
-    const next = join(folder, 'dist/src/cli/main.js');
+    const nextProgram = join(folder, 'dist/src/cli/main.js');
     const client = resolve(folder, 'dist/src/sdk/client.js');
     const { connect } = (await import(pathToFileURL(client).href)) as typeof ClientModule;
 
@@ -30,79 +30,81 @@ test.serial(
     const caller = connect({ config: join(cluster.folder, 'client.json') });
     t.teardown(async () => caller.close());
     const writers = new Writers(cluster);
-    const doNothing = async (): Promise<string> => {
-      const nothing = { compare: [], success: [{ op: 'leases.nothing' }], failure: [] };
+    const tryNewOperation = async (): Promise<string> => {
+      const transaction = { compare: [], success: [{ op: 'leases.nothing' }], failure: [] };
       try {
-        const { result } = await caller.transact(nothing as never, { timeoutMs: 10_000 });
+        const { result } = await caller.transact(transaction as never, { timeoutMs: 10_000 });
         return result.type;
       } catch (error) {
         return `${(error as { code: string }).code}: ${(error as Error).message}`;
       }
     };
-    const follows = (id: string): Promise<unknown> =>
+    const waitUntilFollowing = (id: string): Promise<unknown> =>
       until(`${id} follows`, async () => {
         const { leader, members } = await cluster.view();
         return leader === id || members.find(member => member.id === id)?.following === true;
       });
-    const startAgain = async (id: string, program?: string): Promise<void> => {
+    const restart = async (id: string, program?: string): Promise<void> => {
       cluster.signal(id, 'SIGTERM');
-      await cluster.exitOf(id);
+      await cluster.waitForExit(id);
       cluster.startServer(id, [], program);
-      await follows(id);
+      await waitUntilFollowing(id);
     };
 
     /**
      * Waits until the members report these versions, active feature levels and supported levels.
      */
-    const shows = (told: readonly string[]): Promise<unknown> =>
-      until(`/v1/cluster shows ${told.join(', ')}`, async () => {
+    const waitForLevels = (expected: readonly string[]): Promise<unknown> =>
+      until(`/v1/cluster shows ${expected.join(', ')}`, async () => {
         const found = (await cluster.view()).members.map(
-          ({ id, version, command_level: level, knows_command_level: knows }) =>
-            `${id} ${version}: ${level} of ${knows}`,
+          ({ id, version, command_level: level, knows_command_level: supported }) =>
+            `${id} ${version}: ${level} of ${supported}`,
         );
-        return found.join() === told.join();
+        return found.join() === expected.join();
       });
 
-    await startAgain('n0', next);
-    await startAgain('n1', next);
-    const mixed = ['n0', 'n1'].map(id => `${id} ${nextVersion}: ${knownLevel} of ${nextLevel}`);
-    await shows([...mixed, `n2 ${version}: ${knownLevel} of ${knownLevel}`]);
+    await restart('n0', nextProgram);
+    await restart('n1', nextProgram);
+    const mixed = ['n0', 'n1'].map(id => `${id} ${nextVersion}: ${supportedLevel} of ${nextLevel}`);
+    await waitForLevels([...mixed, `n2 ${version}: ${supportedLevel} of ${supportedLevel}`]);
     // An old leader cannot decode the operation. A new leader names the server that lacks it.
-    t.regex(await doNothing(), /n2|cannot be read/);
+    t.regex(await tryNewOperation(), /n2|cannot be read/);
     // A downgrade is possible until all servers are upgraded, because the new level is not in use.
-    await startAgain('n0');
-    await startAgain('n0', next);
-    await startAgain('n2', next);
-    await until('the new operation to succeed', async () => (await doNothing()) === 'done');
-    await shows(['n0', 'n1', 'n2'].map(id => `${id} ${nextVersion}: ${nextLevel} of ${nextLevel}`));
+    await restart('n0');
+    await restart('n0', nextProgram);
+    await restart('n2', nextProgram);
+    await until('the new operation to succeed', async () => (await tryNewOperation()) === 'done');
+    await waitForLevels(
+      ['n0', 'n1', 'n2'].map(id => `${id} ${nextVersion}: ${nextLevel} of ${nextLevel}`),
+    );
 
     // The old version must now refuse to run, whether it finds the new level in the log or a
     // snapshot.
     const count = writers.ackedCount;
     await until('500 more acknowledged entries', () => writers.ackedCount > count + 500);
     cluster.signal('n0', 'SIGTERM');
-    await cluster.exitOf('n0');
+    await cluster.waitForExit('n0');
     cluster.startServer('n0');
-    t.not(await cluster.exitOf('n0'), 0);
+    t.not(await cluster.waitForExit('n0'), 0);
     t.regex(
       cluster.output('n0'),
-      new RegExp(`level ${nextLevel}|up to level ${knownLevel}.*start a newer version`),
+      new RegExp(`level ${nextLevel}|up to level ${supportedLevel}.*start a newer version`),
     );
-    cluster.startServer('n0', [], next);
-    await follows('n0');
+    cluster.startServer('n0', [], nextProgram);
+    await waitUntilFollowing('n0');
     await writers.stop();
     await writers.check(t);
 
     const config = join(cluster.folder, 'client.json');
     const file = join(cluster.folder, 'newer.backup');
-    await run(process.execPath, [next, 'backup', file, '--config', config]);
-    const place = ['--config', config, '--data-dir', join(cluster.folder, 'restored')];
-    const restore = ['dist/main.js', 'restore', file, ...place];
+    await run(process.execPath, [nextProgram, 'backup', file, '--config', config]);
+    const flags = ['--config', config, '--data-dir', join(cluster.folder, 'restored')];
+    const restore = ['dist/main.js', 'restore', file, ...flags];
     const refused = await t.throwsAsync(run(process.execPath, restore));
     t.regex(
       String(refused?.message),
       new RegExp(
-        `written at feature level ${nextLevel} .* up to level ${knownLevel}: use a version`,
+        `written at feature level ${nextLevel} .* up to level ${supportedLevel}: use a version`,
       ),
     );
     t.false(existsSync(join(cluster.folder, 'restored')));

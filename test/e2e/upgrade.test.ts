@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test, { type ExecutionContext } from 'ava';
-import { type OldFacts, takeOldDirectories } from '../fixtures/old-directories.ts';
+import { installOldDirectories, type RecordedResponses } from '../fixtures/old-directories.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
@@ -14,12 +14,12 @@ test.serial(
   'data directories from 0.1 are upgraded once all servers run the new version',
   async t => {
     const cluster = await TestCluster.create(t);
-    const facts = takeOldDirectories(cluster);
+    const expected = installOldDirectories(cluster);
     cluster.startServer('n0');
     cluster.startServer('n1');
-    cluster.startClient();
+    cluster.startGateway();
     await cluster.leader();
-    await refusesAll(t, cluster);
+    await assertRequestsRejected(t, cluster);
     cluster.startServer('n2');
     await until('a write', async () => (await cluster.send('PUT', '/v1/kv/new', '1')).status < 300);
     for (const id of cluster.ids) {
@@ -27,19 +27,20 @@ test.serial(
       t.regex(cluster.output(id), /the data directory was written by an older version/);
     }
     // The gateway takes up to a second to reconnect to a server that was down.
-    await cluster.reaches('GREEN');
-    await holdsAll(t, cluster, facts);
+    await cluster.waitForHealth('GREEN');
+    await assertDataIntact(t, cluster, expected);
     const beforeUpgrade = await cluster.get('/v1/kv/greeting?revision=1');
     t.like(beforeUpgrade, { status: 410, body: { code: 'forgotten' } });
     const metrics = await cluster.send('GET', '/metrics');
     t.regex(metrics.body, /^gossip_raft_server_messages_total\{[^}]*kind="/m);
-    await takesLockAndPosts(t, cluster, facts);
-    for (const id of cluster.ids) await until(`${id} has a snapshot`, () => hasNew(cluster, id));
+    await assertLockAndIdempotency(t, cluster, expected);
+    for (const id of cluster.ids)
+      await until(`${id} has a snapshot`, () => hasUpgradedSnapshot(cluster, id));
 
     await cluster.kill(...cluster.ids);
     for (const id of cluster.ids) cluster.startServer(id);
-    await cluster.reaches('GREEN');
-    await holdsAll(t, cluster, facts);
+    await cluster.waitForHealth('GREEN');
+    await assertDataIntact(t, cluster, expected);
     const file = join(cluster.folder, 'cluster.backup');
     const config = join(cluster.folder, 'client.json');
     await run(process.execPath, ['dist/main.js', 'backup', file, '--config', config]);
@@ -48,47 +49,47 @@ test.serial(
 
 test.serial('an upgrade completes after the servers are killed at each of its stages', async t => {
   const cluster = await TestCluster.create(t);
-  const facts = takeOldDirectories(cluster);
-  const begun: readonly ((id: string) => boolean)[] = [
+  const expected = installOldDirectories(cluster);
+  const stages: readonly ((id: string) => boolean)[] = [
     id => /the data directory was written by an older version/.test(cluster.output(id)),
     () => cluster.ids.some(id => /leader of term/.test(cluster.output(id))),
     () => cluster.ids.some(id => /the data is upgraded/.test(cluster.output(id))),
-    id => hasNew(cluster, id),
+    id => hasUpgradedSnapshot(cluster, id),
   ];
-  for (const hasBegun of begun) {
+  for (const hasReachedStage of stages) {
     for (const id of cluster.ids) cluster.startServer(id);
-    await until('the next upgrade stage', () => cluster.ids.every(hasBegun));
+    await until('the next upgrade stage', () => cluster.ids.every(hasReachedStage));
     await cluster.kill(...cluster.ids);
   }
   for (const id of cluster.ids) cluster.startServer(id);
-  cluster.startClient();
-  await cluster.reaches('GREEN');
-  await holdsAll(t, cluster, facts);
-  await takesLockAndPosts(t, cluster, facts);
-  const hold = JSON.stringify({ holder: 'another', ttl: 60 });
-  const { body } = await cluster.send('POST', '/v1/locks/other/acquire', hold);
-  t.true(JSON.parse(body).token > facts.lock.token, body);
+  cluster.startGateway();
+  await cluster.waitForHealth('GREEN');
+  await assertDataIntact(t, cluster, expected);
+  await assertLockAndIdempotency(t, cluster, expected);
+  const lockBody = JSON.stringify({ holder: 'another', ttl: 60 });
+  const { body } = await cluster.send('POST', '/v1/locks/other/acquire', lockBody);
+  t.true(JSON.parse(body).token > expected.lock.token, body);
 });
 
 /** Asserts that reads and writes are rejected with an error that names the missing server. */
-async function refusesAll(t: ExecutionContext, cluster: TestCluster): Promise<void> {
-  const asked = [
+async function assertRequestsRejected(t: ExecutionContext, cluster: TestCluster): Promise<void> {
+  const requests = [
     () => cluster.send('PUT', '/v1/kv/early', '1'),
     () => cluster.get('/v1/kv/greeting'),
   ];
-  for (const ask of asked) {
+  for (const send of requests) {
     const { status, body } = await until('an "upgrade in progress" rejection', async () => {
-      const answer = await ask();
-      return upgrading.test(JSON.stringify(answer.body)) ? answer : undefined;
+      const response = await send();
+      return upgrading.test(JSON.stringify(response.body)) ? response : undefined;
     });
     t.true(status >= 400, JSON.stringify(body));
   }
 }
 
-async function holdsAll(
+async function assertDataIntact(
   t: ExecutionContext,
   cluster: TestCluster,
-  { entries, last }: OldFacts,
+  { entries, last }: RecordedResponses,
 ): Promise<void> {
   const greeting = await cluster.send('GET', '/v1/kv/greeting');
   t.is(greeting.body, 'hello');
@@ -106,10 +107,10 @@ async function holdsAll(
 }
 
 /** Asserts that the fencing token, idempotency key and sequence numbers survived the upgrade. */
-async function takesLockAndPosts(
+async function assertLockAndIdempotency(
   t: ExecutionContext,
   cluster: TestCluster,
-  { lock, mine, last }: OldFacts,
+  { lock, mine: idempotentPut, last }: RecordedResponses,
 ): Promise<void> {
   const renew = (token: number) =>
     cluster.send('POST', '/v1/locks/press/renew', JSON.stringify({ token, ttl: 3600 }), {
@@ -123,15 +124,15 @@ async function takesLockAndPosts(
     'idempotency-key': 'mine',
   });
   t.is(repeated.headers.get('idempotent-replayed'), 'true');
-  const body = JSON.parse(String(repeated.body)) as OldFacts['mine'];
-  t.is(body.first, mine.first);
-  t.is(body.batch, mine.batch);
+  const body = JSON.parse(String(repeated.body)) as RecordedResponses['mine'];
+  t.is(body.first, idempotentPut.first);
+  t.is(body.batch, idempotentPut.batch);
   const next = await cluster.put([{ after: 'the upgrade' }]);
   t.is(next.body['first'], last.last + 1);
 }
 
 /** Returns whether the server has written a snapshot since the upgrade. */
-function hasNew(cluster: TestCluster, id: string): boolean {
+function hasUpgradedSnapshot(cluster: TestCluster, id: string): boolean {
   const names = readdirSync(join(cluster.folder, 'data', id));
   return names.some(
     name => /^snapshot-\d+\.snap$/.test(name) && name > 'snapshot-0000000000000053',

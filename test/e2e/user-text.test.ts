@@ -4,21 +4,21 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { connect, TextKeys } from '../../src/sdk/client.ts';
-import { Owner } from '../fixtures/owner.ts';
+import { TeardownScope } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
 /* Keys, selectors and deployment files as users write them, through a real server. */
 
-const owner = new Owner();
+const scope = new TeardownScope();
 let cluster: TestCluster;
 test.before(async () => {
   // Keeps the agent away from any container engine on this machine.
   process.env['DOCKER_HOST'] = `unix://${join(import.meta.dirname, 'no-engine.sock')}`;
   const workloads = { allow: { commands: [process.execPath] } };
-  cluster = await TestCluster.start(owner, { count: 1, hasTextRecords: true, workloads });
+  cluster = await TestCluster.start(scope, { count: 1, hasTextRecords: true, workloads });
 });
-test.after.always(() => owner.end());
+test.after.always(() => scope.end());
 
 const path = (name: string): string => join(cluster.folder, name);
 

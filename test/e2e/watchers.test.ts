@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { Agent, get, type IncomingMessage } from 'node:http';
 import test from 'ava';
 import { mebibyte } from '../../src/common/types.ts';
-import { memoryOf } from '../bench/processes.ts';
+import { processMemoryMiB } from '../bench/processes.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
@@ -19,14 +19,14 @@ function watch(cluster: TestCluster, agent: Agent, path: string): Promise<Incomi
   });
 }
 
-async function upstreams(cluster: TestCluster): Promise<number> {
+async function countUpstreamWatches(cluster: TestCluster): Promise<number> {
   const { body } = await cluster.send('GET', '/metrics');
   const [, count] = /^gossip_raft_watches (\d+)$/m.exec(body) ?? [];
   return Number(count);
 }
 
 /** Returns a process's user and system CPU time, which does not depend on the machine's load. */
-function workedMs(cluster: TestCluster, id: string): number {
+function cpuTimeMs(cluster: TestCluster, id: string): number {
   const stat = readFileSync(`/proc/${cluster.process(id).pid}/stat`, 'utf8');
   // Skip the program name, which may contain any character. Times are in hundredths of a second.
   const [user, system] = stat
@@ -37,20 +37,20 @@ function workedMs(cluster: TestCluster, id: string): number {
 }
 
 /** Returns the CPU time per put across all processes, including the delivery of watch events. */
-async function workPerPutMs(
+async function measureCpuPerPutMs(
   cluster: TestCluster,
   count: number,
-  allAreTold: () => Promise<unknown> = () => Promise.resolve(),
+  waitForDelivery: () => Promise<unknown> = () => Promise.resolve(),
 ): Promise<number> {
-  const worked = (): number =>
-    ['client', ...cluster.ids].reduce((sum, id) => sum + workedMs(cluster, id), 0);
-  const before = worked();
+  const totalCpuMs = (): number =>
+    ['client', ...cluster.ids].reduce((sum, id) => sum + cpuTimeMs(cluster, id), 0);
+  const before = totalCpuMs();
   for (let number = 0; number < count; number += 1) {
     const { status } = await cluster.send('PUT', '/v1/kv/w/key', `value ${number}`);
     if (status >= 300) throw new Error(`put ${number}: ${status}`);
   }
-  await allAreTold();
-  return Math.round((worked() - before) / count);
+  await waitForDelivery();
+  return Math.round((totalCpuMs() - before) / count);
 }
 
 test.serial(
@@ -58,31 +58,34 @@ test.serial(
   async t => {
     const cluster = await TestCluster.start(t, { timing: 'default' });
     // Warm up the JIT compiler.
-    await workPerPutMs(cluster, 100);
-    const quietMs = await workPerPutMs(cluster, 30);
+    await measureCpuPerPutMs(cluster, 100);
+    const baselineMs = await measureCpuPerPutMs(cluster, 30);
     const agent = new Agent({ maxSockets: Number.POSITIVE_INFINITY });
     t.teardown(() => agent.destroy());
-    const told = new Array<number>(2000).fill(0);
-    for (let place = 0; place < told.length; place += 100) {
+    const eventCounts = new Array<number>(2000).fill(0);
+    for (let first = 0; first < eventCounts.length; first += 100) {
       await Promise.all(
-        Array.from({ length: 100 }, async (_, at) => {
+        Array.from({ length: 100 }, async (_, offset) => {
           const response = await watch(cluster, agent, '/v1/watch?prefix=w/');
           response.setEncoding('utf8').on('data', (text: string) => {
             const events = text.match(/^event:put$/gm) ?? [];
-            told[place + at] = (told[place + at] ?? 0) + events.length;
+            eventCounts[first + offset] = (eventCounts[first + offset] ?? 0) + events.length;
           });
         }),
       );
     }
-    t.is(await upstreams(cluster), 1);
-    const watchedMs = await workPerPutMs(cluster, 30, () =>
-      until('all watchers to receive all events', () => told.every(count => count === 30)),
+    t.is(await countUpstreamWatches(cluster), 1);
+    const watchedMs = await measureCpuPerPutMs(cluster, 30, () =>
+      until('all watchers to receive all events', () => eventCounts.every(count => count === 30)),
     );
-    t.log(`CPU per put: ${quietMs} ms without watchers, ${watchedMs} ms with 2,000`);
+    t.log(`CPU per put: ${baselineMs} ms without watchers, ${watchedMs} ms with 2,000`);
     // One upstream watch per watcher would cost about 190 ms per put.
-    t.true(watchedMs < quietMs + 100, `${quietMs} ms, ${watchedMs} ms`);
+    t.true(watchedMs < baselineMs + 100, `${baselineMs} ms, ${watchedMs} ms`);
     agent.destroy();
-    await until('the upstream watch to close', async () => (await upstreams(cluster)) === 0);
+    await until(
+      'the upstream watch to close',
+      async () => (await countUpstreamWatches(cluster)) === 0,
+    );
   },
 );
 
@@ -96,19 +99,19 @@ test.serial('watchers that do not read use bounded memory and are disconnected',
   const stuck = await Promise.all(
     Array.from({ length: 100 }, () => watch(cluster, agent, '/v1/watch?prefix=w/')),
   );
-  const before = memoryOf(cluster, 'client');
-  let most = 0;
+  const before = processMemoryMiB(cluster, 'client');
+  let peakMiB = 0;
   for (let number = 0; number < 60; number += 1) {
     await put();
-    most = Math.max(most, memoryOf(cluster, 'client'));
+    peakMiB = Math.max(peakMiB, processMemoryMiB(cluster, 'client'));
   }
-  const grownMiB = Math.round(most - before);
+  const grownMiB = Math.round(peakMiB - before);
   t.log(`60 MiB of events for 100 stalled watchers increased memory by ${grownMiB} MiB`);
   // Separate buffers would take at least 4 MiB per watcher.
   t.true(grownMiB < 150, `${grownMiB} MiB`);
   await until(
     'all stalled watchers to be disconnected',
-    async () => (await upstreams(cluster)) === 0,
+    async () => (await countUpstreamWatches(cluster)) === 0,
   );
   for (const response of stuck) response.destroy();
 });
@@ -126,9 +129,9 @@ test.serial('a watcher resumes from an old revision and then rejoins the shared 
     await cluster.send('PUT', `/v1/kv/w/${number}`, 'x'.repeat(mebibyte));
   }
   const seen: string[] = [];
-  const back = await watch(cluster, agent, `/v1/watch?prefix=w/&from=${revision + 1}`);
+  const resumed = await watch(cluster, agent, `/v1/watch?prefix=w/&from=${revision + 1}`);
   let text = '';
-  back.setEncoding('utf8').on('data', (chunk: string) => {
+  resumed.setEncoding('utf8').on('data', (chunk: string) => {
     text += chunk;
     const parts = text.split('\n\n');
     text = parts.pop() ?? '';
@@ -137,7 +140,7 @@ test.serial('a watcher resumes from an old revision and then rejoins the shared 
   await until('the missed events', () => seen.length === 12);
   await until(
     'the watcher to rejoin the shared watch',
-    async () => (await upstreams(cluster)) === 1,
+    async () => (await countUpstreamWatches(cluster)) === 1,
   );
   await cluster.send('PUT', '/v1/kv/w/last', 'x');
   await until('the next live event', () => seen.at(-1) === 'w/last');

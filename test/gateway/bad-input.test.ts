@@ -9,7 +9,7 @@ import { TestCluster } from '../fixtures/test-cluster.ts';
 
 /* Sends invalid input through a real gateway to a one-server cluster, which must not store it. */
 
-type Sent = {
+type TestRequest = {
   readonly method?: string;
   readonly path?: string;
   readonly headers?: Readonly<Record<string, string>>;
@@ -23,7 +23,7 @@ type Reply = {
 
 function send(
   port: number,
-  { method = 'POST', path = '/put_all', headers, body }: Sent,
+  { method = 'POST', path = '/put_all', headers, body }: TestRequest,
 ): Promise<Reply> {
   return new Promise((resolve, reject) => {
     const outgoing = request(
@@ -50,7 +50,7 @@ const json = { 'content-type': 'application/json' };
 const gzip = { ...json, 'content-encoding': 'gzip' };
 const nested = (depth: number): string => `[{"a":${'['.repeat(depth)}${']'.repeat(depth)}}]`;
 
-const refused: readonly (readonly [string, Sent, number, string, RegExp])[] = [
+const invalidRequests: readonly (readonly [string, TestRequest, number, string, RegExp])[] = [
   ['no JSON', { body: '[{"a":' }, 400, 'badJson', /not JSON/],
   ['an empty body', { body: '' }, 400, 'badJson', /empty/],
   ['two commas', { body: '[{"a":1,,}]' }, 400, 'badJson', /not JSON/],
@@ -148,25 +148,25 @@ const refused: readonly (readonly [string, Sent, number, string, RegExp])[] = [
 
 test('invalid requests get a descriptive error and store nothing', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
-  for (const [what, sent, status, code, detail] of refused) {
-    const reply = await send(cluster.clientPort, sent);
-    t.is(reply.status, status, what);
-    t.like(reply.body, { code, status, outcome: 'rejected' }, what);
-    t.regex(String(reply.body['detail']), detail, what);
+  for (const [label, input, status, code, detail] of invalidRequests) {
+    const reply = await send(cluster.gatewayPort, input);
+    t.is(reply.status, status, label);
+    t.like(reply.body, { code, status, outcome: 'rejected' }, label);
+    t.regex(String(reply.body['detail']), detail, label);
     t.notRegex(
       JSON.stringify(reply.body),
       /\bat .*\.[jt]s|node_modules/,
-      `${what}: no stack trace`,
+      `${label}: no stack trace`,
     );
-    t.true(String(reply.body['hint']).length > 5, what);
-    t.regex(String(reply.headers['content-type']), /^application\/problem\+json/, what);
+    t.true(String(reply.body['hint']).length > 5, label);
+    t.regex(String(reply.headers['content-type']), /^application\/problem\+json/, label);
   }
   t.deepEqual(await cluster.entries(), []);
 });
 
 test('unusual JSON is stored byte for byte, apart from trailing commas', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
-  const bodies: readonly Sent[] = [
+  const bodies: readonly TestRequest[] = [
     { body: '[{"big":12345678901234567890, "x" : 1e400}]' },
     { body: '[{"a":[1,2,],},]' },
     { body: '[{"__proto__":{"admin":true},"constructor":1}]' },
@@ -175,8 +175,8 @@ test('unusual JSON is stored byte for byte, apart from trailing commas', async t
     { headers: { 'content-type': 'application/vnd.x+json; charset=utf-8' }, body: '[{"v":1}]' },
     { path: '/put_key', body: ' {"k":"v"} ' },
   ];
-  for (const sent of bodies)
-    t.is((await send(cluster.clientPort, sent)).status, 200, String(sent.body));
+  for (const input of bodies)
+    t.is((await send(cluster.gatewayPort, input)).status, 200, String(input.body));
   const response = await fetch(`${cluster.url}/v1/entries`);
   t.is(
     // Ignore the term, because an election can happen on a busy machine.
@@ -191,7 +191,7 @@ test('unusual JSON is stored byte for byte, apart from trailing commas', async t
         '{"v":1}',
         '{"k":"v"}',
       ]
-        .map((data, place) => `{"seq":${place + 1},"term":1,"data":${data}}`)
+        .map((data, index) => `{"seq":${index + 1},"term":1,"data":${data}}`)
         .join(',') +
       '],"next":null,"last":7,"first_kept":1}',
   );
@@ -200,7 +200,7 @@ test('unusual JSON is stored byte for byte, apart from trailing commas', async t
 
 test('the gateway serves entry pages, local reads, gossip, batch status and metrics', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
-  await cluster.put(Array.from({ length: 250 }, (_, place) => ({ place })));
+  await cluster.put(Array.from({ length: 250 }, (_, index) => ({ place: index })));
   const page = await cluster.get<{ entries: { seq: number }[]; next: number }>(
     '/v1/entries?from=51&limit=100',
   );

@@ -1,26 +1,34 @@
 import test from 'ava';
-import type { Asked } from '../fixtures/without-socket.ts';
-import { bodyMaxBytes, JobsApp } from './jobs-app.ts';
+import type { InjectedRequest } from '../fixtures/without-socket.ts';
+import { bodyMaxBytes, InMemoryGateway } from './jobs-app.ts';
 
 /* Invalid job requests must return a descriptive error and change nothing. */
 
-type Bad = readonly [what: string, asked: Partial<Asked>, answer: string, detail: RegExp];
+type InvalidCase = readonly [
+  what: string,
+  asked: Partial<InjectedRequest>,
+  answer: string,
+  detail: RegExp,
+];
 
 const year = 366 * 24 * 60 * 60 * 1000;
 const long = 'x'.repeat(10_000);
 const json = { 'content-type': 'application/json' };
-const lines = { 'content-type': 'application/x-ndjson' };
+const ndjson = { 'content-type': 'application/x-ndjson' };
 const text = (
   body: string | Uint8Array,
   headers: Record<string, string> = json,
-): Partial<Asked> => ({ body, headers });
-const job = (fields: object): Partial<Asked> => ({ body: { payload: 1, ...fields } });
-const post = (path: string, body: object): Partial<Asked> => ({ path: `/v1/jobs/${path}`, body });
+): Partial<InjectedRequest> => ({ body, headers });
+const job = (fields: object): Partial<InjectedRequest> => ({ body: { payload: 1, ...fields } });
+const post = (path: string, body: object): Partial<InjectedRequest> => ({
+  path: `/v1/jobs/${path}`,
+  body,
+});
 const claim = (fields: object) => post('claim', { worker: 'w', ...fields });
-const get = (path: string): Partial<Asked> => ({ method: 'GET', path });
+const get = (path: string): Partial<InjectedRequest> => ({ method: 'GET', path });
 const deep = '['.repeat(100_000) + ']'.repeat(100_000);
 
-const added: readonly Bad[] = [
+const addCases: readonly InvalidCase[] = [
   ['a NaN priority', text('{"payload":1,"priority":NaN}'), '400 badJson', /not JSON/],
   ['a string priority', job({ priority: 'high' }), '422 wrongShape', /"priority".*0 to 1000/],
   ['a priority below 0', job({ priority: -1 }), '422 wrongShape', /"priority" is -1/],
@@ -130,8 +138,8 @@ const added: readonly Bad[] = [
     '422 reservedId',
     /^"id" of job 1 /,
   ],
-  ['a bad line', text('{"payload":1}\n{"payload"\n', lines), '400 badJson', /^line 2: /],
-  ['two jobs on a line', text('{"payload":1} {"payload":2}', lines), '400 badJson', /^line 1: /],
+  ['a bad line', text('{"payload":1}\n{"payload"\n', ndjson), '400 badJson', /^line 2: /],
+  ['two jobs on a line', text('{"payload":1} {"payload":2}', ndjson), '400 badJson', /^line 1: /],
   [
     'too many jobs',
     { body: Array.from({ length: 10_001 }, () => ({ payload: 1 })) },
@@ -140,7 +148,7 @@ const added: readonly Bad[] = [
   ],
 ];
 
-const worked: readonly Bad[] = [
+const workerCases: readonly InvalidCase[] = [
   ['no worker name', post('claim', { queues: ['a'] }), '422 wrongShape', /"worker" is missing/],
   ['a claim of 0 jobs', claim({ max: 0 }), '422 wrongShape', /"max" is 0.*1 to 1000/],
   ['a claim of 1,001 jobs', claim({ max: 1001 }), '422 wrongShape', /"max" is 1001/],
@@ -204,18 +212,18 @@ const worked: readonly Bad[] = [
   ],
 ];
 
-const set = (body: object, queue = 'mail'): Partial<Asked> => ({
+const set = (body: object, queue = 'mail'): Partial<InjectedRequest> => ({
   method: 'PATCH',
   path: `/v1/queues/${queue}`,
   body,
 });
-const plan = (fields: object, id = 'nightly'): Partial<Asked> => ({
+const schedule = (fields: object, id = 'nightly'): Partial<InjectedRequest> => ({
   method: 'PUT',
   path: `/v1/schedules/${id}`,
   body: { payload: 1, cron: '0 0 * * *', ...fields },
 });
 
-const planned: readonly Bad[] = [
+const settingsCases: readonly InvalidCase[] = [
   ['no setting', set({}), '422 wrongShape', /the body/],
   ['an unknown setting', set({ pause: true }), '422 wrongShape', /did you mean "paused"/],
   ['a non-boolean paused', set({ paused: 'yes' }), '422 wrongShape', /true or false/],
@@ -230,16 +238,26 @@ const planned: readonly Bad[] = [
     '400 badParameter',
     /the queue in the path/,
   ],
-  ['an invalid cron pattern', plan({ cron: 'daily' }), '422 wrongShape', /"cron" is "daily"/],
-  ['minute 61', plan({ cron: '61 * * * *' }), '422 wrongShape', /"cron"/],
-  ['February 30', plan({ cron: '0 0 30 2 *' }), '422 wrongShape', /future occurrence/],
-  ['a ? in the cron pattern', plan({ cron: '? * * * *' }), '422 wrongShape', /"cron"/],
-  ['an unknown time zone', plan({ timezone: 'Mars/Base' }), '422 wrongShape', /"timezone".*Europe/],
-  ['cron and everyMs', plan({ everyMs: 5000 }), '422 wrongShape', /either "cron" or "everyMs"/],
-  ['no cron or everyMs', plan({ cron: undefined }), '422 wrongShape', /either "cron" or "everyMs"/],
+  ['an invalid cron pattern', schedule({ cron: 'daily' }), '422 wrongShape', /"cron" is "daily"/],
+  ['minute 61', schedule({ cron: '61 * * * *' }), '422 wrongShape', /"cron"/],
+  ['February 30', schedule({ cron: '0 0 30 2 *' }), '422 wrongShape', /future occurrence/],
+  ['a ? in the cron pattern', schedule({ cron: '? * * * *' }), '422 wrongShape', /"cron"/],
+  [
+    'an unknown time zone',
+    schedule({ timezone: 'Mars/Base' }),
+    '422 wrongShape',
+    /"timezone".*Europe/,
+  ],
+  ['cron and everyMs', schedule({ everyMs: 5000 }), '422 wrongShape', /either "cron" or "everyMs"/],
+  [
+    'no cron or everyMs',
+    schedule({ cron: undefined }),
+    '422 wrongShape',
+    /either "cron" or "everyMs"/,
+  ],
   [
     'an interval below the minimum',
-    plan({ cron: undefined, everyMs: 1 }),
+    schedule({ cron: undefined, everyMs: 1 }),
     '422 wrongShape',
     /"everyMs" is 1.*1000/,
   ],
@@ -252,29 +270,34 @@ const planned: readonly Bad[] = [
   ],
 ];
 
-const tables = { 'Adding jobs': added, Working: worked, 'Queues and schedules': planned };
-for (const [what, table] of Object.entries(tables)) {
-  test(`${what}: invalid requests get a descriptive error and change nothing`, async t => {
-    const app = new JobsApp();
+const tables = {
+  'Adding jobs': addCases,
+  Working: workerCases,
+  'Queues and schedules': settingsCases,
+};
+for (const [label, table] of Object.entries(tables)) {
+  test(`${label}: invalid requests get a descriptive error and change nothing`, async t => {
+    const app = new InMemoryGateway();
     await app.post('/v1/jobs', { id: 'kept', payload: 1 });
-    const all = async () => (await app.get('/v1/jobs')).text + (await app.get('/v1/queues')).text;
-    const before = await all();
-    for (const [what, asked, answer, detail] of table) {
-      const { status, body } = await app.ask({ method: 'POST', path: '/v1/jobs', ...asked });
-      t.is(`${status} ${body['code']}`, answer, `${what}: ${body['detail']}`);
-      t.like(body, { status, outcome: 'rejected' }, what);
-      t.regex(String(body['detail']), detail, what);
-      t.true(String(body['hint']).length > 5, what);
+    const readState = async () =>
+      (await app.get('/v1/jobs')).text + (await app.get('/v1/queues')).text;
+    const before = await readState();
+    for (const [label, request, expected, detail] of table) {
+      const { status, body } = await app.request({ method: 'POST', path: '/v1/jobs', ...request });
+      t.is(`${status} ${body['code']}`, expected, `${label}: ${body['detail']}`);
+      t.like(body, { status, outcome: 'rejected' }, label);
+      t.regex(String(body['detail']), detail, label);
+      t.true(String(body['hint']).length > 5, label);
     }
-    t.is(await all(), before);
+    t.is(await readState(), before);
     t.deepEqual(app.errors, []);
   });
 }
 
 test('a job may have a date before 1970, a non-ASCII ID and a null payload', async t => {
-  const app = new JobsApp();
+  const app = new InMemoryGateway();
   const past = { runAt: '1960-01-01T00:00:00+01:00' };
-  t.like(await app.ask({ method: 'POST', path: '/v1/jobs', ...job(past) }), {
+  t.like(await app.request({ method: 'POST', path: '/v1/jobs', ...job(past) }), {
     status: 201,
     body: { state: 'ready' },
   });

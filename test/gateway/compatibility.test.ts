@@ -10,14 +10,14 @@ import { until } from '../fixtures/until.ts';
 
 /* Requests written for release 0.1.0: those that must work, and the announced differences. */
 
-const { started } = sharedCluster(test);
+const { getCluster } = sharedCluster(test);
 /** The content type of `curl -d`. */
 const form = { 'content-type': 'application/x-www-form-urlencoded' };
 
 /** Sends a request without the default headers that `fetch` and the fixtures add. */
 async function send(method: string, path: string, content = '', extraHeaders = {}) {
   const headers = { 'content-length': Buffer.byteLength(content), ...extraHeaders };
-  const outgoing = request(`${started().url}${path}`, { method, headers }).end(content);
+  const outgoing = request(`${getCluster().url}${path}`, { method, headers }).end(content);
   const [response] = (await once(outgoing, 'response')) as [IncomingMessage];
   const raw = await text(response);
   const body = response.headers['content-type']?.includes('json') ? JSON.parse(raw) : raw;
@@ -114,7 +114,7 @@ test('a transaction with only put_all has a null revision', async t => {
 test.serial('X-Raft-Index is not a revision for reads or watches', async t => {
   const index = (await send('PUT', '/v1/kv/index', '1')).headers['x-raft-index'];
   t.like((await send('GET', `/v1/kv/index?revision=${index}`)).body, { code: 'future' });
-  const watch = new EventReader(`${started().url}/v1/watch?key=index&after=${index}`);
+  const watch = new EventReader(`${getCluster().url}/v1/watch?key=index&after=${index}`);
   t.teardown(() => watch.close());
-  t.like(await until('the watch ends', () => watch.of('end')[0]), { data: { code: 'future' } });
+  t.like(await until('the watch ends', () => watch.ofType('end')[0]), { data: { code: 'future' } });
 });

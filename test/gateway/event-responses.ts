@@ -1,10 +1,10 @@
 import { Writable } from 'node:stream';
-import { EventResponse } from '../../src/gateway/http/sse-response.ts';
+import { SseResponse } from '../../src/gateway/http/sse-response.ts';
 
 /* Checks an event stream with a stalled client. Shared by the unit tests and the mutants. */
 
 /** A response whose client never reads. A write after `end` destroys it. */
-class UnreadResponse extends Writable {
+class StalledResponse extends Writable {
   constructor() {
     super({ highWaterMark: 10 });
   }
@@ -13,10 +13,10 @@ class UnreadResponse extends Writable {
 }
 
 /** Checks the backlog and `end` handling for a stalled client. Returns the first failure. */
-export function checkEventResponses(): string | undefined {
-  const response = new UnreadResponse();
+export function checkSseResponse(): string | undefined {
+  const response = new StalledResponse();
   // A Writable has every member of ServerResponse that the stream uses.
-  const reader = new EventResponse(response as never, 5);
+  const reader = new SseResponse(response as never, 5);
   reader.write('a'.repeat(100));
   reader.write('b'.repeat(100));
   if (reader.backlogBytes !== 200) return `the backlog is ${reader.backlogBytes} bytes, not 200`;

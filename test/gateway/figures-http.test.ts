@@ -1,45 +1,51 @@
 import { readFileSync } from 'node:fs';
 import test from 'ava';
-import { figuresOf } from '../../src/machines/runtime/metrics.ts';
+import { collectMachineMetrics } from '../../src/machines/runtime/metrics.ts';
 import { createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
 import { sharedCluster } from '../fixtures/shared-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-const { ask } = sharedCluster(test);
+const { request } = sharedCluster(test);
 
-const metrics = async (): Promise<string> => String((await ask('GET', '/metrics')).body['text']);
-const shows = (figures: Readonly<Record<string, number>>): Promise<unknown> =>
-  until(JSON.stringify(figures), async () => {
+const metrics = async (): Promise<string> =>
+  String((await request('GET', '/metrics')).body['text']);
+const waitForMetrics = (stats: Readonly<Record<string, number>>): Promise<unknown> =>
+  until(JSON.stringify(stats), async () => {
     const text = await metrics();
-    return Object.entries(figures).every(([figure, value]) => {
-      const [machine, name] = figure.split('.');
+    return Object.entries(stats).every(([stat, value]) => {
+      const [machine, name] = stat.split('.');
       const labels = `server="n0",machine="${machine}",figure="${name}"`;
       return text.includes(`gossip_raft_server_machine{${labels}} ${value}\n`);
     });
   });
 
 test.serial('state machine metrics track keys, leases, locks and journal entries', async t => {
-  await ask('PUT', '/v1/kv/a', '1');
-  await ask('PUT', '/v1/kv/b', '1');
-  const second = Number((await ask('PUT', '/v1/kv/b', '2')).body['revision']);
-  await ask('POST', '/put_all', [{ a: 1 }, { b: 2 }]);
-  const lease = (await ask('POST', '/v1/leases', { ttlMs: 60_000 })).body['lease'];
-  const me = { holder: 'me', lease };
-  const token = (await ask('POST', '/v1/locks/door/acquire', me)).body['token'];
-  const you = { holder: 'you', ttl: 60, waitMs: 60_000 };
-  const waiting = ask('POST', '/v1/locks/door/acquire', you);
+  await request('PUT', '/v1/kv/a', '1');
+  await request('PUT', '/v1/kv/b', '1');
+  const second = Number((await request('PUT', '/v1/kv/b', '2')).body['revision']);
+  await request('POST', '/put_all', [{ a: 1 }, { b: 2 }]);
+  const lease = (await request('POST', '/v1/leases', { ttlMs: 60_000 })).body['lease'];
+  const holder = { holder: 'me', lease };
+  const token = (await request('POST', '/v1/locks/door/acquire', holder)).body['token'];
+  const waiter = { holder: 'you', ttl: 60, waitMs: 60_000 };
+  const waiting = request('POST', '/v1/locks/door/acquire', waiter);
   const held = { 'keys.locks': 1, 'journal.entries': 2, 'keys.keys': 2 };
-  await shows({ ...held, 'leases.leases': 2, 'keys.waiters': 1, 'keys.oldest_revision': 0 });
+  await waitForMetrics({
+    ...held,
+    'leases.leases': 2,
+    'keys.waiters': 1,
+    'keys.oldest_revision': 0,
+  });
   await until('the metric counts the waiter', async () =>
     /^gossip_raft_lock_waiters 1$/m.test(await metrics()),
   );
-  await ask('POST', '/v1/kv/compact', { revision: second });
-  await ask('POST', '/v1/locks/door/release', { token });
+  await request('POST', '/v1/kv/compact', { revision: second });
+  await request('POST', '/v1/locks/door/release', { token });
   t.is((await waiting).status, 200);
-  await shows({ ...held, 'keys.waiters': 0, 'keys.oldest_revision': second });
-  await ask('DELETE', `/v1/leases/${lease}`);
-  await ask('DELETE', '/v1/kv/a');
-  await shows({ 'keys.keys': 1, 'leases.leases': 1 });
+  await waitForMetrics({ ...held, 'keys.waiters': 0, 'keys.oldest_revision': second });
+  await request('DELETE', `/v1/leases/${lease}`);
+  await request('DELETE', '/v1/kv/a');
+  await waitForMetrics({ 'keys.keys': 1, 'leases.leases': 1 });
 });
 
 test('the documentation lists every metric', async t => {
@@ -52,12 +58,12 @@ test('the documentation lists every metric', async t => {
     names.filter(name => !page.includes(`\`${name}\``)),
     [],
   );
-  const figures = figuresOf(createReplicatedState()).map(({ name }) =>
+  const stats = collectMachineMetrics(createReplicatedState()).map(({ name }) =>
     name.replaceAll(/[A-Z]/g, letter => `_${letter.toLowerCase()}`),
   );
-  t.true(figures.length >= 9);
+  t.true(stats.length >= 9);
   t.deepEqual(
-    figures.filter(name => !page.includes(`\`${name}\``)),
+    stats.filter(name => !page.includes(`\`${name}\``)),
     [],
   );
 });

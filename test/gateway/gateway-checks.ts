@@ -1,6 +1,6 @@
 import { checkHealth } from '../client/cluster/health-cases.ts';
 import { checkPages } from '../client/pages-check.ts';
-import { checkEventResponses } from './event-responses.ts';
+import { checkSseResponse } from './event-responses.ts';
 import { checkHosts } from './known-hosts.ts';
 import {
   checkBounds,
@@ -9,15 +9,15 @@ import {
   checkPrevious,
   checkTypes,
 } from './told-apart.ts';
-import { checkWords } from './words-check.ts';
+import { checkWatchEvents } from './words-check.ts';
 
 /** Runs the gateway checks that need no cluster. Returns the first failure. */
 export const checkGateway = (): string | undefined =>
   checkHosts() ??
   checkPages() ??
   checkHealth() ??
-  checkWords() ??
-  checkEventResponses() ??
+  checkWatchEvents() ??
+  checkSseResponse() ??
   checkFingerprints() ??
   checkCursors() ??
   checkTypes() ??

@@ -1,29 +1,33 @@
 import type { RequestListener } from 'node:http';
 import type { ClusterClient } from '../../src/client/cluster-client.ts';
-import { RestingJobs } from '../../src/client/jobs/completion-waiters.ts';
+import { CompletionWaiters } from '../../src/client/jobs/completion-waiters.ts';
 import type { WatchOptions } from '../../src/client/watch/cluster-watch.ts';
 import { createApp } from '../../src/gateway/app.ts';
 import type { GatewayContext } from '../../src/gateway/http/context.ts';
-import { Turnstile } from '../../src/gateway/http/guards/concurrency-limiter.ts';
-import type { TakerWanting } from '../../src/machines/jobs/worker-operations.ts';
+import { ConcurrencyLimiter } from '../../src/gateway/http/guards/concurrency-limiter.ts';
+import type { ClaimRequest } from '../../src/machines/jobs/worker-operations.ts';
 import type { Idempotency } from '../../src/machines/runtime/command.ts';
-import { answerQuery, changesAfter } from '../../src/machines/runtime/query.ts';
-import type { QueryAnswer, QueryFields, QueryName } from '../../src/machines/runtime/registry.ts';
+import { changesAfter, executeQuery } from '../../src/machines/runtime/query.ts';
+import type { QueryFields, QueryName, QueryResult } from '../../src/machines/runtime/registry.ts';
 import type { Transaction } from '../../src/machines/runtime/transaction.ts';
-import { type Asked, askApp, type Told } from '../fixtures/without-socket.ts';
-import { LogOn } from '../machines/runtime/log-on.ts';
+import {
+  type InjectedRequest,
+  type InjectedResponse,
+  injectRequest,
+} from '../fixtures/without-socket.ts';
+import { LogHarness } from '../machines/runtime/log-on.ts';
 
 export const bodyMaxBytes = 4 * 1024 * 1024;
 /** A concurrency limiter whose limits the tests never reach. */
-export const openTurnstile = new Turnstile({
+export const permissiveLimiter = new ConcurrencyLimiter({
   ...{ writesMax: 1000, bytesMax: 1e9 },
   hasLeader: () => true,
 });
-const seen = { server: 'n0', term: 1, appliedIndex: 1, consistency: 'lease' };
+const readView = { server: 'n0', term: 1, appliedIndex: 1, consistency: 'lease' };
 
 /** A gateway backed by in-memory state machines, without servers or sockets. */
-export class JobsApp {
-  readonly log = new LogOn();
+export class InMemoryGateway {
+  readonly log = new LogHarness();
   readonly errors: Error[] = [];
   readonly listener: RequestListener;
   readonly #watches = new Set<Watch>();
@@ -33,24 +37,24 @@ export class JobsApp {
     this.log.open();
     const client = {
       servers: [{ id: 'n0', host: 'localhost', port: 17_051 }],
-      transact: async (transaction: Transaction, { idempotency }: Named) =>
+      transact: async (transaction: Transaction, { idempotency }: TransactOptions) =>
         this.#transact(transaction, idempotency),
       query: async (name: QueryName, query: never) => ({
         answer: this.#query(name, query),
-        view: seen,
+        view: readView,
       }),
       watch: (watch: Watch) => this.#watch(watch),
       describe: async () => ({ queues: [] }),
     } as unknown as ClusterClient;
     this.listener = create({
       client,
-      jobWaiters: new RestingJobs(client),
+      jobWaiters: new CompletionWaiters(client),
       claims: {
         waitingCount: 0,
-        claim: async (wanted: Omit<TakerWanting, 'id'>) => this.#claim(wanted),
+        claim: async (request: Omit<ClaimRequest, 'id'>) => this.#claim(request),
       },
       metrics: { begin: () => () => undefined },
-      turnstile: openTurnstile,
+      limiter: permissiveLimiter,
       bodyMaxBytes,
       allowedHosts: [],
       workloads: undefined,
@@ -58,28 +62,35 @@ export class JobsApp {
     } as unknown as GatewayContext);
   }
 
-  ask(asked: Asked): Promise<Told> {
-    const deliberate = { 'x-gossip-raft': '1' };
-    return askApp(this.listener, { ...asked, headers: { ...deliberate, ...asked.headers } });
+  request(request: InjectedRequest): Promise<InjectedResponse> {
+    const csrfHeader = { 'x-gossip-raft': '1' };
+    return injectRequest(this.listener, {
+      ...request,
+      headers: { ...csrfHeader, ...request.headers },
+    });
   }
 
-  post(path: string, body?: Asked['body'], headers: Asked['headers'] = {}): Promise<Told> {
-    return this.ask({ method: 'POST', path, headers, ...(body === undefined ? {} : { body }) });
+  post(
+    path: string,
+    body?: InjectedRequest['body'],
+    headers: InjectedRequest['headers'] = {},
+  ): Promise<InjectedResponse> {
+    return this.request({ method: 'POST', path, headers, ...(body === undefined ? {} : { body }) });
   }
 
-  get(path: string): Promise<Told> {
-    return this.ask({ method: 'GET', path });
+  get(path: string): Promise<InjectedResponse> {
+    return this.request({ method: 'GET', path });
   }
 
   #transact(transaction: Transaction, idempotency: Idempotency | undefined) {
     const result = this.log.transact(transaction, idempotency);
-    this.tellWatchers();
+    this.notifyWatchers();
     if (result.type === 'remembered') return { ...result, leader: 'n0' };
     return { result, leader: 'n0', term: 1, index: this.log.state.appliedIndex, isReplay: false };
   }
 
-  #query<Name extends QueryName>(name: Name, query: QueryFields<Name>): QueryAnswer<Name> {
-    return answerQuery(this.log.state.states, name, query, this.#view);
+  #query<Name extends QueryName>(name: Name, query: QueryFields<Name>): QueryResult<Name> {
+    return executeQuery(this.log.state.states, name, query, this.#view);
   }
 
   get #view() {
@@ -87,9 +98,9 @@ export class JobsApp {
   }
 
   /** Delivers pending job changes to all watches. */
-  tellWatchers(): void {
+  notifyWatchers(): void {
     for (const watch of this.#watches) {
-      const from = { place: watch.after, maxBytes: 1e6 };
+      const from = { cursor: watch.after, maxBytes: 1e6 };
       const { states } = this.log.state;
       const { changes, through } = changesAfter(states, 'jobs', from, watch.filter, this.#view);
       watch.after = through;
@@ -106,13 +117,13 @@ export class JobsApp {
     return this.#watches.size;
   }
 
-  #claim(wanted: Omit<TakerWanting, 'id'>) {
+  #claim(request: Omit<ClaimRequest, 'id'>) {
     this.#claims += 1;
     const id = `claim ${this.#claims}`;
-    this.log.tick([{ op: 'jobs.claim', takers: [{ ...wanted, id }] }]);
+    this.log.tick([{ op: 'jobs.claim', takers: [{ ...request, id }] }]);
     return this.#query('jobs.claimed', { claim: id }).jobs;
   }
 }
 type Watch = { -readonly [Field in keyof JobsWatch]: JobsWatch[Field] };
 type JobsWatch = WatchOptions<'jobs'>;
-type Named = { readonly idempotency?: Idempotency };
+type TransactOptions = { readonly idempotency?: Idempotency };

@@ -11,7 +11,7 @@ type Case = {
   readonly headers?: Readonly<Record<string, string>>;
 };
 
-const refused: readonly (readonly [string, Case, number, string, RegExp])[] = [
+const invalidRequests: readonly (readonly [string, Case, number, string, RegExp])[] = [
   ['no such key', { path: '/v1/kv/none' }, 404, 'keyNotFound', /no key \\?"none/],
   ['bad percent-encoding', { path: '/v1/kv/%zz' }, 400, 'badParameter', /percent-encoded/],
   ['a long key', { path: `/v1/kv/${'x'.repeat(1025)}` }, 400, 'badParameter', /1025 bytes/],
@@ -147,15 +147,15 @@ const refused: readonly (readonly [string, Case, number, string, RegExp])[] = [
 test('invalid key-value requests get a descriptive error and change nothing', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   await cluster.send('PUT', '/v1/kv/text', 'abc');
-  for (const [what, sent, status, code, detail] of refused) {
-    const { method = 'GET', path, body, headers } = sent;
-    const answer = await cluster.send(method, path, body, headers);
-    const problem = JSON.parse(answer.body);
-    t.is(answer.status, status, `${what}: ${answer.body}`);
-    t.is(problem.code, code, what);
-    t.regex(problem.detail, detail, what);
-    t.true(problem.hint.length > 0, what);
-    t.notRegex(answer.body, /\bat .*\.[jt]s:\d/, what);
+  for (const [label, request, status, code, detail] of invalidRequests) {
+    const { method = 'GET', path, body, headers } = request;
+    const response = await cluster.send(method, path, body, headers);
+    const problem = JSON.parse(response.body);
+    t.is(response.status, status, `${label}: ${response.body}`);
+    t.is(problem.code, code, label);
+    t.regex(problem.detail, detail, label);
+    t.true(problem.hint.length > 0, label);
+    t.notRegex(response.body, /\bat .*\.[jt]s:\d/, label);
   }
   const { body } = await cluster.send('GET', '/v1/kv');
   t.deepEqual(
@@ -219,8 +219,8 @@ test('a key is deleted when its TTL expires', async t => {
   t.is(status, 200);
   t.true(Number(headers.get('x-ttl-ms')) <= 2000);
   await until('the key expires', async () => {
-    const answer = await cluster.send('GET', '/v1/kv/brief');
-    return answer.status === 404;
+    const response = await cluster.send('GET', '/v1/kv/brief');
+    return response.status === 404;
   });
 });
 
@@ -230,20 +230,20 @@ test('a write with the fencing token of an expired or released lock is rejected'
     cluster.send('POST', `/v1/locks/door/${verb}`, JSON.stringify(body));
   const first = JSON.parse((await lock('acquire', { holder: 'x', ttl: 2 })).body);
   t.is((await lock('acquire', { holder: 'y', ttl: 1 })).status, 409);
-  const guarded = (token: number) =>
+  const fencedPut = (token: number) =>
     cluster.send('PUT', '/v1/kv/room', 'x', { 'x-lock': 'door', 'x-fencing-token': `${token}` });
-  t.true((await guarded(first.token)).status < 300);
+  t.true((await fencedPut(first.token)).status < 300);
   const second = await until('the lock expires', async () => {
-    const answer = await lock('acquire', { holder: 'y', ttl: 10 });
-    return answer.status === 200 ? JSON.parse(answer.body) : undefined;
+    const response = await lock('acquire', { holder: 'y', ttl: 10 });
+    return response.status === 200 ? JSON.parse(response.body) : undefined;
   });
   t.true(second.token > first.token);
-  t.is((await guarded(first.token)).status, 409);
-  t.true((await guarded(second.token)).status < 300);
+  t.is((await fencedPut(first.token)).status, 409);
+  t.true((await fencedPut(second.token)).status < 300);
   t.is((await lock('renew', { token: first.token, ttl: 1 })).status, 409);
   t.is((await lock('renew', { token: second.token, ttl: 1 })).status, 200);
   t.is((await lock('release', { token: second.token })).status, 200);
-  t.is((await guarded(second.token)).status, 409);
+  t.is((await fencedPut(second.token)).status, 409);
 });
 
 test('a transaction over keys and journal entries runs exactly one branch', async t => {

@@ -1,7 +1,7 @@
-import { isKnownHost } from '../../src/gateway/http/guards/host-check.ts';
+import { isAllowedHost } from '../../src/gateway/http/guards/host-check.ts';
 
 const allowed = ['raft.example.com', 'Gateway'];
-const known = [
+const accepted = [
   '127.0.0.1',
   '127.0.0.1:8000',
   '10.1.2.3:80',
@@ -14,7 +14,7 @@ const known = [
   'RAFT.example.com:443',
   'gateway:8000',
 ];
-const unknown = [
+const rejected = [
   '',
   'evil.example',
   '127.0.0.1.evil.example',
@@ -34,8 +34,10 @@ const unknown = [
 
 /** Returns the first host that is wrongly accepted or rejected. */
 export function checkHosts(): string | undefined {
-  const wrong =
-    known.find(host => !isKnownHost(host, allowed)) ??
-    unknown.find(host => isKnownHost(host, allowed));
-  return wrong === undefined ? undefined : `misclassified host ${JSON.stringify(wrong)}`;
+  const misclassified =
+    accepted.find(host => !isAllowedHost(host, allowed)) ??
+    rejected.find(host => isAllowedHost(host, allowed));
+  return misclassified === undefined
+    ? undefined
+    : `misclassified host ${JSON.stringify(misclassified)}`;
 }

@@ -3,34 +3,34 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import test from 'ava';
 import { kvHelp, runKvCommand } from '../../src/cli/kv/kv-commands.ts';
-import { splitFlags, WrongUsage } from '../../src/cli/kv/kv-flags.ts';
-import { wordsOf } from '../../src/common/tokenize.ts';
+import { splitFlags, UsageError } from '../../src/cli/kv/kv-flags.ts';
+import { tokenize } from '../../src/common/tokenize.ts';
 import { type ClusterClient, connect, TextKeys } from '../../src/sdk/client.ts';
 import { sharedCluster } from '../fixtures/shared-cluster.ts';
 
-const { ask, started } = sharedCluster(test);
+const { request, getCluster } = sharedCluster(test);
 let client: ClusterClient | undefined;
 test.after.always(() => client?.close());
 
 function run(line: string): Promise<string> {
-  client ??= connect({ config: join(started().folder, 'client.json') });
-  return runKvCommand(new TextKeys(client, { timeoutMs: 10_000 }), wordsOf(line));
+  client ??= connect({ config: join(getCluster().folder, 'client.json') });
+  return runKvCommand(new TextKeys(client, { timeoutMs: 10_000 }), tokenize(line));
 }
-const revisionOf = async (key: string): Promise<number> =>
-  Number((await ask('GET', `/v1/kv/${key}`)).headers.get('x-mod-revision'));
+const getRevision = async (key: string): Promise<number> =>
+  Number((await request('GET', `/v1/kv/${key}`)).headers.get('x-mod-revision'));
 
 test('kv SET accepts a TTL or a lease, and GET reads a past revision', async t => {
-  const lease = (await ask('POST', '/v1/leases', { ttlMs: 60_000 })).body['lease'];
+  const lease = (await request('POST', '/v1/leases', { ttlMs: 60_000 })).body['lease'];
   t.is(await run(`SET one/a 1 --lease ${lease}`), 'OK');
-  const first = await revisionOf('one/a');
-  t.is((await ask('GET', '/v1/kv/one/a')).headers.get('x-lease'), String(lease));
+  const first = await getRevision('one/a');
+  t.is((await request('GET', '/v1/kv/one/a')).headers.get('x-lease'), String(lease));
   t.is(await run('SET one/a --prev 2 --ttl=0.5'), '1');
-  t.true(Number((await ask('GET', '/v1/kv/one/a')).headers.get('x-ttl-ms')) <= 500);
+  t.true(Number((await request('GET', '/v1/kv/one/a')).headers.get('x-ttl-ms')) <= 500);
   t.is(await run(`GET one/a --revision ${first}`), '1');
   t.is(await run('SET one/b -- --prev'), 'OK');
   t.is(await run('GET one/b'), '--prev');
-  const gone = { message: 'the lease does not exist or has expired' };
-  await t.throwsAsync(run('SET one/b 3 --lease 999999'), gone);
+  const leaseNotFound = { message: 'the lease does not exist or has expired' };
+  await t.throwsAsync(run('SET one/b 3 --lease 999999'), leaseNotFound);
 });
 
 test('kv LIST filters by range and revision, sorts and counts', async t => {
@@ -45,7 +45,7 @@ test('kv LIST filters by range and revision, sorts and counts', async t => {
     await run('LIST --prefix list/ --sort create-revision --order descend --limit 1'),
     'list/b "4 5"',
   );
-  const third = await revisionOf('list/d%20e');
+  const third = await getRevision('list/d%20e');
   t.is(
     await run(`LIST --prefix list/ --keys-only --revision ${third}`),
     'list/a\nlist/c\nlist/d e',
@@ -63,7 +63,7 @@ test('kv LIST filters by range and revision, sorts and counts', async t => {
 test('kv DEL deletes a range only when it is fully specified', async t => {
   for (const key of ['a', 'b', 'c']) await run(`SET gone/${key} x`);
   for (const line of ['DEL', 'DEL --start gone/', 'DEL --prefix ""', 'DEL a --prefix b']) {
-    await t.throwsAsync(run(line), { instanceOf: WrongUsage });
+    await t.throwsAsync(run(line), { instanceOf: UsageError });
   }
   t.is(await run('DEL --prefix gone/b'), '1');
   t.is(await run('DEL --start gone/a --end gone0'), '2');
@@ -72,7 +72,7 @@ test('kv DEL deletes a range only when it is fully specified', async t => {
 
 test.serial('kv GET fails for a compacted revision', async t => {
   await run('SET past 1');
-  const old = await revisionOf('past');
+  const old = await getRevision('past');
   await run('SET past 2');
   t.is(await run(`COMPACT ${old + 1}`), String(old + 1));
   await t.throwsAsync(run(`GET past --revision ${old}`), { message: /the oldest is/ });
@@ -100,15 +100,15 @@ test('unknown, repeated and invalid kv flags are usage errors', t => {
     ['--constructor', /unknown flag --constructor/],
   ];
   for (const [line, message] of cases) {
-    t.throws(() => splitFlags(wordsOf(line), kinds), { instanceOf: WrongUsage, message }, line);
+    t.throws(() => splitFlags(tokenize(line), kinds), { instanceOf: UsageError, message }, line);
   }
-  const { words, flags } = splitFlags(wordsOf('a --limit=5 b --bare -- --order'), kinds);
+  const { words, flags } = splitFlags(tokenize('a --limit=5 b --bare -- --order'), kinds);
   t.deepEqual(words, ['a', 'b', '--order']);
   t.deepEqual(flags, { limit: 5, bare: true });
 });
 
 test('the kv command accepts flags in any position', async t => {
-  const config = join(started().folder, 'client.json');
+  const config = join(getCluster().folder, 'client.json');
   const words = ['kv', 'SET', '--ttl', '60', 'shell', '-5', '--config', config];
   const { stdout } = await promisify(execFile)(process.execPath, ['dist/main.js', ...words]);
   t.is(stdout, 'OK\n');

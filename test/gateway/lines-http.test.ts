@@ -4,39 +4,40 @@ import { until } from '../fixtures/until.ts';
 
 /* Tests the wait queues of locks over HTTP. */
 
-const { ask, started } = sharedCluster(test);
+const { request: ask, getCluster } = sharedCluster(test);
 
-type Held = { readonly token: number; readonly code?: string };
-const acquire = async (lock: string, body: object): Promise<Held> =>
-  (await ask('POST', `/v1/locks/${lock}/acquire`, { ttl: 60, ...body })).body as unknown as Held;
-const release = (lock: string, { token }: Held) =>
+type AcquireResult = { readonly token: number; readonly code?: string };
+const acquire = async (lock: string, body: object): Promise<AcquireResult> =>
+  (await ask('POST', `/v1/locks/${lock}/acquire`, { ttl: 60, ...body }))
+    .body as unknown as AcquireResult;
+const release = (lock: string, { token }: AcquireResult) =>
   ask('POST', `/v1/locks/${lock}/release`, { token });
-const waitersOf = async (lock: string): Promise<string[]> => {
+const listWaiters = async (lock: string): Promise<string[]> => {
   const { body } = await ask('GET', `/v1/locks/${lock}`);
   return (body['waiters'] as { holder: string }[]).map(({ holder }) => holder);
 };
-const waits = (lock: string, holder: string) =>
-  until(`${holder} waits`, async () => (await waitersOf(lock)).includes(holder));
+const waitUntilQueued = (lock: string, holder: string) =>
+  until(`${holder} waits`, async () => (await listWaiters(lock)).includes(holder));
 
 test('waiters acquire the lock in FIFO order with increasing fencing tokens', async t => {
   const first = await acquire('line', { holder: 'a' });
-  const got: string[] = [];
+  const order: string[] = [];
   const tokens: number[] = [first.token];
-  const turn = async (holder: string): Promise<void> => {
+  const acquireAndRelease = async (holder: string): Promise<void> => {
     const held = await acquire('line', { holder, waitMs: 30_000 });
-    got.push(holder);
+    order.push(holder);
     tokens.push(held.token);
     await release('line', held);
   };
-  const turns: Promise<void>[] = [];
+  const attempts: Promise<void>[] = [];
   for (const holder of ['b', 'c', 'd']) {
-    turns.push(turn(holder));
-    await waits('line', holder);
+    attempts.push(acquireAndRelease(holder));
+    await waitUntilQueued('line', holder);
   }
-  t.deepEqual(await waitersOf('line'), ['b', 'c', 'd']);
+  t.deepEqual(await listWaiters('line'), ['b', 'c', 'd']);
   await release('line', first);
-  await Promise.all(turns);
-  t.deepEqual(got, ['b', 'c', 'd']);
+  await Promise.all(attempts);
+  t.deepEqual(order, ['b', 'c', 'd']);
   t.deepEqual(
     tokens,
     tokens.toSorted((a, b) => a - b),
@@ -50,7 +51,7 @@ test('a lock waiter that times out gets 409 and leaves the queue', async t => {
   t.is(late.status, 409);
   t.like(late.body, { code: 'lockHeld' });
   t.regex(String(late.body['detail']), /within 2500 ms/);
-  t.deepEqual(await waitersOf('late'), []);
+  t.deepEqual(await listWaiters('late'), []);
   await release('late', held);
   t.like((await ask('GET', '/v1/locks/late')).body, { held: false });
 });
@@ -58,10 +59,10 @@ test('a lock waiter that times out gets 409 and leaves the queue', async t => {
 test('a lock waiter stays in the queue for longer than its TTL', async t => {
   const held = await acquire('patient', { holder: 'a' });
   const waiting = acquire('patient', { holder: 'b', ttl: 0.5, waitMs: 30_000 });
-  await waits('patient', 'b');
-  const begun = Date.now();
-  while (Date.now() - begun < 2500) {
-    t.deepEqual(await waitersOf('patient'), ['b']);
+  await waitUntilQueued('patient', 'b');
+  const startedAt = Date.now();
+  while (Date.now() - startedAt < 2500) {
+    t.deepEqual(await listWaiters('patient'), ['b']);
     await new Promise(resolve => setTimeout(resolve, 50));
   }
   await release('patient', held);
@@ -70,19 +71,19 @@ test('a lock waiter stays in the queue for longer than its TTL', async t => {
 
 test('a lock waiter that disconnects leaves the queue', async t => {
   const held = await acquire('hung-up', { holder: 'a' });
-  const gone = new AbortController();
-  const hanging = fetch(`${started().url}/v1/locks/hung-up/acquire`, {
+  const controller = new AbortController();
+  const hanging = fetch(`${getCluster().url}/v1/locks/hung-up/acquire`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({ holder: 'b', ttl: 60, waitMs: 60_000 }),
-    signal: gone.signal,
+    signal: controller.signal,
   });
-  await waits('hung-up', 'b');
+  await waitUntilQueued('hung-up', 'b');
   const next = acquire('hung-up', { holder: 'c', waitMs: 30_000 });
-  await waits('hung-up', 'c');
-  gone.abort();
+  await waitUntilQueued('hung-up', 'c');
+  controller.abort();
   t.is(await hanging.catch(() => 'gone'), 'gone');
-  await until('b has left', async () => !(await waitersOf('hung-up')).includes('b'));
+  await until('b has left', async () => !(await listWaiters('hung-up')).includes('b'));
   await release('hung-up', held);
   t.true((await next).token > held.token);
 });
@@ -109,10 +110,10 @@ test('held locks are listed in name order', async t => {
 test('two requests from one holder share a queue position, which survives one timing out', async t => {
   const held = await acquire('twice', { holder: 'a' });
   const first = acquire('twice', { holder: 'b', waitMs: 30_000 });
-  await waits('twice', 'b');
+  await waitUntilQueued('twice', 'b');
   const second = acquire('twice', { holder: 'b', waitMs: 500 });
   t.like(await second, { code: 'lockHeld' });
-  t.deepEqual(await waitersOf('twice'), ['b'], 'the other request still waits');
+  t.deepEqual(await listWaiters('twice'), ['b'], 'the other request still waits');
   await release('twice', held);
   t.true((await first).token > held.token);
 });
@@ -120,23 +121,23 @@ test('two requests from one holder share a queue position, which survives one ti
 test('a lock waiter rejoins the queue when its private lease is revoked', async t => {
   const held = await acquire('again', { holder: 'a' });
   const waiting = acquire('again', { holder: 'b', ttl: 1, waitMs: 30_000 });
-  await waits('again', 'b');
+  await waitUntilQueued('again', 'b');
   // Another gateway revokes this lease when a request from the same holder disconnects there.
   const { leases } = (await ask('GET', '/v1/leases?limit=1000')).body as {
     leases: { lease: number; ttl_ms: number }[];
   };
   const { lease } = leases.find(({ ttl_ms: ttlMs }) => ttlMs === 1000) ?? {};
   t.like((await ask('DELETE', `/v1/leases/${lease}`)).body, { revoked: true });
-  await waits('again', 'b');
+  await waitUntilQueued('again', 'b');
   await release('again', held);
   t.true((await waiting).token > held.token);
 });
 
 test('retrying a timed-out acquire with its Idempotency-Key fails and suggests a new key', async t => {
   const held = await acquire('keyed', { holder: 'a' });
-  const wanted = { holder: 'b', ttl: 1, waitMs: 300 };
+  const request = { holder: 'b', ttl: 1, waitMs: 300 };
   const attempt = () =>
-    ask('POST', '/v1/locks/keyed/acquire', wanted, { 'idempotency-key': 'keyed-1' });
+    ask('POST', '/v1/locks/keyed/acquire', request, { 'idempotency-key': 'keyed-1' });
   for (const detail of [/within 300 ms/, /within 300 ms|no longer in the wait queue/]) {
     const { status, body } = await attempt();
     t.is(status, 409);
@@ -149,9 +150,9 @@ test('retrying a timed-out acquire with its Idempotency-Key fails and suggests a
 test('a lock waiter gets leaseNotFound when its lease expires', async t => {
   const held = await acquire('ended', { holder: 'a' });
   const { lease } = (await ask('POST', '/v1/leases', { ttlMs: 1000 })).body;
-  const wanted = { holder: 'b', lease, waitMs: 30_000 };
-  const waiting = ask('POST', '/v1/locks/ended/acquire', wanted);
-  await waits('ended', 'b');
+  const request = { holder: 'b', lease, waitMs: 30_000 };
+  const waiting = ask('POST', '/v1/locks/ended/acquire', request);
+  await waitUntilQueued('ended', 'b');
   t.like((await waiting).body, { status: 404, code: 'leaseNotFound' });
   await release('ended', held);
 });

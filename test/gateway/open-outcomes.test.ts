@@ -6,7 +6,7 @@ import { until } from '../fixtures/until.ts';
 /* Tests the hints that a client gets when the outcome of a write is unknown. */
 
 const json = { 'content-type': 'application/json' };
-const ours = { 'x-gossip-raft': '1' };
+const csrf = { 'x-gossip-raft': '1' };
 
 type Case = readonly [
   method: string,
@@ -21,13 +21,13 @@ const cases: readonly Case[] = [
   ['POST', '/put_key', json, '{}', /\/v1\/batches.*Idempotency-Key/],
   ['PUT', '/v1/kv/a', {}, 'x', /Read the key/],
   ['DELETE', '/v1/kv/a', {}, undefined, /Read the key/],
-  ['POST', '/v1/kv/a/incr', ours, undefined, /Read the key before retrying.*increment twice/],
+  ['POST', '/v1/kv/a/incr', csrf, undefined, /Read the key before retrying.*increment twice/],
   ['POST', '/v1/txn', json, '{"then":[{"op":"incr","key":"a"}]}', /before retrying/],
   ['PUT', '/v1/members/n3', json, '{"address":"localhost:1"}', /"changes".*safe to retry/],
   ['POST', '/v1/leader/transfer', json, undefined, /Check the current leader/],
   ['POST', '/v1/locks/l/acquire', json, '{"holder":"me","ttl":10}', /as the same holder/],
   ['POST', '/v1/leases/keepalive', json, '{"leases":[1]}', /keep-alive is safe to retry/],
-  ['POST', '/v1/leases/1/keepalive', ours, undefined, /keep-alive is safe to retry/],
+  ['POST', '/v1/leases/1/keepalive', csrf, undefined, /keep-alive is safe to retry/],
   ['POST', '/v1/leases', json, '{"ttlMs":10000}', /expires on its own/],
   ['DELETE', '/v1/leases/7', {}, undefined, /"revoked": false means/],
   ['DELETE', '/v1/kv?prefix=a', {}, undefined, /count_only.*delete them again/],
@@ -37,16 +37,20 @@ const cases: readonly Case[] = [
 
 test('a write with an unknown outcome returns a hint specific to its route', async t => {
   const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
-  for (const [method, path, headers, sent, hint] of cases) {
+  for (const [method, path, headers, content, hint] of cases) {
     await until('the gateway is connected', async () => (await cluster.put([{}])).status === 200);
     // The stopped server's socket still accepts the request, but no response comes.
     cluster.signal('n0', 'SIGSTOP');
-    const asked = { ...headers, 'x-deadline-ms': '300' };
-    const { status, body, headers: answered } = await cluster.send(method, path, sent, asked);
+    const withDeadline = { ...headers, 'x-deadline-ms': '300' };
+    const {
+      status,
+      body,
+      headers: responseHeaders,
+    } = await cluster.send(method, path, content, withDeadline);
     cluster.signal('n0', 'SIGCONT');
     const problem = JSON.parse(body);
     t.is(status, 504, `${method} ${path}: ${body}`);
-    t.regex(answered.get('content-type') ?? '', /^application\/problem\+json/);
+    t.regex(responseHeaders.get('content-type') ?? '', /^application\/problem\+json/);
     t.like(problem, { code: 'outcomeUnknown', outcome: 'unknown' });
     t.regex(problem.hint, hint, path);
     if (!path.startsWith('/put_')) t.notRegex(problem.hint, /Idempotency-Key/, path);
@@ -56,24 +60,24 @@ test('a write with an unknown outcome returns a hint specific to its route', asy
 test('a write with an unknown outcome can be retried with its Idempotency-Key, as hinted', async t => {
   const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
   await until('the gateway is connected', async () => (await cluster.put([{}])).status === 200);
-  const headers = { ...ours, 'idempotency-key': 'one' };
+  const headers = { ...csrf, 'idempotency-key': 'one' };
   cluster.signal('n0', 'SIGSTOP');
-  const hurried = { ...headers, 'x-deadline-ms': '300' };
-  const open = await cluster.send('POST', '/v1/kv/a/incr', undefined, hurried);
+  const shortDeadline = { ...headers, 'x-deadline-ms': '300' };
+  const timedOut = await cluster.send('POST', '/v1/kv/a/incr', undefined, shortDeadline);
   cluster.signal('n0', 'SIGCONT');
-  t.is(open.status, 504, open.body);
-  t.regex(JSON.parse(open.body).hint, /Retry the same request with the same Idempotency-Key/);
+  t.is(timedOut.status, 504, timedOut.body);
+  t.regex(JSON.parse(timedOut.body).hint, /Retry the same request with the same Idempotency-Key/);
   const again = await cluster.send('POST', '/v1/kv/a/incr', undefined, headers);
   t.is(JSON.parse(again.body).value, '1');
   t.is(again.headers.get('idempotent-replayed'), 'true');
 });
 
 /** A read that uses POST because its input is too long for a URL. */
-const posedByPost = '/v1/jobs/held';
+const readOnlyPostPath = '/v1/jobs/held';
 
 test('every mutating route has a hint for an unknown outcome', t => {
-  for (const { method, path, ifUnknown } of routes) {
-    const isQuestion = method === 'get' || path === posedByPost;
-    t.is(ifUnknown !== undefined, !isQuestion, `${method} ${path}`);
+  for (const { method, path, retryHint } of routes) {
+    const isRead = method === 'get' || path === readOnlyPostPath;
+    t.is(retryHint !== undefined, !isRead, `${method} ${path}`);
   }
 });

@@ -1,36 +1,36 @@
 import test from 'ava';
-import type { Told } from '../fixtures/without-socket.ts';
-import { JobsApp } from './jobs-app.ts';
+import type { InjectedResponse } from '../fixtures/without-socket.ts';
+import { InMemoryGateway } from './jobs-app.ts';
 
 /* Tests queue settings, job dependencies and jobs in transactions. */
 
 type Claimed = { readonly id: string; readonly token: number; readonly payload: unknown };
-async function claim(app: JobsApp, max = 10): Promise<Claimed[]> {
+async function claim(app: InMemoryGateway, max = 10): Promise<Claimed[]> {
   const { body } = await app.post('/v1/jobs/claim', { worker: 'w1', max });
   return body['jobs'] as Claimed[];
 }
-const payloads = async (app: JobsApp, max = 10): Promise<unknown[]> =>
+const claimPayloads = async (app: InMemoryGateway, max = 10): Promise<unknown[]> =>
   (await claim(app, max)).map(({ payload }) => payload);
-const set = (app: JobsApp, body: object): Promise<Told> =>
-  app.ask({ method: 'PATCH', path: '/v1/queues/default', body });
+const set = (app: InMemoryGateway, body: object): Promise<InjectedResponse> =>
+  app.request({ method: 'PATCH', path: '/v1/queues/default', body });
 
 test('a paused queue accepts jobs but does not deliver them', async t => {
-  const app = new JobsApp();
+  const app = new InMemoryGateway();
   t.like(await set(app, { paused: true }), { status: 200, body: { paused: true } });
   t.is((await app.post('/v1/jobs', { payload: 1 })).status, 201);
-  t.deepEqual(await payloads(app), []);
+  t.deepEqual(await claimPayloads(app), []);
   t.like((await set(app, { paused: false })).body, { paused: false });
-  t.deepEqual(await payloads(app), [1]);
+  t.deepEqual(await claimPayloads(app), [1]);
 });
 
 test('PATCH changes only the given queue settings, and null resets one', async t => {
-  const app = new JobsApp();
+  const app = new InMemoryGateway();
   const rate = { count: 5, perMs: 1000 };
   const defaults = { maxAttempts: 7, backoff: { kind: 'fixed', ms: 5 }, priority: 9 };
   await set(app, { concurrency: 4, rate, defaults, keep: { done: 3 }, maxJobs: 10 });
   await set(app, { rate: null, groupConcurrency: 2 });
   const { body } = await app.get('/v1/queues/default');
-  const told = {
+  const expected = {
     concurrency: 4,
     group_concurrency: 2,
     rate: null,
@@ -44,7 +44,7 @@ test('PATCH changes only the given queue settings, and null resets one', async t
       timeout_ms: null,
     },
   };
-  t.like(body, told);
+  t.like(body, expected);
   const { id } = (await app.post('/v1/jobs', { payload: 1 })).body;
   t.like((await app.get(`/v1/jobs/${id}`)).body, { priority: 9, max_attempts: 7 });
   await set(app, { defaults: { leaseMs: 50 } });
@@ -53,7 +53,7 @@ test('PATCH changes only the given queue settings, and null resets one', async t
 });
 
 test('an unused queue can be read but is not listed until it is configured', async t => {
-  const app = new JobsApp();
+  const app = new InMemoryGateway();
   t.like(await app.get('/v1/queues/new'), { status: 200, body: { queue: 'new', paused: false } });
   t.like((await app.get('/v1/queues')).body, { queues: [] });
   await set(app, { paused: true });
@@ -61,7 +61,7 @@ test('an unused queue can be read but is not listed until it is configured', asy
 });
 
 test('a full queue returns 429 with its limit', async t => {
-  const app = new JobsApp();
+  const app = new InMemoryGateway();
   await set(app, { maxJobs: 2 });
   const three = [{ payload: 1 }, { payload: 2 }, { payload: 3 }];
   const { status, body } = await app.post('/v1/jobs', three);
@@ -71,14 +71,14 @@ test('a full queue returns 429 with its limit', async t => {
 });
 
 test('jobs are claimed round-robin across groups', async t => {
-  const app = new JobsApp();
-  const of = (group: string) => [1, 2, 3].map(n => ({ group, payload: `${group}${n}` }));
-  await app.post('/v1/jobs', [...of('a'), ...of('b')]);
-  t.deepEqual(await payloads(app), ['a1', 'b1', 'a2', 'b2', 'a3', 'b3']);
+  const app = new InMemoryGateway();
+  const jobsInGroup = (group: string) => [1, 2, 3].map(n => ({ group, payload: `${group}${n}` }));
+  await app.post('/v1/jobs', [...jobsInGroup('a'), ...jobsInGroup('b')]);
+  t.deepEqual(await claimPayloads(app), ['a1', 'b1', 'a2', 'b2', 'a3', 'b3']);
 });
 
 test('a job waits for its parents, whose results can be read in one request', async t => {
-  const app = new JobsApp();
+  const app = new InMemoryGateway();
   const flow = [
     { id: 'fetch', payload: 1 },
     { id: 'parse', payload: 2 },
@@ -92,7 +92,7 @@ test('a job waits for its parents, whose results can be read in one request', as
     await app.post(`/v1/jobs/${id}/complete`, { token, result: { from: id } });
   }
   app.log.tick();
-  t.deepEqual(await payloads(app), [3]);
+  t.deepEqual(await claimPayloads(app), [3]);
   const after = [
     { id: 'fetch', state: 'done' },
     { id: 'parse', state: 'done' },
@@ -103,7 +103,7 @@ test('a job waits for its parents, whose results can be read in one request', as
 });
 
 test('a transaction completes a job, writes a key and adds a job exactly once', async t => {
-  const app = new JobsApp();
+  const app = new InMemoryGateway();
   await app.post('/v1/jobs', { id: 'first', payload: 1 });
   const [{ token } = { token: 0 }] = await claim(app);
   const finish = `{"compare": [{"job": "first", "token": ${token}}], "then": [
@@ -122,9 +122,9 @@ test('a transaction completes a job, writes a key and adds a job exactly once', 
   t.true((await app.get('/v1/jobs/next')).text.includes('"payload":{"n": 1e400}'));
   t.like((await app.post('/v1/txn', finish, json)).body, { succeeded: false });
   const again = { op: 'complete_job', job: 'first', token };
-  const more = { op: 'incr', key: 'count' };
+  const increment = { op: 'incr', key: 'count' };
   // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
-  const refused = await app.post('/v1/txn', { then: [more, again] });
+  const refused = await app.post('/v1/txn', { then: [increment, again] });
   t.is(`${refused.status} ${refused.body['code']}`, '409 staleToken');
   t.regex(String(refused.body['detail']), /^operation 1 .*does not hold the job/);
   t.is(app.log.value('count'), undefined);

@@ -1,9 +1,9 @@
 import test from 'ava';
 import { sharedCluster } from '../fixtures/shared-cluster.ts';
 
-const { ask, started } = sharedCluster(test);
+const { request, getCluster } = sharedCluster(test);
 
-type Listed = {
+type KeyPage = {
   readonly keys: readonly { readonly key: string; readonly value?: string }[];
   readonly count: number;
   readonly more: boolean;
@@ -11,11 +11,11 @@ type Listed = {
   readonly oldest_revision: number;
   readonly cursor: string | null;
 };
-const list = async (query: string): Promise<Listed> =>
-  (await ask('GET', `/v1/kv?${query}`)).body as unknown as Listed;
-const namesOf = ({ keys }: Listed): string => keys.map(({ key }) => key).join();
+const list = async (query: string): Promise<KeyPage> =>
+  (await request('GET', `/v1/kv?${query}`)).body as unknown as KeyPage;
+const joinKeys = ({ keys }: KeyPage): string => keys.map(({ key }) => key).join();
 const put = async (key: string, value: string): Promise<number> =>
-  Number((await ask('PUT', `/v1/kv/${key}`, value)).body['revision']);
+  Number((await request('PUT', `/v1/kv/${key}`, value)).body['revision']);
 
 test('listing a key range supports counting, sorting and revision filters', async t => {
   const revisions: number[] = [];
@@ -25,64 +25,66 @@ test('listing a key range supports counting, sorting and revision filters', asyn
   await put('s/a', '0');
   t.like(await list('prefix=s/&count_only=true'), { keys: [], count: 4, more: false });
   t.like(await list('prefix=s/&limit=1'), { count: 4, more: true });
-  t.is(namesOf(await list('prefix=s/&order=descend')), 's/d,s/c,s/b,s/a');
-  t.is(namesOf(await list('prefix=s/&sort=create_revision')), 's/c,s/a,s/d,s/b');
-  t.is(namesOf(await list('prefix=s/&sort=mod_revision')), 's/c,s/d,s/b,s/a');
-  t.is(namesOf(await list('prefix=s/&sort=value&order=descend')), 's/b,s/d,s/c,s/a');
-  t.is(namesOf(await list('prefix=s/&sort=version&order=descend&limit=1')), 's/a');
+  t.is(joinKeys(await list('prefix=s/&order=descend')), 's/d,s/c,s/b,s/a');
+  t.is(joinKeys(await list('prefix=s/&sort=create_revision')), 's/c,s/a,s/d,s/b');
+  t.is(joinKeys(await list('prefix=s/&sort=mod_revision')), 's/c,s/d,s/b,s/a');
+  t.is(joinKeys(await list('prefix=s/&sort=value&order=descend')), 's/b,s/d,s/c,s/a');
+  t.is(joinKeys(await list('prefix=s/&sort=version&order=descend&limit=1')), 's/a');
   const [, , third] = revisions;
-  t.is(namesOf(await list(`prefix=s/&min_mod_revision=${third}`)), 's/a,s/b,s/d');
-  t.is(namesOf(await list(`prefix=s/&max_create_revision=${third}`)), 's/a,s/c,s/d');
+  t.is(joinKeys(await list(`prefix=s/&min_mod_revision=${third}`)), 's/a,s/b,s/d');
+  t.is(joinKeys(await list(`prefix=s/&max_create_revision=${third}`)), 's/a,s/c,s/d');
   const [first] = (await list('prefix=s/&keys_only=true')).keys;
   t.is(first?.value, undefined);
 });
 
 test('deleting a range returns the count and the previous values', async t => {
   for (const key of ['r/1', 'r/2', 'r/3', 'q', 's']) await put(key, key);
-  const { body } = await ask('DELETE', '/v1/kv?prefix=r/&prev=true');
+  const { body } = await request('DELETE', '/v1/kv?prefix=r/&prev=true');
   t.is(body['deleted'], 3);
   t.deepEqual(
     (body['prev'] as { value: string }[]).map(({ value }) => value),
     ['r/1', 'r/2', 'r/3'],
   );
-  t.like((await ask('DELETE', '/v1/kv?start=q&end=r')).body, { deleted: 1 });
-  t.is((await ask('GET', '/v1/kv/s')).status, 200);
+  t.like((await request('DELETE', '/v1/kv?start=q&end=r')).body, { deleted: 1 });
+  t.is((await request('GET', '/v1/kv/s')).status, 200);
 });
 
 test('prev=true returns the value that a write replaced', async t => {
-  t.is((await ask('PUT', '/v1/kv/prev?prev=true', 'x')).body['prev'], null);
-  t.like((await ask('PUT', '/v1/kv/prev?prev=true', 'y')).body, {
+  t.is((await request('PUT', '/v1/kv/prev?prev=true', 'x')).body['prev'], null);
+  t.like((await request('PUT', '/v1/kv/prev?prev=true', 'y')).body, {
     prev: { value: 'x', version: 1 },
   });
-  t.like((await ask('DELETE', '/v1/kv/prev?prev=true')).body, { prev: { value: 'y', version: 2 } });
-  t.is((await ask('DELETE', '/v1/kv/prev?prev=true')).body['prev'], null);
+  t.like((await request('DELETE', '/v1/kv/prev?prev=true')).body, {
+    prev: { value: 'y', version: 2 },
+  });
+  t.is((await request('DELETE', '/v1/kv/prev?prev=true')).body['prev'], null);
 });
 
 test.serial('reading a compacted revision returns 410 with the oldest available one', async t => {
   const old = await put('past', '1');
   await put('past/2', '1');
   const { cursor } = await list('prefix=past&limit=1');
-  const kept = await put('past', '2');
-  const { body } = await ask('POST', '/v1/kv/compact', { revision: kept });
-  t.like(body, { oldest_revision: kept });
-  t.is((await ask('GET', `/v1/kv/past?revision=${kept}`)).body['text'], '2');
-  const gone = await ask('GET', `/v1/kv/past?revision=${old}`);
-  t.is(gone.status, 410);
-  t.regex(String(gone.body['detail']), new RegExp(`the oldest is ${kept}$`));
-  t.is(gone.body['oldest_revision'], kept);
+  const retained = await put('past', '2');
+  const { body } = await request('POST', '/v1/kv/compact', { revision: retained });
+  t.like(body, { oldest_revision: retained });
+  t.is((await request('GET', `/v1/kv/past?revision=${retained}`)).body['text'], '2');
+  const compacted = await request('GET', `/v1/kv/past?revision=${old}`);
+  t.is(compacted.status, 410);
+  t.regex(String(compacted.body['detail']), new RegExp(`the oldest is ${retained}$`));
+  t.is(compacted.body['oldest_revision'], retained);
   for (const query of [`revision=${old}`, `prefix=past&cursor=${cursor}`]) {
-    const listed = await ask('GET', `/v1/kv?${query}`);
-    t.like(listed.body, { status: 410, code: 'forgotten', oldest_revision: kept });
+    const listed = await request('GET', `/v1/kv?${query}`);
+    t.like(listed.body, { status: 410, code: 'forgotten', oldest_revision: retained });
   }
-  t.is((await list('')).oldest_revision, kept);
-  const ahead = await ask('POST', '/v1/kv/compact', { revision: 999_999 });
+  t.is((await list('')).oldest_revision, retained);
+  const ahead = await request('POST', '/v1/kv/compact', { revision: 999_999 });
   t.like(ahead.body, { status: 400, code: 'futureRevision' });
 });
 
 test('the keys written by a transaction share one revision, distinct from the log index', async t => {
   // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   const both = { then: ['x', 'y'].map(key => ({ op: 'put', key: `both/${key}`, value: key })) };
-  const first = (await ask('POST', '/v1/txn', both)).body;
+  const first = (await request('POST', '/v1/txn', both)).body;
   t.true(Number(first['revision']) < Number(first['index']));
   const { keys } = await list('prefix=both/');
   t.deepEqual(
@@ -90,7 +92,8 @@ test('the keys written by a transaction share one revision, distinct from the lo
     [first['revision'], first['revision']],
   );
   // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
-  const posted = (await ask('POST', '/v1/txn', { then: [{ op: 'put_all', entries: [{}] }] })).body;
+  const posted = (await request('POST', '/v1/txn', { then: [{ op: 'put_all', entries: [{}] }] }))
+    .body;
   t.is(posted['revision'], null);
 });
 
@@ -101,16 +104,16 @@ test.serial('journal entries in a transaction keep their exact bytes', async t =
     '{"else":[{"op":"put_all","entries":[{"not":1}]}],' +
     `"th\\u0065n" : [ {"op":"get","key":"a]}"}, {"entries":[{}],"op":"put_all","entries":[ ${big} ,{"b":2}] } ,` +
     '{"op":"put_all","entries":[{"c":3}]}]}';
-  const before = (await started().entries()).length;
-  const answer = await started().send('POST', '/v1/txn', body);
-  t.is(answer.status, 200, answer.body);
-  const text = await (await fetch(`${started().url}/v1/entries?from=${before + 1}`)).text();
+  const before = (await getCluster().entries()).length;
+  const response = await getCluster().send('POST', '/v1/txn', body);
+  t.is(response.status, 200, response.body);
+  const text = await (await fetch(`${getCluster().url}/v1/entries?from=${before + 1}`)).text();
   const written = [...text.matchAll(/"data":(\{.*?\})\}/g)].map(([, data]) => data);
   t.deepEqual(written, [big, '{"b":2}', '{"c":3}']);
 });
 
 test('a transaction compares, reads and deletes ranges', async t => {
-  const transact = async (body: object) => (await ask('POST', '/v1/txn', body)).body;
+  const transact = async (body: object) => (await request('POST', '/v1/txn', body)).body;
   const all = { prefix: 't/' };
   const free = { ...all, exists: false };
   const fill = ['t/1', 't/2'].map(key => ({ op: 'put', key, value: key }));
@@ -133,12 +136,12 @@ test('a transaction compares, reads and deletes ranges', async t => {
 });
 
 test('a transaction can acquire, renew and release a lock', async t => {
-  const transact = async (body: object) => (await ask('POST', '/v1/txn', body)).body;
+  const transact = async (body: object) => (await request('POST', '/v1/txn', body)).body;
   const [lock, holder] = ['of-txn', 'me'];
   // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
-  const made = await transact({ then: [{ op: 'acquire', lock, holder, ttl: 60 }] });
-  const [{ token }] = made['results'] as [{ token: number }];
-  t.like((await ask('GET', `/v1/locks/${lock}`)).body, { held: true, holder, token });
+  const acquired = await transact({ then: [{ op: 'acquire', lock, holder, ttl: 60 }] });
+  const [{ token }] = acquired['results'] as [{ token: number }];
+  t.like((await request('GET', `/v1/locks/${lock}`)).body, { held: true, holder, token });
   const compare = [{ lock, token }];
   const release = [
     { op: 'renew', lock, token, ttl: 30 },
@@ -157,21 +160,21 @@ test('a transaction can acquire, renew and release a lock', async t => {
 
 test('a local read with minIndex sees the write at that index', async t => {
   for (let count = 0; count < 20; count += 1) {
-    const put = await ask('PUT', '/v1/kv/seen', String(count));
+    const put = await request('PUT', '/v1/kv/seen', String(count));
     const index = put.headers.get('x-raft-index');
-    const read = await ask('GET', `/v1/kv/seen?consistency=local&minIndex=${index}`);
+    const read = await request('GET', `/v1/kv/seen?consistency=local&minIndex=${index}`);
     t.is(read.body['text'], String(count));
     t.true(Number(read.headers.get('x-raft-index')) >= Number(index));
   }
 });
 
 test('a read with an unreachable minIndex returns tooStale with the applied index', async t => {
-  const put = await ask('PUT', '/v1/kv/ahead', 'x');
+  const put = await request('PUT', '/v1/kv/ahead', 'x');
   const index = Number(put.headers.get('x-raft-index'));
   const levels = ['lease', 'quorum', 'local', 'local&server=n0', 'bounded&maxStalenessMs=60000'];
   for (const level of levels) {
     const path = `/v1/kv/ahead?consistency=${level}&minIndex=${index + 1_000_000}`;
-    const { body } = await ask('GET', path, undefined, { 'x-deadline-ms': '1500' });
+    const { body } = await request('GET', path, undefined, { 'x-deadline-ms': '1500' });
     t.like(body, { status: 503, code: 'tooStale' }, level);
     t.regex(
       String(body['detail']),

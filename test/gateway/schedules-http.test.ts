@@ -1,16 +1,16 @@
 import test from 'ava';
-import { JobsApp } from './jobs-app.ts';
+import { InMemoryGateway } from './jobs-app.ts';
 
 /* Tests the schedule routes. The host's timer that fires schedules is not involved. */
 
 const daily = { cron: '0 8 * * MON-FRI', timezone: 'Europe/Rome', queue: 'mail' };
 
 test('a schedule can be created, read, listed, replaced and deleted', async t => {
-  const app = new JobsApp();
+  const app = new InMemoryGateway();
   app.log.wallMs = Date.parse('2026-07-03T07:00:00Z');
   app.log.tick();
   const put = (path: string, body: string) =>
-    app.ask({ method: 'PUT', path, body, headers: { 'content-type': 'application/json' } });
+    app.request({ method: 'PUT', path, body, headers: { 'content-type': 'application/json' } });
   const text = `{"payload": {"n": 1.0}, ${JSON.stringify(daily).slice(1)}`;
   t.is((await put('/v1/schedules/daily', text)).status, 201);
   t.is((await put('/v1/schedules/daily', text)).status, 200);
@@ -37,6 +37,6 @@ test('a schedule can be created, read, listed, replaced and deleted', async t =>
   t.is(at, new Date(slotMs).toISOString());
   t.is(nextAt, new Date(slotMs + 60_000).toISOString());
   t.like((await app.get(`/v1/jobs/${job}`)).body, { state: 'ready', payload: 1 });
-  t.is((await app.ask({ method: 'DELETE', path: '/v1/schedules/often' })).status, 200);
+  t.is((await app.request({ method: 'DELETE', path: '/v1/schedules/often' })).status, 200);
   t.like((await app.get('/v1/schedules')).body, { count: 1 });
 });

@@ -1,27 +1,27 @@
 import test from 'ava';
-import { utf8BytesOf } from '../../src/common/codec/byte-string.ts';
-import type { NodeStanding } from '../../src/machines/services/node.ts';
+import { encodeUtf8 } from '../../src/common/codec/byte-string.ts';
+import type { NodeStatus } from '../../src/machines/services/node.ts';
 import type { ServicesState } from '../../src/machines/services/state.ts';
-import { unitOf } from '../fixtures/fleet.ts';
-import type { Told } from '../fixtures/without-socket.ts';
+import { createProcessUnit } from '../fixtures/fleet.ts';
+import type { InjectedResponse } from '../fixtures/without-socket.ts';
 import { badDocuments } from '../orchestrator/compose/bad-documents.ts';
-import { JobsApp } from './jobs-app.ts';
+import { InMemoryGateway } from './jobs-app.ts';
 
 /* Tests the service routes against in-memory state machines. */
 
-const standing: NodeStanding = {
+const standing: NodeStatus = {
   ...{ level: 3, cpuMille: 300, memoryMille: 300, shownEpoch: 0, drivers: ['process'] },
   capacity: { cpuMille: 2000, memoryMib: 1000 },
   labels: [{ label: 'disk', value: 'fast' }],
   ...{ driverNotes: [], door: undefined, listensOn: [] },
 };
-const nodes = ['n0', 'n1', 'n2'].map((name, place) => ({
+const nodes = ['n0', 'n1', 'n2'].map((name, index) => ({
   ...{ name, incarnation: 1, sequence: 1 },
-  standing: { ...standing, level: 3 + place },
+  standing: { ...standing, level: 3 + index },
 }));
 
-function appWithNodes(): JobsApp {
-  const app = new JobsApp();
+function appWithNodes(): InMemoryGateway {
+  const app = new InMemoryGateway();
   app.log.tick([{ op: 'services.renew', nodes, leader: 'n0', isFirst: false }]);
   return app;
 }
@@ -31,20 +31,21 @@ const shop = (web: object = {}) => ({
   services: { web: { command: ['node', 'web.js'], ...web } },
 });
 type Placed = { readonly instance: string; readonly node: string };
-const placedIn = ({ body }: Told): readonly Placed[] => body['instances'] as Placed[];
-const patch = (app: JobsApp, path: string, body: object) =>
-  app.ask({ method: 'PATCH', path, body: JSON.stringify(body), headers: json });
+const getInstances = ({ body }: InjectedResponse): readonly Placed[] =>
+  body['instances'] as Placed[];
+const patch = (app: InMemoryGateway, path: string, body: object) =>
+  app.request({ method: 'PATCH', path, body: JSON.stringify(body), headers: json });
 /** Reports every instance as healthy, as the agents would. */
-function areWell({ log }: JobsApp): void {
-  const told = {
+function reportAllHealthy({ log }: InMemoryGateway): void {
+  const report = {
     is: 'healthy',
     isSuccess: false,
     addresses: [],
-    message: utf8BytesOf(''),
+    message: encodeUtf8(''),
   } as const;
   const { instances } = log.state.states['services'] as ServicesState;
   for (const [instance, { epoch }] of instances.entries()) {
-    log.do({ op: 'services.report', instance, epoch, ...told });
+    log.do({ op: 'services.report', instance, epoch, ...report });
   }
 }
 const json = { 'content-type': 'application/json' };
@@ -52,13 +53,13 @@ const yaml = { 'content-type': 'application/yaml' };
 
 test('a deployment is placed on the least loaded nodes, and redeploying changes nothing', async t => {
   const app = appWithNodes();
-  const wanted = shop({ deploy: { replicas: 2 }, expose: [8080] });
-  const planned = await app.post('/v1/deployments?plan=true', wanted);
+  const desired = shop({ deploy: { replicas: 2 }, expose: [8080] });
+  const planned = await app.post('/v1/deployments?plan=true', desired);
   t.like(planned, { status: 200, body: { changes: true } });
-  const first = await app.post('/v1/deployments', wanted);
+  const first = await app.post('/v1/deployments', desired);
   t.like(first, { status: 200, body: { changed: true, leader: 'n0' } });
   t.deepEqual(
-    placedIn(first)
+    getInstances(first)
       .map(({ node }) => node)
       .sort(),
     ['n0', 'n1'],
@@ -69,9 +70,9 @@ test('a deployment is placed on the least loaded nodes, and redeploying changes 
     ['n0', 'n1'],
     'the plan matches the actual placement',
   );
-  const again = await app.post('/v1/deployments', wanted);
+  const again = await app.post('/v1/deployments', desired);
   t.like(again.body, { changed: false });
-  t.deepEqual(placedIn(again), placedIn(first));
+  t.deepEqual(getInstances(again), getInstances(first));
   const { body } = await app.get('/v1/deployments/shop');
   t.like(body, { name: 'shop', services: [{ name: 'web', replicas: 2 }] });
   t.like((await app.get('/v1/deployments')).body, { deployments: [{ services: ['web'] }] });
@@ -86,7 +87,9 @@ test('a deployment is placed on the least loaded nodes, and redeploying changes 
 
 test('the API scales, migrates, restarts and removes services, and drains nodes', async t => {
   const app = appWithNodes();
-  const [placed = { instance: '', node: '' }] = placedIn(await app.post('/v1/deployments', shop()));
+  const [placed = { instance: '', node: '' }] = getInstances(
+    await app.post('/v1/deployments', shop()),
+  );
   const move = { instance: placed.instance, to: 'n2' };
   const early = await app.post('/v1/deployments/shop/migrate', move);
   t.like(early, { status: 409, body: { code: 'cannotMove' } });
@@ -95,8 +98,8 @@ test('the API scales, migrates, restarts and removes services, and drains nodes'
       instances: { epoch: number }[];
     }[]
   )[0]?.instances[0] ?? { epoch: 0 };
-  const word = { isSuccess: false, addresses: [], message: '' as never };
-  app.log.do({ op: 'services.report', instance: placed.instance, epoch, is: 'healthy', ...word });
+  const report = { isSuccess: false, addresses: [], message: '' as never };
+  app.log.do({ op: 'services.report', instance: placed.instance, epoch, is: 'healthy', ...report });
   t.like(await app.post('/v1/deployments/shop/migrate', move), { status: 200 });
   const scaled = { services: { web: { replicas: 3 } } };
   t.like(await patch(app, '/v1/deployments/shop', scaled), { status: 200, body: scaled });
@@ -110,7 +113,7 @@ test('the API scales, migrates, restarts and removes services, and drains nodes'
   t.is((await app.post('/v1/deployments/shop/restart')).status, 200);
   t.is((await app.post('/v1/deployments/shop/rollback')).status, 200);
   for (const _ of [1, 2]) {
-    t.is((await app.ask({ method: 'DELETE', path: '/v1/deployments/shop' })).status, 200);
+    t.is((await app.request({ method: 'DELETE', path: '/v1/deployments/shop' })).status, 200);
   }
   t.is((await app.get('/v1/deployments/shop')).status, 404);
   t.is((await app.post('/v1/deployments/shop/restart')).status, 404);
@@ -118,24 +121,24 @@ test('the API scales, migrates, restarts and removes services, and drains nodes'
 
 test('a deployment plan covers the whole rollout and lists the instances to stop', async t => {
   const app = appWithNodes();
-  const running = (one: string, command: readonly string[], replicas: number) => ({
+  const composeFile = (service: string, command: readonly string[], replicas: number) => ({
     ...shop(),
-    services: { [one]: { command, deploy: { replicas } } },
+    services: { [service]: { command, deploy: { replicas } } },
   });
-  await app.post('/v1/deployments', running('web', ['node', 'old.js'], 3));
-  areWell(app);
-  const plan = async (wanted: object) => {
-    const { body } = await app.post('/v1/deployments?plan=true', wanted);
+  await app.post('/v1/deployments', composeFile('web', ['node', 'old.js'], 3));
+  reportAllHealthy(app);
+  const plan = async (desired: object) => {
+    const { body } = await app.post('/v1/deployments?plan=true', desired);
     const decisions = body['decisions'] as { from: string | null; to: string; why: string }[];
     const ends = body['ends'] as { service: string; node: string }[];
     return { whole: body['whole'], decisions, ends };
   };
-  const changed = await plan(running('web', ['node', 'new.js'], 2));
+  const changed = await plan(composeFile('web', ['node', 'new.js'], 2));
   t.true(changed.whole);
   t.is(changed.decisions.length, 2);
   t.true(changed.decisions.every(({ why }) => why === 'its deployment has changed'));
   t.is(changed.ends.length, 1);
-  const other = await plan(running('other', ['node', 'old.js'], 1));
+  const other = await plan(composeFile('other', ['node', 'old.js'], 1));
   t.deepEqual(
     other.ends.map(({ service }) => service),
     ['web', 'web', 'web'],
@@ -148,10 +151,10 @@ test('a deployment plan covers the whole rollout and lists the instances to stop
 const order = 'stop-first';
 
 test('a deployment is rejected with the reason when no server has its driver', async t => {
-  const app = new JobsApp();
+  const app = new InMemoryGateway();
   const driverNotes = [{ driver: 'docker', note: 'no container engine answers' }];
-  const said = nodes.map(node => ({ ...node, standing: { ...node.standing, driverNotes } }));
-  app.log.tick([{ op: 'services.renew', nodes: said, leader: 'n0', isFirst: false }]);
+  const reports = nodes.map(node => ({ ...node, standing: { ...node.standing, driverNotes } }));
+  app.log.tick([{ op: 'services.renew', nodes: reports, leader: 'n0', isFirst: false }]);
   const box = { name: 'box', ServiceType: 'Docker', services: { web: { image: 'nginx' } } };
   const refused = await app.post('/v1/deployments', box);
   t.like(refused, { status: 409, body: { code: 'cannotRun' } });
@@ -164,10 +167,10 @@ test('a deployment is rejected with the reason when no server has its driver', a
 test('an invalid Compose file gets a descriptive error and changes nothing', async t => {
   const app = appWithNodes();
   for (const [body, problem] of badDocuments) {
-    const told = await app.post('/v1/deployments', body, yaml);
-    const shown = body.slice(0, 300);
-    t.true(told.status >= 400 && told.status < 500, `${told.status} ${shown}`);
-    t.regex(String(told.body['detail']), problem, shown);
+    const response = await app.post('/v1/deployments', body, yaml);
+    const label = body.slice(0, 300);
+    t.true(response.status >= 400 && response.status < 500, `${response.status} ${label}`);
+    t.regex(String(response.body['detail']), problem, label);
   }
   const nameless = await app.post('/v1/deployments', { ...shop(), name: undefined });
   t.regex(String(nameless.body['detail']), /the name of the deployment is missing/);
@@ -198,10 +201,10 @@ test('a published port belongs to one deployment and lists its listening nodes',
   const deploy = (name: string, ...ports: readonly number[]) => {
     const published = { host: '127.0.0.1', service: 'web', target: 80 };
     const publishes = ports.map(port => ({ ...published, port }));
-    const unit = { ...unitOf('web'), publishes };
-    const source = utf8BytesOf('');
-    const wanted = { op: 'services.deploy', name, source, by: 'me', units: [unit] } as const;
-    return app.log.transact({ success: [wanted] });
+    const unit = { ...createProcessUnit('web'), publishes };
+    const source = encodeUtf8('');
+    const desired = { op: 'services.deploy', name, source, by: 'me', units: [unit] } as const;
+    return app.log.transact({ success: [desired] });
   };
   t.like(deploy('shop', 8080), { type: 'done' });
   t.like(deploy('blog', 8080), { type: 'aborted', reason: 'doublePort 8080' });

@@ -1,8 +1,8 @@
 import test from 'ava';
 import { nearestName } from '../../src/common/errors/did-you-mean.ts';
 import { routes } from '../../src/gateway/app.ts';
-import { writtenPath } from '../../src/gateway/http/route.ts';
-import { Owner } from '../fixtures/owner.ts';
+import { formatRoutePath } from '../../src/gateway/http/route.ts';
+import { TeardownScope } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
 /*
@@ -10,7 +10,7 @@ import { TestCluster } from '../fixtures/test-cluster.ts';
  * would create a key that never expires.
  */
 
-const owner = new Owner();
+const owner = new TeardownScope();
 let cluster: TestCluster;
 test.before(async () => {
   cluster = await TestCluster.start(owner, { count: 1 });
@@ -19,10 +19,10 @@ test.after.always(async () => {
   await owner.end();
 });
 
-type Refusal = readonly [method: string, path: string, detail: RegExp, headers?: HeadersOfCase];
-type HeadersOfCase = Readonly<Record<string, string>>;
+type InvalidCase = readonly [method: string, path: string, detail: RegExp, headers?: CaseHeaders];
+type CaseHeaders = Readonly<Record<string, string>>;
 
-const parameters: readonly Refusal[] = [
+const parameters: readonly InvalidCase[] = [
   // Unknown names, with suggestions.
   ['PUT', '/v1/kv/a?tll=1', /unknown parameter "tll"; did you mean "ttl"\?/],
   ['PUT', '/v1/kv/a?TTL=1', /unknown parameter "TTL"; did you mean "ttl"\?/],
@@ -208,15 +208,15 @@ const parameters: readonly Refusal[] = [
 test.serial('unknown, repeated, malformed and conflicting parameters are rejected', async t => {
   for (const [method, path, detail, headers = {}] of parameters) {
     const body = method === 'PUT' ? 'x' : undefined;
-    const answer = await cluster.send(method, path, body, headers);
-    const problem = JSON.parse(answer.body);
-    const what = `${method} ${path} ${JSON.stringify(headers)}: ${answer.body}`;
-    t.true([400, 404].includes(answer.status), what);
-    t.regex(problem.detail, detail, what);
-    t.is(problem.outcome, 'rejected', what);
-    t.true(problem.hint.length > 10, what);
+    const response = await cluster.send(method, path, body, headers);
+    const problem = JSON.parse(response.body);
+    const label = `${method} ${path} ${JSON.stringify(headers)}: ${response.body}`;
+    t.true([400, 404].includes(response.status), label);
+    t.regex(problem.detail, detail, label);
+    t.is(problem.outcome, 'rejected', label);
+    t.true(problem.hint.length > 10, label);
     // Zod's default messages must not reach the client.
-    t.notRegex(answer.body, /Invalid input|Unrecognized|received|undefined|NaN,/, what);
+    t.notRegex(response.body, /Invalid input|Unrecognized|received|undefined|NaN,/, label);
   }
   t.true(parameters.length >= 60, `${parameters.length} cases`);
   t.deepEqual(JSON.parse((await cluster.send('GET', '/v1/kv')).body).keys, []);
@@ -317,25 +317,25 @@ test.serial(
   "an invalid body is rejected with a specific message instead of zod's default",
   async t => {
     for (const [method, path, body, detail] of bodies) {
-      const answer = await cluster.send(method, path, JSON.stringify(body));
-      const problem = JSON.parse(answer.body);
-      const what = `${method} ${path} ${JSON.stringify(body)}: ${answer.body}`;
-      t.true([400, 422].includes(answer.status), what);
-      t.regex(problem.detail, detail, what);
-      t.notRegex(answer.body, /Invalid input|Unrecognized|received|undefined/, what);
+      const response = await cluster.send(method, path, JSON.stringify(body));
+      const problem = JSON.parse(response.body);
+      const label = `${method} ${path} ${JSON.stringify(body)}: ${response.body}`;
+      t.true([400, 422].includes(response.status), label);
+      t.regex(problem.detail, detail, label);
+      t.notRegex(response.body, /Invalid input|Unrecognized|received|undefined/, label);
     }
     t.deepEqual(JSON.parse((await cluster.send('GET', '/v1/kv')).body).keys, []);
   },
 );
 
 test.serial('false, empty and negative parameter values are honoured', async t => {
-  const ask = async (path: string) => JSON.parse((await cluster.send('GET', path)).body);
+  const getJson = async (path: string) => JSON.parse((await cluster.send('GET', path)).body);
   await cluster.send('PUT', '/v1/kv/a', 'x');
-  const [whole] = (await ask('/v1/kv?keys_only=false')).keys;
-  t.is(whole.value, 'x');
-  const [bare] = (await ask('/v1/kv?keys_only=true')).keys;
-  t.is(bare.value, undefined);
-  t.is((await ask('/v1/kv?prefix=&cursor=&limit=5')).keys.length, 1);
+  const [withValue] = (await getJson('/v1/kv?keys_only=false')).keys;
+  t.is(withValue.value, 'x');
+  const [keyOnly] = (await getJson('/v1/kv?keys_only=true')).keys;
+  t.is(keyOnly.value, undefined);
+  t.is((await getJson('/v1/kv?prefix=&cursor=&limit=5')).keys.length, 1);
   t.is((await cluster.send('POST', '/v1/kv/n/incr?by=-3')).status, 200);
   t.is((await cluster.send('GET', '/v1/kv/n')).body, '-3');
   t.is((await cluster.send('GET', '/v1/kv/')).status, 404, 'an empty key does not list all keys');
@@ -358,7 +358,7 @@ test('nearestName tolerates two typos, and fewer in short names', t => {
     ['maxstalenessms', 'maxStalenessMs'],
     ['x'.repeat(10_000), undefined],
   ];
-  for (const [written, meant] of cases) t.is(nearestName(written, known), meant, written);
+  for (const [input, expected] of cases) t.is(nearestName(input, known), expected, input);
 });
 
 test('a 404 lists all endpoints, and a 405 lists the allowed methods', async t => {
@@ -366,30 +366,35 @@ test('a 404 lists all endpoints, and a 405 lists the allowed methods', async t =
   const { detail, hint } = JSON.parse(body);
   t.is(status, 404);
   t.is(detail, 'no endpoint matches /v1/leese; did you mean "/v1/leases"?');
-  const told = hint.replace(/^Endpoints: (.*)\.$/, '$1').split('; ') as string[];
-  const requests = told.flatMap(words => {
-    const [path = '', ...methods] = words.split(/,? /).reverse();
+  const endpoints = hint.replace(/^Endpoints: (.*)\.$/, '$1').split('; ') as string[];
+  const requests = endpoints.flatMap(endpoint => {
+    const [path = '', ...methods] = endpoint.split(/,? /).reverse();
     return methods.map(method => `${method} ${path}`);
   });
-  const known = routes.map(({ method, path }) => `${method.toUpperCase()} ${writtenPath(path)}`);
+  const known = routes.map(
+    ({ method, path }) => `${method.toUpperCase()} ${formatRoutePath(path)}`,
+  );
   t.deepEqual(requests.sort(), known.sort());
-  const answer = await cluster.send('PUT', '/v1/leases', '');
-  t.is(answer.status, 405);
-  t.regex(answer.body, /\/v1\/leases does not support PUT.*Use POST, HEAD, GET/);
+  const response = await cluster.send('PUT', '/v1/leases', '');
+  t.is(response.status, 405);
+  t.regex(response.body, /\/v1\/leases does not support PUT.*Use POST, HEAD, GET/);
 });
 
 test('an empty Idempotency-Key is rejected', async t => {
-  const answer = await fetch(`${cluster.url}/put_all`, {
+  const response = await fetch(`${cluster.url}/put_all`, {
     method: 'POST',
     headers: { 'content-type': 'application/json', 'idempotency-key': '' },
     body: '[{"a":1}]',
   });
-  t.is(answer.status, 400);
-  t.regex(await answer.text(), /the header Idempotency-Key is empty/);
+  t.is(response.status, 400);
+  t.regex(await response.text(), /the header Idempotency-Key is empty/);
 });
 
 test('a watch from a future revision ends with an error event', async t => {
-  const answer = await fetch(`${cluster.url}/v1/watch?from=99999999`);
-  t.is(answer.status, 200);
-  t.regex(await answer.text(), /event:end\ndata:\{"code":"future","detail":"revision 99999998 is/);
+  const response = await fetch(`${cluster.url}/v1/watch?from=99999999`);
+  t.is(response.status, 200);
+  t.regex(
+    await response.text(),
+    /event:end\ndata:\{"code":"future","detail":"revision 99999998 is/,
+  );
 });

@@ -1,16 +1,16 @@
 import { isDeepStrictEqual } from 'node:util';
-import { type KeyChange, keyWords } from '../../src/api/watch-events.ts';
-import { type ByteString, utf8BytesOf } from '../../src/common/codec/byte-string.ts';
-import { contentType, servedType } from '../../src/gateway/http/request/content-type.ts';
-import { idempotencyOf } from '../../src/gateway/http/request/idempotency.ts';
-import { cursorOf, cursorText } from '../../src/gateway/kv/key-cursor.ts';
-import { problemOfBounds } from '../../src/gateway/kv/key-range.ts';
+import { createKeySerializer, type KeyChange } from '../../src/api/watch-events.ts';
+import { type ByteString, encodeUtf8 } from '../../src/common/codec/byte-string.ts';
+import { contentType, toSafeContentType } from '../../src/gateway/http/request/content-type.ts';
+import { readIdempotency } from '../../src/gateway/http/request/idempotency.ts';
+import { formatCursor, parseCursor } from '../../src/gateway/kv/key-cursor.ts';
+import { validateBounds } from '../../src/gateway/kv/key-range.ts';
 import { keyMaxBytes } from '../../src/machines/kv/item.ts';
 import { lockKey } from '../../src/machines/kv/reserved.ts';
 
 /* Checks shared by the unit tests and the mutants. Each returns its first failure, if any. */
 
-type Asked = {
+type TestRequest = {
   readonly method: string;
   readonly path: string;
   readonly querystring: string;
@@ -18,71 +18,72 @@ type Asked = {
   readonly body: string;
 };
 
-const asked: Asked = {
+const baseRequest: TestRequest = {
   ...{ method: 'PUT', path: '/v1/kv/a', querystring: 'ttl=1', body: 'x' },
   headers: { 'if-match': '"1"', 'content-type': 'text/plain', 'x-deadline-ms': '5' },
 };
-const withHeader = (name: string, value: string): Asked => ({
-  ...asked,
-  headers: { ...asked.headers, [name]: value },
+const withHeader = (name: string, value: string): TestRequest => ({
+  ...baseRequest,
+  headers: { ...baseRequest.headers, [name]: value },
 });
-const others: readonly Asked[] = [
-  { ...asked, method: 'POST' },
-  { ...asked, path: '/v1/kv/b' },
-  { ...asked, querystring: 'ttl=2' },
-  { ...asked, querystring: '' },
-  { ...asked, body: 'y' },
-  { ...asked, body: '' },
+const variants: readonly TestRequest[] = [
+  { ...baseRequest, method: 'POST' },
+  { ...baseRequest, path: '/v1/kv/b' },
+  { ...baseRequest, querystring: 'ttl=2' },
+  { ...baseRequest, querystring: '' },
+  { ...baseRequest, body: 'y' },
+  { ...baseRequest, body: '' },
   withHeader('if-match', '"2"'),
   withHeader('content-type', 'text/x'),
 ];
 
 /** Computes the fingerprint of a request, using a minimal fake context. */
-function fingerprintOf({ headers, body, ...request }: Asked, key = 'k'): string | undefined {
+function getFingerprint({ headers, body, ...request }: TestRequest, key = 'k'): string | undefined {
   const all: Readonly<Record<string, string>> = { ...headers, 'idempotency-key': key };
   const get = (name: string): string => all[name.toLowerCase()] ?? '';
   const ctx = { ...request, get, req: { headers: all }, headers: all };
-  return idempotencyOf(ctx as never, ['If-Match'], Buffer.from(body))?.fingerprint;
+  return readIdempotency(ctx as never, ['If-Match'], Buffer.from(body))?.fingerprint;
 }
 
 /** Checks that the fingerprint covers everything that affects a write, but not the deadline. */
 export function checkFingerprints(): string | undefined {
-  const own = fingerprintOf(asked);
-  if (own === undefined) return 'a request with a key has no fingerprint';
-  const taken = others.find(other => fingerprintOf(other) === own);
-  if (taken !== undefined) return `fingerprint collision: ${JSON.stringify(taken)}`;
-  const isSame = fingerprintOf(withHeader('x-deadline-ms', '9')) === own;
+  const original = getFingerprint(baseRequest);
+  if (original === undefined) return 'a request with a key has no fingerprint';
+  const offender = variants.find(other => getFingerprint(other) === original);
+  if (offender !== undefined) return `fingerprint collision: ${JSON.stringify(offender)}`;
+  const isSame = getFingerprint(withHeader('x-deadline-ms', '9')) === original;
   return isSame ? undefined : 'the deadline changed the fingerprint';
 }
 
 /** Checks that valid cursors round-trip and invalid ones are rejected. */
 export function checkCursors(): string | undefined {
-  for (const start of ['a', 'ü\u0000\u00ff'].map(text => utf8BytesOf(text))) {
+  for (const start of ['a', 'ü\u0000\u00ff'].map(text => encodeUtf8(text))) {
     const cursor = { revision: 7, start };
-    if (!isDeepStrictEqual(cursorOf(cursorText(cursor)), cursor))
+    if (!isDeepStrictEqual(parseCursor(formatCursor(cursor)), cursor))
       return `cursor did not round-trip: ${start}`;
   }
-  const strange = [
+  const invalid = [
     { revision: 0, start: 'a' as ByteString },
     { revision: 1.5, start: 'a' as ByteString },
     { revision: 1, start: '\u0100' as ByteString },
     { revision: 1, start: '' as ByteString },
     { revision: 1, start: lockKey('l') },
     { revision: 1, start: 'k'.repeat(keyMaxBytes + 1) as ByteString },
-  ].map(cursorText);
-  const taken = [...strange, 'x', 'W10'].find(text => cursorOf(text) !== undefined);
-  return taken === undefined ? undefined : `accepted an invalid cursor: ${taken}`;
+  ].map(formatCursor);
+  const offender = [...invalid, 'x', 'W10'].find(text => parseCursor(text) !== undefined);
+  return offender === undefined ? undefined : `accepted an invalid cursor: ${offender}`;
 }
 
-const strangeTypes = ['', 'a\r\nX-Evil: 1', '\u8a9e', 'x'.repeat(257)];
+const invalidTypes = ['', 'a\r\nX-Evil: 1', '\u8a9e', 'x'.repeat(257)];
 
 /** Checks that only content types that are valid in a header are accepted and served. */
 export function checkTypes(): string | undefined {
-  const taken = strangeTypes.find(type => contentType.safeParse(type).success);
-  if (taken !== undefined) return `accepted an invalid content type: ${JSON.stringify(taken)}`;
-  const served = strangeTypes.find(type => servedType(type) === type);
+  const offender = invalidTypes.find(type => contentType.safeParse(type).success);
+  if (offender !== undefined)
+    return `accepted an invalid content type: ${JSON.stringify(offender)}`;
+  const served = invalidTypes.find(type => toSafeContentType(type) === type);
   if (served !== undefined) return `served an invalid content type: ${JSON.stringify(served)}`;
-  return servedType('text/plain; a="\u00fc"') === 'text/plain; a="\u00fc"'
+  return toSafeContentType('text/plain; a="\u00fc"') === 'text/plain; a="\u00fc"'
     ? undefined
     : 'a valid content type was not served unchanged';
 }
@@ -90,13 +91,13 @@ export function checkTypes(): string | undefined {
 /** Checks that an empty range is rejected and an unbounded one is accepted. */
 export function checkBounds(): string | undefined {
   const isRefused = (start: string, end: string): boolean =>
-    problemOfBounds({ start: start as ByteString, end: end as ByteString }) !== undefined;
+    validateBounds({ start: start as ByteString, end: end as ByteString }) !== undefined;
   if (!isRefused('b', 'a') || !isRefused('a', 'a')) return 'accepted an empty range';
   return isRefused('a', 'b') || isRefused('b', '') ? 'rejected a valid range' : undefined;
 }
 
 const item = {
-  ...{ key: utf8BytesOf('k'), value: utf8BytesOf('v'), type: 'text/plain', version: 1 },
+  ...{ key: encodeUtf8('k'), value: encodeUtf8('v'), type: 'text/plain', version: 1 },
   ...{ createRevision: 1, modRevision: 1, bytes: 1, lease: undefined, ttlMs: undefined },
   token: undefined,
 };
@@ -107,12 +108,12 @@ export function checkPrevious(): string | undefined {
     [item, undefined].map(after => ({ key: item.key, revision: 2, item: after, previous })),
   );
   for (const change of changes) {
-    const [, unasked] = keyWords({ withPrevious: false })(change);
-    if ('prev' in unasked) return 'the event includes prev although it was not requested';
-    const [, told] = keyWords({ withPrevious: true })(change);
-    const { prev } = told as { readonly prev?: { readonly value?: string } | null };
-    const isRight = change.previous === undefined ? prev === null : prev?.value === 'v';
-    if (!isRight) return `the event has the wrong prev: ${JSON.stringify(prev)}`;
+    const [, withoutPrev] = createKeySerializer({ withPrevious: false })(change);
+    if ('prev' in withoutPrev) return 'the event includes prev although it was not requested';
+    const [, withPrev] = createKeySerializer({ withPrevious: true })(change);
+    const { prev } = withPrev as { readonly prev?: { readonly value?: string } | null };
+    const isCorrect = change.previous === undefined ? prev === null : prev?.value === 'v';
+    if (!isCorrect) return `the event has the wrong prev: ${JSON.stringify(prev)}`;
   }
   return undefined;
 }

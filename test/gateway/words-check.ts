@@ -1,12 +1,17 @@
-import { type KeyChange, keyWords, messageOf, newsIn } from '../../src/api/watch-events.ts';
-import { utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import {
+  createKeySerializer,
+  encodeChanges,
+  type KeyChange,
+  sliceEventsAfter,
+} from '../../src/api/watch-events.ts';
+import { encodeUtf8 } from '../../src/common/codec/byte-string.ts';
 
 const through = 9;
 /** Includes revisions with several changes, and gaps for revisions that match nothing. */
 const revisions = [2, 2, 3, 5, 5, 5, 9];
 const changes = revisions.map(
-  (revision, place): KeyChange => ({
-    key: utf8BytesOf(`k${place}`),
+  (revision, index): KeyChange => ({
+    key: encodeUtf8(`k${index}`),
     revision,
     item: undefined,
     previous: undefined,
@@ -17,18 +22,25 @@ const changes = revisions.map(
  * Checks that resuming partway through a message delivers exactly the remaining events, and that no
  * event ID covers an undelivered change.
  */
-export function checkWords(): string | undefined {
-  const message = messageOf(changes, { before: 1, through }, keyWords({ withPrevious: false }));
+export function checkWatchEvents(): string | undefined {
+  const message = encodeChanges(
+    changes,
+    { before: 1, through },
+    createKeySerializer({ withPrevious: false }),
+  );
   for (let seen = 0; seen <= through + 1; seen += 1) {
     const events = [
-      ...newsIn(message, seen)
+      ...sliceEventsAfter(message, seen)
         .toString()
         .matchAll(/id:(\d+)\nevent:delete\ndata:.*"revision":(\d+)\}/g),
     ].map(([, id, revision]) => ({ id: Number(id), revision: Number(revision) }));
-    const told = events.map(({ revision }) => revision);
+    const received = events.map(({ revision }) => revision);
     const expected = revisions.filter(revision => revision > seen);
-    if (told.join() !== expected.join()) return `after revision ${seen}: received ${told.join()}`;
-    const early = events.find(({ id }, at) => told.slice(at + 1).some(later => later <= id));
+    if (received.join() !== expected.join())
+      return `after revision ${seen}: received ${received.join()}`;
+    const early = events.find(({ id }, index) =>
+      received.slice(index + 1).some(later => later <= id),
+    );
     if (early !== undefined) return `ID ${early.id} was sent before its revision was complete`;
     if (seen < through && events.at(-1)?.id !== through)
       return 'the last event ID is not the last revision';

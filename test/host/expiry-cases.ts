@@ -1,16 +1,16 @@
 import assert from 'node:assert/strict';
-import { utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import { encodeUtf8 } from '../../src/common/codec/byte-string.ts';
 import type { Entry, MonotonicMs, WallMs } from '../../src/consensus/state/types.ts';
 import { Host } from '../../src/host/core/host.ts';
 import type { HostContext } from '../../src/host/core/host-context.ts';
-import { Requests } from '../../src/host/core/pending-requests.ts';
-import { Expiry } from '../../src/host/expiry.ts';
-import { usualBytesMax } from '../../src/machines/jobs/state.ts';
+import { PendingRequests } from '../../src/host/core/pending-requests.ts';
+import { ExpiryTicker } from '../../src/host/expiry.ts';
+import { defaultBytesMax } from '../../src/machines/jobs/state.ts';
 import {
+  defaultHistoryLimits,
   type KeysState,
   keysSlot,
   oldestRevision,
-  usualLimits,
 } from '../../src/machines/kv/state.ts';
 import { type Command, decodeCommand, encodeCommand } from '../../src/machines/runtime/command.ts';
 import {
@@ -28,9 +28,9 @@ class Leader {
   readonly state: ReplicatedState;
   readonly ticks: Command[] = [];
   timersSet = 0;
-  readonly expiry: Expiry;
+  readonly expiry: ExpiryTicker;
   readonly #host: Host;
-  readonly #requests: Requests;
+  readonly #requests: PendingRequests;
   #nowMs = 1000;
   #timers: { readonly atMs: number; readonly run: () => void }[] = [];
   #waiting: Entry[] = [];
@@ -52,10 +52,10 @@ class Leader {
         this.timersSet += 1;
         this.#timers.push(timer);
         return () => {
-          this.#timers = this.#timers.filter(one => one !== timer);
+          this.#timers = this.#timers.filter(other => other !== timer);
         };
       },
-      turnOfTheOthers: () => Promise.resolve(),
+      yieldToEventLoop: () => Promise.resolve(),
       slice: () => () => false,
     };
     // Disable the host's timers, so that only expiry timers are counted.
@@ -63,13 +63,13 @@ class Leader {
       clock,
       timers: { ...timers, after: () => () => undefined },
     });
-    this.#requests = new Requests(this.#host, timers);
+    this.#requests = new PendingRequests(this.#host, timers);
     const context = { host: this.#host, requests: this.#requests, timers };
     const applyLoop = { state: this.state };
-    this.expiry = new Expiry({ ...context, applyLoop } as unknown as HostContext, {
+    this.expiry = new ExpiryTicker({ ...context, applyLoop } as unknown as HostContext, {
       idempotencyMaxBytes,
-      history: { ...usualLimits, ageMs },
-      jobsMaxBytes: usualBytesMax,
+      history: { ...defaultHistoryLimits, ageMs },
+      jobsMaxBytes: defaultBytesMax,
     });
     this.#host.start(effects => {
       for (const effect of effects) {
@@ -105,7 +105,7 @@ class Leader {
     this.#requests.advanced(this.state.appliedIndex);
   }
 
-  pass(durationMs: number): void {
+  advanceTime(durationMs: number): void {
     this.#nowMs += durationMs;
     const due = this.#timers.filter(({ atMs }) => atMs <= this.#nowMs);
     this.#timers = this.#timers.filter(({ atMs }) => atMs > this.#nowMs);
@@ -116,15 +116,15 @@ class Leader {
 let sequence = 0;
 const set = (session: number, name: string): Command => {
   sequence += 1;
-  const key = utf8BytesOf(name);
-  const hold = { ttlMs: undefined, lease: undefined, wantsPrevious: false };
-  const put = { op: 'keys.put', key, value: key, type: 'text/plain', ...hold } as const;
+  const key = encodeUtf8(name);
+  const putOptions = { ttlMs: undefined, lease: undefined, wantsPrevious: false };
+  const put = { op: 'keys.put', key, value: key, type: 'text/plain', ...putOptions } as const;
   const transaction = { compare: [], success: [put], failure: [] };
   const items = [{ sequence, idempotency: undefined, transaction }];
   return { type: 'transact', session, ackedBelow: sequence, items };
 };
 
-function open(leader: Leader): number {
+function openSession(leader: Leader): number {
   leader.propose({ type: 'openSession', nonce: 'n' });
   leader.commit();
   const session = leader.state.appliedIndex;
@@ -136,7 +136,7 @@ function open(leader: Leader): number {
 export const expiryCases: readonly Case[] = [
   {
     title: 'the leader caps history and idempotency records at their shares of the memory quota',
-    play: () => {
+    run: () => {
       const leader = new Leader();
       leader.propose({ type: 'setQuota', quotaBytes: 8000 });
       for (let round = 0; round < 3; round += 1) leader.commit();
@@ -147,31 +147,31 @@ export const expiryCases: readonly Case[] = [
   },
   {
     title: 'the leader sets no timer and proposes no tick when nothing can expire',
-    play: () => {
+    run: () => {
       const leader = new Leader();
-      const session = open(leader);
+      const session = openSession(leader);
       leader.propose(set(session, 'a'));
       leader.commit();
-      leader.pass(24 * 60 * 60 * 1000);
+      leader.advanceTime(24 * 60 * 60 * 1000);
       assert.equal(leader.timersSet, 0);
       assert.deepEqual(leader.ticks, []);
     },
   },
   {
     title: 'the leader keeps one timer for the next expiry and proposes a tick when it fires',
-    play: () => {
+    run: () => {
       const leader = new Leader({ ageMs: 4000 });
-      const session = open(leader);
+      const session = openSession(leader);
       assert.equal(leader.ticks.length, 1, 'one tick replicates the history limits');
-      for (let turn = 0; turn < 10; turn += 1) {
+      for (let round = 0; round < 10; round += 1) {
         leader.propose(set(session, 'd'));
         leader.commit();
       }
       assert.equal(leader.timersSet, 1, 'later deadlines do not reset the timer');
-      leader.pass(4999);
+      leader.advanceTime(4999);
       leader.commit();
       assert.equal(leader.ticks.length, 1);
-      leader.pass(1);
+      leader.advanceTime(1);
       leader.commit();
       assert.equal(leader.ticks.length, 2);
       assert.equal(leader.oldestRevision, 10);
@@ -181,12 +181,12 @@ export const expiryCases: readonly Case[] = [
   },
   {
     title: 'the leader proposes ticks one at a time until nothing is due',
-    play: () => {
+    run: () => {
       const leader = new Leader({ ageMs: 4000, duePerEntryMax: 40 });
-      const session = open(leader);
-      for (let turn = 0; turn < 100; turn += 1) leader.propose(set(session, 'd'));
+      const session = openSession(leader);
+      for (let round = 0; round < 100; round += 1) leader.propose(set(session, 'd'));
       leader.commit();
-      leader.pass(5000);
+      leader.advanceTime(5000);
       for (const oldest of [40, 80, 100]) {
         leader.commit();
         assert.equal(leader.oldestRevision, oldest);
@@ -198,7 +198,7 @@ export const expiryCases: readonly Case[] = [
   },
   {
     title: 'the leader replicates its configured idempotency size limit once',
-    play: () => {
+    run: () => {
       const idempotencyMaxBytes = 2 * 1024 * 1024;
       const leader = new Leader({ idempotencyMaxBytes });
       leader.commit();
@@ -210,9 +210,9 @@ export const expiryCases: readonly Case[] = [
   },
   {
     title: 'the expiry timer is cancelled when the leader steps down',
-    play: () => {
+    run: () => {
       const leader = new Leader({ ageMs: 1000 });
-      const session = open(leader);
+      const session = openSession(leader);
       leader.propose(set(session, 'a'));
       leader.commit();
       assert.equal(leader.timerCount, 1);

@@ -1,4 +1,4 @@
 import test from 'ava';
 import { expiryCases } from './expiry-cases.ts';
 
-for (const { title, play } of expiryCases) test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of expiryCases) test(title, t => t.notThrowsAsync(async () => run()));

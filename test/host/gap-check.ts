@@ -1,4 +1,4 @@
-import { gapBeforeLog, journalOf } from '../../src/host/core/journal-reader.ts';
+import { findJournalGap, getJournal } from '../../src/host/core/journal-reader.ts';
 import { journalSlot } from '../../src/machines/journal/machine.ts';
 import { createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
 
@@ -9,21 +9,21 @@ import { createReplicatedState } from '../../src/machines/runtime/replicated-sta
  */
 export function checkGap(): string | undefined {
   const state = createReplicatedState();
-  const { places } = journalOf(state);
-  const posted = { item: 0, isOfFailure: false };
-  places.add({ first: 1, index: 5, ...posted });
-  places.add({ first: 3, index: 9, ...posted });
+  const { places } = getJournal(state);
+  const location = { item: 0, isOfFailure: false };
+  places.add({ first: 1, index: 5, ...location });
+  places.add({ first: 3, index: 9, ...location });
   (state.states[journalSlot.name] as { lastSeq: number }).lastSeq = 4;
   const gapFrom = (firstIndex: number) =>
-    gapBeforeLog({ state, log: { firstIndex }, archive: { lastSeq: 0 } } as never);
-  const found = [5, 6, 9, 10].map(firstIndex => JSON.stringify(gapFrom(firstIndex)));
-  const right = [
+    findJournalGap({ state, log: { firstIndex }, archive: { lastSeq: 0 } } as never);
+  const actual = [5, 6, 9, 10].map(firstIndex => JSON.stringify(gapFrom(firstIndex)));
+  const expected = [
     undefined,
     { firstSeq: 1, lastSeq: 2, throughIndex: 8 },
     { firstSeq: 1, lastSeq: 2, throughIndex: 8 },
     { firstSeq: 1, lastSeq: 4, throughIndex: 9 },
   ].map(gap => JSON.stringify(gap));
-  return found.join() === right.join()
+  return actual.join() === expected.join()
     ? undefined
-    : `the gaps are ${found.join()}, expected ${right.join()}`;
+    : `the gaps are ${actual.join()}, expected ${expected.join()}`;
 }

@@ -1,4 +1,4 @@
-import { utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import { encodeUtf8 } from '../../src/common/codec/byte-string.ts';
 import type {
   Entry,
   LogIndex,
@@ -9,14 +9,14 @@ import type {
 import type { ArchivedBatch } from '../../src/formats/journal-batch.ts';
 import { Compactor } from '../../src/host/core/compactor.ts';
 import {
-  archivable,
-  batchesFrom,
-  gapBeforeLog,
+  findJournalGap,
+  getJournal,
   type JournalEntry,
   type JournalSources,
-  journalOf,
+  readBatches,
   readJournal,
-  UnreadableObjects,
+  readUnarchivedBatches,
+  UnreadableJournalError,
 } from '../../src/host/core/journal-reader.ts';
 import { type Command, encodeCommand } from '../../src/machines/runtime/command.ts';
 import type { Operation } from '../../src/machines/runtime/registry.ts';
@@ -26,7 +26,7 @@ import { Random } from '../../src/simulation/core/random.ts';
 import type { SeqRange } from '../../src/storage/archive/archive-manifest.ts';
 import { JournalArchive } from '../../src/storage/archive/journal-archive.ts';
 import { MemoryStore } from '../../src/storage/log/memory-store.ts';
-import { inOrder, openArchive } from '../storage/archive-damage.ts';
+import { openArchive, toAsync } from '../storage/archive-damage.ts';
 import { SimulatedDisk } from '../storage/simulated-disk.ts';
 
 /*
@@ -37,12 +37,12 @@ import { SimulatedDisk } from '../storage/simulated-disk.ts';
 
 const timers = {
   after: () => () => undefined,
-  turnOfTheOthers: () => Promise.resolve(),
+  yieldToEventLoop: () => Promise.resolve(),
   slice: () => () => true,
 };
 
 /** The log, state and journal archive of one server, on a simulated disk. */
-export class PostedObjects {
+export class JournalFixture {
   readonly disk = new SimulatedDisk();
   readonly log = new MemoryStore({ persisted: () => undefined, failed: () => undefined });
   state = createReplicatedState();
@@ -58,9 +58,9 @@ export class PostedObjects {
     this.#append({ type: 'openSession', nonce: 'n' });
   }
 
-  static async create(): Promise<PostedObjects> {
+  static async create(): Promise<JournalFixture> {
     const disk = new SimulatedDisk();
-    return new PostedObjects(await openArchive(disk), disk);
+    return new JournalFixture(await openArchive(disk), disk);
   }
 
   get sources(): JournalSources {
@@ -74,36 +74,36 @@ export class PostedObjects {
 
   post(count: number): void {
     this.#sequence += 1;
-    this.#append(this.#transact(this.#posting(count)));
+    this.#append(this.#transact(this.#createAppend(count)));
   }
 
   /** Appends one log entry with several transactions, each with zero or more batches. */
   postTogether(counts: readonly (readonly number[])[]): void {
     const items = counts.map(batches => {
       this.#sequence += 1;
-      const success = batches.flatMap(count => this.#posting(count));
+      const success = batches.flatMap(count => this.#createAppend(count));
       return this.#item(success);
     });
     this.#append({ type: 'transact', session: 1, ackedBelow: this.#sequence, items });
   }
 
-  #posting(count: number): Operation[] {
-    const objects = Array.from({ length: count }, (_, place) => `{"a":${this.#next + place}}`);
+  #createAppend(count: number): Operation[] {
+    const objects = Array.from({ length: count }, (_, offset) => `{"a":${this.#next + offset}}`);
     const first = this.#next;
     this.posted.push(...objects);
-    return [appendOf(objects, `batch ${first}`)];
+    return [toAppend(objects, `batch ${first}`)];
   }
 
   /** Appends a duplicate of the last request, which the session deduplicates. */
-  repeat(): void {
+  appendDuplicate(): void {
     if (this.#sequence > 0) {
-      this.#append(this.#transact([appendOf(['{"repeated":true}'], 'repeated')]));
+      this.#append(this.#transact([toAppend(['{"repeated":true}'], 'repeated')]));
     }
   }
 
   setKey(): void {
     this.#sequence += 1;
-    const range = { start: utf8BytesOf('k'), end: utf8BytesOf('l') };
+    const range = { start: encodeUtf8('k'), end: encodeUtf8('l') };
     this.#append(this.#transact([{ op: 'keys.delete', ...range, wantsPrevious: false }]));
   }
 
@@ -111,8 +111,8 @@ export class PostedObjects {
   async save(): Promise<void> {
     const index = this.state.appliedIndex;
     this.#snapshots.push({ records: [...captureState(this.state)], index });
-    await this.archive.add(archivable(this.sources, index), index);
-    journalOf(this.state).places.dropThrough(this.archive.throughIndex);
+    await this.archive.add(readUnarchivedBatches(this.sources, index), index);
+    getJournal(this.state).places.dropThrough(this.archive.throughIndex);
     const older = this.#snapshots.at(-2)?.index ?? 0;
     if (older >= this.log.firstIndex) this.log.compact(older);
   }
@@ -156,7 +156,7 @@ export class PostedObjects {
   }
 
   /** Returns a range of entries as one batch, as a peer would supply it. */
-  batchOf({ firstSeq, lastSeq }: SeqRange, index: number): ArchivedBatch {
+  toBatch({ firstSeq, lastSeq }: SeqRange, index: number): ArchivedBatch {
     const data = Buffer.from(`[${this.posted.slice(firstSeq - 1, lastSeq).join()}]`);
     return { index, term: 1, wallMs: 1, firstSeq, count: lastSeq - firstSeq + 1, data };
   }
@@ -183,30 +183,30 @@ export class PostedObjects {
   /**
    * Compares a page with the model and describes any mismatch. Corruption excuses a failed read.
    */
-  async judgePage(from: number, limit: number, isDamaged: boolean): Promise<string | undefined> {
-    const what = `page of ${limit} from ${from}`;
+  async checkPage(from: number, limit: number, isCorrupt: boolean): Promise<string | undefined> {
+    const label = `page of ${limit} from ${from}`;
     try {
       const entries = await this.page(from, limit);
       // Retention is disabled, so the journal always starts at 1.
-      const place = from - 1;
-      const expected = this.posted.slice(place, place + limit);
-      const found = entries.map(({ data }) => Buffer.from(data).toString());
-      const isRight =
-        JSON.stringify(found) === JSON.stringify(expected) &&
-        entries.every(({ seq }, offset) => seq === place + 1 + offset);
-      return isRight
+      const start = from - 1;
+      const expected = this.posted.slice(start, start + limit);
+      const actual = entries.map(({ data }) => Buffer.from(data).toString());
+      const matches =
+        JSON.stringify(actual) === JSON.stringify(expected) &&
+        entries.every(({ seq }, offset) => seq === start + 1 + offset);
+      return matches
         ? undefined
-        : `${what}: got ${found.slice(0, 3).join()}, expected ${expected[0]}`;
+        : `${label}: got ${actual.slice(0, 3).join()}, expected ${expected[0]}`;
     } catch (error) {
-      if (!(error instanceof UnreadableObjects)) throw error;
-      return isDamaged
+      if (!(error instanceof UnreadableJournalError)) throw error;
+      return isCorrupt
         ? undefined
-        : `${what}: the read failed although nothing is corrupt: ${error.message}`;
+        : `${label}: the read failed although nothing is corrupt: ${error.message}`;
     }
   }
 
   page(from: number, limit: number): Promise<readonly JournalEntry[]> {
-    const { lastSeq: throughSeq } = journalOf(this.state);
+    const { lastSeq: throughSeq } = getJournal(this.state);
     return readJournal(this.sources, { from, limit, throughSeq });
   }
 
@@ -238,135 +238,141 @@ export class PostedObjects {
   }
 }
 
-const appendOf = (objects: readonly string[], batchId: string): Operation => {
+const toAppend = (objects: readonly string[], batchId: string): Operation => {
   const data = Buffer.from(`[${objects.join()}]`);
   return { op: 'journal.append', batchId, count: objects.length, data };
 };
 
 /** Reads the journal from `from` to its current end, calling `betweenBatches` after each batch. */
 export async function readDuring(
-  server: PostedObjects,
+  server: JournalFixture,
   from: number,
-  meanwhile: () => Promise<void>,
+  betweenBatches: () => Promise<void>,
 ): Promise<readonly string[]> {
-  const found: string[] = [];
-  for await (const { data } of batchesFrom(server.sources, from)) {
-    found.push(...Buffer.from(data).toString().slice(1, -1).split(','));
-    await meanwhile();
+  const actual: string[] = [];
+  for await (const { data } of readBatches(server.sources, from)) {
+    actual.push(...Buffer.from(data).toString().slice(1, -1).split(','));
+    await betweenBatches();
   }
-  return found;
+  return actual;
 }
 
 /** Runs the scenario with seeds 1 to `seeds` and returns the first failure. */
-export async function checkJournalReading(lives: number): Promise<string | undefined> {
-  for (let life = 1; life <= lives; life += 1) {
-    const wrong = await live(new Random(life)).catch((error: Error) => error.message);
-    if (wrong !== undefined) return `seed ${life}: ${wrong}`;
+export async function checkJournalReading(seeds: number): Promise<string | undefined> {
+  for (let seed = 1; seed <= seeds; seed += 1) {
+    const failure = await runScenario(new Random(seed)).catch((error: Error) => error.message);
+    if (failure !== undefined) return `seed ${seed}: ${failure}`;
   }
   return undefined;
 }
 
-async function live(random: Random): Promise<string | undefined> {
-  const server = await PostedObjects.create();
+async function runScenario(random: Random): Promise<string | undefined> {
+  const server = await JournalFixture.create();
   // With a low append rate, the archive ends long before the log starts.
   const postRate = random.pick([0.1, 0.5, 0.9]);
   const step = async (): Promise<void> => {
     if (random.chance(0.05)) await server.save();
     else if (random.chance(0.02)) await server.restart();
-    else if (random.chance(0.3 * postRate)) server.postTogether(sharesOf(random));
+    else if (random.chance(0.3 * postRate)) server.postTogether(randomBatchSizes(random));
     else if (random.chance(postRate)) server.post(1 + random.below(4));
     else if (random.chance(0.5)) server.setKey();
-    else server.repeat();
+    else server.appendDuplicate();
   };
   for (let count = 0; count < 150; count += 1) {
     await step();
     if (!random.chance(0.1)) continue;
-    const wrong = await server.judgePage(...pageOf(random, server), false);
-    if (wrong !== undefined) return wrong;
+    const failure = await server.checkPage(...randomPage(random, server), false);
+    if (failure !== undefined) return failure;
   }
   return (
-    (await readWhileCut(random, server)) ??
-    (await dropDamaged(random, server)) ??
-    (await fillHole(random, server)) ??
-    damage(random, server)
+    (await readDuringCompaction(random, server)) ??
+    (await dropCorruptSegment(random, server)) ??
+    (await fillGap(random, server)) ??
+    corruptArchive(random, server)
   );
 }
 
 /** Reads the newest entries from the log while they are being archived and compacted. */
-async function readWhileCut(random: Random, server: PostedObjects): Promise<string | undefined> {
+async function readDuringCompaction(
+  random: Random,
+  server: JournalFixture,
+): Promise<string | undefined> {
   const from = server.posted.length + 1;
   for (let count = 0; count < 30; count += 1) {
     if (random.chance(0.5)) server.post(1 + random.below(3));
-    else server.repeat();
+    else server.appendDuplicate();
   }
   const expected = server.posted.slice(from - 1).join();
-  const meanwhile = async (): Promise<void> => {
+  const betweenBatches = async (): Promise<void> => {
     if (random.chance(0.1)) await server.save();
     else server.post(2);
   };
-  const found = (await readDuring(server, from, meanwhile)).join();
-  return found === expected ? undefined : `read ${found} during compaction, expected ${expected}`;
+  const actual = (await readDuring(server, from, betweenBatches)).join();
+  return actual === expected ? undefined : `read ${actual} during compaction, expected ${expected}`;
 }
 
 /** Checks that discarding a corrupt log segment loses no journal entries. */
-async function dropDamaged(random: Random, server: PostedObjects): Promise<string | undefined> {
+async function dropCorruptSegment(
+  random: Random,
+  server: JournalFixture,
+): Promise<string | undefined> {
   const { length } = server.posted;
   if (random.chance(0.5)) await server.save();
   server.post(1);
   const { firstIndex, lastIndex } = server.log;
   await server.dropLogBefore(firstIndex + 1 + random.below(lastIndex - firstIndex));
-  return server.judgePage(1, length + 1, false);
+  return server.checkPage(1, length + 1, false);
 }
 
 /** Checks that entries lost before archiving are detected and can be restored from a peer. */
-async function fillHole(random: Random, server: PostedObjects): Promise<string | undefined> {
+async function fillGap(random: Random, server: JournalFixture): Promise<string | undefined> {
   await server.loseUnarchived();
   for (let count = 0; count < 5; count += 1) {
-    const wrong = await server.judgePage(...pageOf(random, server), true);
-    if (wrong !== undefined) return wrong;
+    const failure = await server.checkPage(...randomPage(random, server), true);
+    if (failure !== undefined) return failure;
   }
-  const gap = gapBeforeLog(server.sources);
+  const gap = findJournalGap(server.sources);
   if (gap !== undefined) {
-    const batch = server.batchOf(gap, gap.throughIndex);
-    await server.archive.extend(gap, inOrder([batch]));
+    const batch = server.toBatch(gap, gap.throughIndex);
+    await server.archive.extend(gap, toAsync([batch]));
   }
-  if (gapBeforeLog(server.sources) !== undefined)
+  if (findJournalGap(server.sources) !== undefined)
     return 'the gap is still reported after it was filled';
   server.post(2);
   await server.save();
   const { length } = server.posted;
-  return server.judgePage(1, length, false);
+  return server.checkPage(1, length, false);
 }
 
-async function damage(random: Random, server: PostedObjects): Promise<string | undefined> {
+async function corruptArchive(random: Random, server: JournalFixture): Promise<string | undefined> {
   const files = server.archiveFiles;
   if (files.length < 2) return undefined;
   const [path = ''] = files.slice(random.below(files.length));
   let knowsArchive = true;
   if (random.chance(0.3)) {
-    for (const one of files) server.disk.remove(one);
+    for (const file of files) server.disk.remove(file);
     knowsArchive = random.chance(0.5);
   } else if (random.chance(0.5)) server.disk.remove(path);
   else {
     const content = server.disk.content(path);
-    const place = random.below(content.length);
-    content[place] = (content[place] ?? 0) ^ (1 << random.below(8));
+    const offset = random.below(content.length);
+    content[offset] = (content[offset] ?? 0) ^ (1 << random.below(8));
     server.disk.overwrite(path, content);
   }
   if (!knowsArchive || random.chance(0.5)) await server.restart(knowsArchive);
   for (let count = 0; count < 10; count += 1) {
-    const wrong = await server.judgePage(...pageOf(random, server), true);
-    if (wrong !== undefined) return wrong;
+    const failure = await server.checkPage(...randomPage(random, server), true);
+    if (failure !== undefined) return failure;
   }
   return undefined;
 }
 
-const sharesOf = (random: Random): number[][] =>
+const randomBatchSizes = (random: Random): number[][] =>
   Array.from({ length: 1 + random.below(3) }, () =>
     Array.from({ length: random.below(3) }, () => 1 + random.below(3)),
   );
 
-const pageOf = (random: Random, { posted }: PostedObjects): [from: number, limit: number] => [
+const randomPage = (random: Random, { posted }: JournalFixture): [from: number, limit: number] => [
   1 + random.below(posted.length + 3),
   1 + random.below(20),
 ];

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setImmediate as flushPromises } from 'node:timers/promises';
-import { LeaseKeeper } from '../../src/host/leases/lease-manager.ts';
-import { Queries } from '../../src/host/queries.ts';
+import { LeaseManager } from '../../src/host/leases/lease-manager.ts';
+import { QueryExecutor } from '../../src/host/queries.ts';
 import {
   checkpointLevel,
   keepAliveMarginMs,
@@ -14,7 +14,7 @@ import {
   createReplicatedState,
   replaceState,
 } from '../../src/machines/runtime/replicated-state.ts';
-import { raisedState } from '../../src/machines/runtime/restored-state.ts';
+import { createRestoredState } from '../../src/machines/runtime/restored-state.ts';
 import { captureState, StateBuilder } from '../../src/machines/runtime/snapshot-records.ts';
 import type { Case } from '../fixtures/cases.ts';
 
@@ -23,11 +23,11 @@ type Proposal = { payload: Uint8Array; wallMs: number; onApplied?: (isApplied: b
 /** Successive leaders of one log, on a manual clock. Proposals wait until `commit`. */
 export class FakeLeader {
   readonly state = createReplicatedState();
-  readonly keeper: LeaseKeeper;
+  readonly manager: LeaseManager;
   readonly traffic = { entries: 0, bytes: 0 };
   nowMs = 0;
   isOverloaded = false;
-  readonly #queries: Queries;
+  readonly #queries: QueryExecutor;
   readonly #pending: Proposal[] = [];
   readonly #timers = new Set<{ atMs: number; run: () => void }>();
   #term = 1;
@@ -66,9 +66,9 @@ export class FakeLeader {
     const host = { view, now: () => this.nowMs, checkClock: () => true };
     const context = { applyLoop: this, host, requests, timers: { after }, counters: {} };
     this.state.level = level;
-    this.keeper = new LeaseKeeper(context as never);
-    this.#queries = new Queries({ ...context, leases: this.keeper } as never);
-    this.keeper.start();
+    this.manager = new LeaseManager(context as never);
+    this.#queries = new QueryExecutor({ ...context, leases: this.manager } as never);
+    this.manager.start();
   }
 
   get leases(): LeasesState {
@@ -118,9 +118,9 @@ export class FakeLeader {
 
   /** Sends a keep-alive, and returns a function that reads its current outcome. */
   async keepAlive(leases = [1]): Promise<() => Promise<string>> {
-    const demand = { consistency: 'quorum', maxStalenessMs: 0, minIndex: 0 } as const;
+    const options = { consistency: 'quorum', maxStalenessMs: 0, minIndex: 0 } as const;
     const outcome = this.#queries
-      .ask('leases.keepAlive', { leases }, demand)
+      .run('leases.keepAlive', { leases }, options)
       .then(({ answer }) => (answer?.leases[0]?.ttlMs ? 'confirmed' : 'failed'));
     await flushPromises();
     return () => Promise.race([outcome, flushPromises('waiting')]);
@@ -138,7 +138,7 @@ const acquire = (ttlMs: number): Operation => ({
 export const leaseCheckpointCases: readonly Case[] = [
   {
     title: 'a lease ends on time although the leader changes more often than its TTL',
-    play: () => {
+    run: () => {
       const leader = withLease(8000).wait(2000).propose({ op: 'leases.grant', ttlMs: 6000 });
       leader.wait(1000).changeLeader().wait(3000).changeLeader();
       assert.equal(leader.wait(1999).leases.granted.size, 2);
@@ -150,7 +150,7 @@ export const leaseCheckpointCases: readonly Case[] = [
   },
   {
     title: 'a keep-alive after a checkpoint is confirmed only when the next leader will honour it',
-    play: async () => {
+    run: async () => {
       const leader = withLease(8000).wait(6000);
       const lost = await leader.keepAlive();
       assert.equal(await lost(), 'waiting');
@@ -159,23 +159,23 @@ export const leaseCheckpointCases: readonly Case[] = [
       const retried = await leader.keepAlive();
       leader.commit();
       assert.equal(await retried(), 'confirmed');
-      assert.equal(leader.changeLeader().keeper.remainingMs(1), 8000);
+      assert.equal(leader.changeLeader().manager.remainingMs(1), 8000);
     },
   },
   {
     title: 'a keep-alive waits for the log while the first command of a term is in flight',
-    play: async () => {
+    run: async () => {
       const leader = withLease(600_000);
       await leader.keepAlive();
       leader.commit().changeLeader();
       leader.nowMs += keepAliveMarginMs + 5000;
       await leader.keepAlive();
-      assert.equal(leader.commit().changeLeader().keeper.remainingMs(1), 600_000);
+      assert.equal(leader.commit().changeLeader().manager.remainingMs(1), 600_000);
     },
   },
   {
     title: 'regular keep-alives never wait for the log, and the lease ends after they stop',
-    play: async () => {
+    run: async () => {
       const leader = withLease(30_000);
       await leader.keepAlive();
       for (let count = 0; count < 40; count += 1) {
@@ -188,49 +188,49 @@ export const leaseCheckpointCases: readonly Case[] = [
   },
   {
     title: 'a renewal in flight does not undo a later keep-alive',
-    play: async () => {
+    run: async () => {
       const leader = new FakeLeader().propose(acquire(8000)).commit();
       const token = leader.state.token;
       await leader.keepAlive();
       leader.commit().propose({ op: 'keys.renew', lock: 'lock', token, ttlMs: 8000 });
       leader.nowMs += 3000;
       assert.equal(await (await leader.keepAlive())(), 'confirmed');
-      assert.equal(leader.propose().commit().changeLeader().keeper.remainingMs(1), 8000);
+      assert.equal(leader.propose().commit().changeLeader().manager.remainingMs(1), 8000);
       leader.propose({ op: 'keys.renew', lock: 'lock', token, ttlMs: 5000 }).wait(2000);
-      assert.equal(leader.changeLeader().keeper.remainingMs(1), 3000);
+      assert.equal(leader.changeLeader().manager.remainingMs(1), 3000);
     },
   },
   {
     title: 'checkpoints resume after the leader has rejected proposals',
-    play: async () => {
+    run: async () => {
       const leader = withLease(8000);
       leader.isOverloaded = true;
       assert.equal(await (await leader.wait(2000).keepAlive())(), 'failed');
       leader.isOverloaded = false;
-      assert.equal(leader.wait(3000).changeLeader().keeper.remainingMs(1), 3000);
+      assert.equal(leader.wait(3000).changeLeader().manager.remainingMs(1), 3000);
     },
   },
   {
     title: 'holders get time to renew after an election and after a stall',
-    play: () => {
+    run: () => {
       const elected = withLease(8000).wait(7900).propose().commit().changeLeader();
-      assert.equal(elected.keeper.remainingMs(1), 1000);
+      assert.equal(elected.manager.remainingMs(1), 1000);
       const stalled = withLease(8000);
       stalled.nowMs += 20_000;
-      assert.equal(stalled.propose().commit().keeper.remainingMs(1), 8000);
+      assert.equal(stalled.propose().commit().manager.remainingMs(1), 8000);
     },
   },
   {
     title: 'a lease has its full TTL after a restore',
-    play: () => {
+    run: () => {
       const leader = withLease(8000).wait(6000);
-      replaceState(leader.state, raisedState(leader.state, 1e12));
-      assert.equal(leader.changeLeader().keeper.remainingMs(1), 8000);
+      replaceState(leader.state, createRestoredState(leader.state, 1e12));
+      assert.equal(leader.changeLeader().manager.remainingMs(1), 8000);
     },
   },
   {
     title: 'below the checkpoint level, neither the log nor snapshots contain deadlines',
-    play: async () => {
+    run: async () => {
       const leader = withLease(8000, checkpointLevel - 1).wait(6000);
       assert.equal(await (await leader.keepAlive())(), 'confirmed');
       assert.equal(leader.traffic.entries, 0);

@@ -1,8 +1,8 @@
 import test from 'ava';
 import { FakeLeader, leaseCheckpointCases } from './lease-checkpoint-cases.ts';
 
-for (const { title, play } of leaseCheckpointCases) {
-  test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of leaseCheckpointCases) {
+  test(title, t => t.notThrowsAsync(async () => run()));
 }
 
 function withLeases(thousands: number): FakeLeader {

@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { createCounters } from '../../src/host/core/counters.ts';
 import type { HostContext } from '../../src/host/core/host-context.ts';
-import { ReadGate } from '../../src/host/core/read-barrier.ts';
+import { ReadBarrier } from '../../src/host/core/read-barrier.ts';
 import type { Case } from '../fixtures/cases.ts';
 
 const leaseMs = 500;
 
 /** Runs a lease read on a partitioned leader. Returns its consistency or the rejection reason. */
-function outcomeOfRead(takesMs: number): string | undefined {
+function runLeaseRead(durationMs: number): string | undefined {
   let nowMs = 0;
   let outcome: string | undefined;
   const view = {
@@ -18,17 +18,17 @@ function outcomeOfRead(takesMs: number): string | undefined {
     host: { view: () => view, now: () => nowMs, checkClock: () => true },
     requests: {
       whenApplied: (_index: number, _applied: number, run: (is: boolean) => void) => run(true),
-      confirmLeadership: (tell: (answer: object) => void) => tell({ type: 'refused' }),
+      confirmLeadership: (callback: (answer: object) => void) => callback({ type: 'refused' }),
     },
     counters: createCounters(),
     applyLoop: { state: { appliedIndex: 1 } },
   };
   const read = (): void => {
-    nowMs += takesMs;
+    nowMs += durationMs;
   };
-  const gate = new ReadGate(context as unknown as HostContext);
-  gate.read({ consistency: 'lease', maxStalenessMs: 0 }, read, answer => {
-    outcome = 'refused' in answer ? answer.refused.reason : answer.warrant.consistency;
+  const barrier = new ReadBarrier(context as unknown as HostContext);
+  barrier.read({ consistency: 'lease', maxStalenessMs: 0 }, read, answer => {
+    outcome = 'refused' in answer ? answer.refused.reason : answer.guarantee.consistency;
   });
   return outcome;
 }
@@ -37,9 +37,9 @@ function outcomeOfRead(takesMs: number): string | undefined {
 export const leaseReadCases: readonly Case[] = [
   {
     title: 'a read that outlasts its lease is answered only if a quorum confirms the leader',
-    play: () => {
-      assert.equal(outcomeOfRead(leaseMs - 1), 'lease');
-      assert.equal(outcomeOfRead(leaseMs), 'notLeader');
+    run: () => {
+      assert.equal(runLeaseRead(leaseMs - 1), 'lease');
+      assert.equal(runLeaseRead(leaseMs), 'notLeader');
     },
   },
 ];

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict';
-import { notAdmitted } from '../../src/host/core/admission.ts';
-import { LevelRaiser } from '../../src/host/core/feature-level.ts';
+import { checkAdmission } from '../../src/host/core/admission.ts';
+import { FeatureLevelManager } from '../../src/host/core/feature-level.ts';
 import { type Command, decodeCommand } from '../../src/machines/runtime/command.ts';
 import type { Operation } from '../../src/machines/runtime/registry.ts';
 import { createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
 import type { Case } from '../fixtures/cases.ts';
-import { alone, only } from '../fixtures/commands.ts';
+import { transactCommand, txn } from '../fixtures/commands.ts';
 
 /** Creates a fake leader that supports level 3 in a cluster at level 1, and records its raises. */
-function leader(levels: Readonly<Record<string, number>>) {
+function createLeader(levels: Readonly<Record<string, number>>) {
   const state = createReplicatedState();
   const world = { role: 'leader', levels, isBusy: false, commit: { term: 2, index: 0 } };
   const raises: number[] = [];
@@ -36,12 +36,12 @@ function leader(levels: Readonly<Record<string, number>>) {
         advance = run;
         return () => undefined;
       },
-      propose: ([payload]: Uint8Array[], tell: (answer: object) => void) => {
+      propose: ([payload]: Uint8Array[], callback: (answer: object) => void) => {
         const command: Command | undefined = payload && decodeCommand(payload);
         if (command?.type === 'raiseLevel' && !world.isBusy) raises.push(command.level);
-        tell({ type: world.isBusy ? 'overloaded' : 'appended', position: {} });
+        callback({ type: world.isBusy ? 'overloaded' : 'appended', position: {} });
       },
-      appliedAt: (_: unknown, tell: () => void) => applied.push(tell),
+      appliedAt: (_: unknown, callback: () => void) => applied.push(callback),
     },
     timers: {
       after: (_: number, run: () => void) => {
@@ -50,15 +50,15 @@ function leader(levels: Readonly<Record<string, number>>) {
       },
     },
   };
-  const raiser = new LevelRaiser(context as never);
-  raiser.start();
+  const manager = new FeatureLevelManager(context as never);
+  manager.start();
   return {
     ...{ context, state, world, raises },
     advance: () => advance(),
     /** Commits and applies the proposed raises. */
     apply(): void {
       state.level = Math.max(state.level, ...raises);
-      for (const tell of applied.splice(0)) tell();
+      for (const callback of applied.splice(0)) callback();
       advance();
     },
     wait(): void {
@@ -74,11 +74,11 @@ const put: Operation = {
   ...{ ttlMs: undefined, lease: undefined, wantsPrevious: false },
 };
 
-export const levelCases: readonly Case[] = [
+export const featureLevelCases: readonly Case[] = [
   {
     title: 'the feature level is raised to the highest level that all members support',
-    play: () => {
-      const { advance, apply, wait, world, raises } = leader({ n0: 3, n1: 2, n2: 1 });
+    run: () => {
+      const { advance, apply, wait, world, raises } = createLeader({ n0: 3, n1: 2, n2: 1 });
       advance();
       assert.deepEqual(raises, []);
       world.levels = { n0: 3, n1: 2, n2: 2 };
@@ -95,8 +95,8 @@ export const levelCases: readonly Case[] = [
   {
     title:
       'a new cluster raises its feature level without waiting for members that have not reported',
-    play: () => {
-      const { advance, apply, state, world, raises } = leader({ n0: 3, n1: 2, n2: 0 });
+    run: () => {
+      const { advance, apply, state, world, raises } = createLeader({ n0: 3, n1: 2, n2: 0 });
       advance();
       assert.deepEqual(raises, [2]);
       apply();
@@ -108,8 +108,8 @@ export const levelCases: readonly Case[] = [
   },
   {
     title: 'a leader that is still replaying its log does not treat the cluster as new',
-    play: () => {
-      const { advance, state, world, raises } = leader({ n0: 3, n1: 3, n2: 0 });
+    run: () => {
+      const { advance, state, world, raises } = createLeader({ n0: 3, n1: 3, n2: 0 });
       state.appliedIndex = 1;
       world.commit = { term: 1, index: 1 };
       advance();
@@ -120,8 +120,8 @@ export const levelCases: readonly Case[] = [
   },
   {
     title: 'a feature level raise is not proposed again while it is in flight',
-    play: () => {
-      const { advance, apply, raises } = leader({ n0: 3, n1: 2, n2: 2 });
+    run: () => {
+      const { advance, apply, raises } = createLeader({ n0: 3, n1: 2, n2: 2 });
       advance();
       advance();
       assert.deepEqual(raises, [2]);
@@ -131,8 +131,8 @@ export const levelCases: readonly Case[] = [
   },
   {
     title: 'a rejected feature level raise is retried',
-    play: () => {
-      const { advance, wait, world, raises } = leader({ n0: 3, n1: 2, n2: 2 });
+    run: () => {
+      const { advance, wait, world, raises } = createLeader({ n0: 3, n1: 2, n2: 2 });
       world.isBusy = true;
       advance();
       world.isBusy = false;
@@ -142,8 +142,8 @@ export const levelCases: readonly Case[] = [
   },
   {
     title: 'a follower does not raise the feature level',
-    play: () => {
-      const { advance, wait, world, raises } = leader({ n0: 3, n1: 3, n2: 3 });
+    run: () => {
+      const { advance, wait, world, raises } = createLeader({ n0: 3, n1: 3, n2: 3 });
       world.role = 'follower';
       advance();
       wait();
@@ -152,17 +152,17 @@ export const levelCases: readonly Case[] = [
   },
   {
     title: 'commands above the feature level are rejected, naming the outdated members',
-    play: () => {
-      const { context, state } = leader({ n0: 3, n1: 3, n2: 0 });
+    run: () => {
+      const { context, state } = createLeader({ n0: 3, n1: 3, n2: 0 });
       state.level = 0;
-      const commands = [only(), only(put), only()].map((transaction, sequence) =>
-        alone({ session: 1, sequence }, transaction),
+      const commands = [txn(), txn(put), txn()].map((transaction, sequence) =>
+        transactCommand({ session: 1, sequence }, transaction),
       );
-      const refused = notAdmitted(context as never, commands as never);
-      assert.deepEqual(refused?.places, [1]);
-      assert.match(refused?.detail ?? '', /n2$/);
+      const rejection = checkAdmission(context as never, commands as never);
+      assert.deepEqual(rejection?.indexes, [1]);
+      assert.match(rejection?.detail ?? '', /n2$/);
       state.level = 1;
-      assert.equal(notAdmitted(context as never, commands as never), undefined);
+      assert.equal(checkAdmission(context as never, commands as never), undefined);
     },
   },
 ];

@@ -1,4 +1,5 @@
 import test from 'ava';
-import { levelCases } from './level-cases.ts';
+import { featureLevelCases } from './level-cases.ts';
 
-for (const { title, play } of levelCases) test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of featureLevelCases)
+  test(title, t => t.notThrowsAsync(async () => run()));

@@ -1,12 +1,12 @@
 import test from 'ava';
-import { Queries } from '../../src/host/queries.ts';
+import { QueryExecutor } from '../../src/host/queries.ts';
 import { encodeCommand } from '../../src/machines/runtime/command.ts';
 import {
   applyEntry,
   createReplicatedState,
   type ReplicatedState,
 } from '../../src/machines/runtime/replicated-state.ts';
-import { alone, only } from '../fixtures/commands.ts';
+import { transactCommand, txn } from '../fixtures/commands.ts';
 
 const byQuorum = { consistency: 'quorum', maxStalenessMs: 0, minIndex: 0 } as const;
 
@@ -15,10 +15,10 @@ function withLease(): ReplicatedState {
   const state = createReplicatedState();
   const commands = [
     { type: 'openSession', nonce: 'n' } as const,
-    alone({ session: 1, sequence: 1 }, only({ op: 'leases.grant', ttlMs: 500 })),
+    transactCommand({ session: 1, sequence: 1 }, txn({ op: 'leases.grant', ttlMs: 500 })),
   ];
-  commands.forEach((command, place) => {
-    const at = { term: 1, index: place + 1, wallMs: 1000, kind: 'command' } as const;
+  commands.forEach((command, offset) => {
+    const at = { term: 1, index: offset + 1, wallMs: 1000, kind: 'command' } as const;
     applyEntry(state, { ...at, payload: encodeCommand(command) });
   });
   return state;
@@ -39,19 +39,20 @@ async function keepAlive({
     host: { now: () => 1000, checkClock: () => true, view: () => ({ leader: undefined }) },
     counters: { quorumReads: 0, refusedReads: 0 },
     requests: {
-      confirmLeadership: (tell: (answer: object) => void) => tell({ type: 'readable', index: 0 }),
-      whenApplied: (index: number, _: number, tell: (isApplied: boolean) => void) =>
-        tell(index === 0 || isApplied),
+      confirmLeadership: (callback: (answer: object) => void) =>
+        callback({ type: 'readable', index: 0 }),
+      whenApplied: (index: number, _: number, callback: (isApplied: boolean) => void) =>
+        callback(index === 0 || isApplied),
     },
   };
-  const keeper = {
+  const manager = {
     keepAlive: () => [{ lease: 1, ttlMs: 0 }],
     replicate: () => undefined,
-    endingAt: () => endsAt,
-    isOver: () => (state.states['leases'] as { granted: { size: number } }).granted.size === 0,
+    expiryIndex: () => endsAt,
+    hasEnded: () => (state.states['leases'] as { granted: { size: number } }).granted.size === 0,
   };
-  const queries = new Queries({ ...context, leases: keeper } as never);
-  const reply = await queries.ask('leases.keepAlive', { leases: [1] }, byQuorum);
+  const queries = new QueryExecutor({ ...context, leases: manager } as never);
+  const reply = await queries.run('leases.keepAlive', { leases: [1] }, byQuorum);
   return 'refused' in reply ? reply.refused.reason : reply.answer;
 }
 

@@ -7,10 +7,10 @@ const bound = fc.string({ maxLength: 3 });
 
 /** Checks PersistentMap's range counts and range iteration against a linear scan. */
 export function checkCounts(numRuns: number): string | undefined {
-  const property = fc.property(names, names, bound, bound, (first, gone, start, end) => {
+  const property = fc.property(names, names, bound, bound, (added, removed, start, end) => {
     let map = PersistentMap.empty<object>();
-    for (const [number, name] of first.entries()) map = map.with(name, { number });
-    for (const name of gone) map = map.without(name);
+    for (const [number, name] of added.entries()) map = map.with(name, { number });
+    for (const name of removed) map = map.without(name);
     const entries = [...map.entries()];
     const within = entries.filter(([key]) => key >= start && key < end);
     assert.equal(map.size, entries.length);

@@ -3,7 +3,7 @@ import type { Draft } from '../../src/machines/contract/draft.ts';
 import type { HistoryLimits } from '../../src/machines/kv/history.ts';
 import { keys } from '../../src/machines/kv/machine.ts';
 import { oldestRevision } from '../../src/machines/kv/state.ts';
-import { Stage } from './stage.ts';
+import { MachineHarness } from './stage.ts';
 
 /*
  * Checks history retention by count, size and age. Compaction goes somewhat below a limit, so that
@@ -14,10 +14,10 @@ const name = 'a' as ByteString;
 const unbounded: HistoryLimits = { setsMax: 1e9, bytesMax: 1e9, ageMs: 0 };
 const writes = 300;
 
-function staged(limits: Partial<HistoryLimits>): Stage {
-  const stage = new Stage();
-  stage.do(draft => keys.operations.limit.apply(draft, { ...unbounded, ...limits }));
-  return stage;
+function createHarness(limits: Partial<HistoryLimits>): MachineHarness {
+  const harness = new MachineHarness();
+  harness.do(draft => keys.operations.limit.apply(draft, { ...unbounded, ...limits }));
+  return harness;
 }
 
 const put =
@@ -29,12 +29,12 @@ const put =
     });
 
 /** Checks that the history never exceeds the limit and, once full, never drops below half of it. */
-function wrongOf(limit: 'setsMax' | 'bytesMax', max: number): string | undefined {
-  const stage = staged({ [limit]: max });
+function checkLimit(limit: 'setsMax' | 'bytesMax', max: number): string | undefined {
+  const harness = createHarness({ [limit]: max });
   let wasFull = false;
   for (let write = 1; write <= writes; write += 1) {
-    stage.do(put('v'.repeat(write % 50)));
-    const { sets, bytes } = stage.keys.history;
+    harness.do(put('v'.repeat(write % 50)));
+    const { sets, bytes } = harness.keys.history;
     const size = limit === 'setsMax' ? sets.length : bytes;
     wasFull ||= size > 0.9 * max;
     if (size > max) return `history size ${size} exceeds ${limit} of ${max}`;
@@ -45,30 +45,30 @@ function wrongOf(limit: 'setsMax' | 'bytesMax', max: number): string | undefined
 }
 
 const ageMs = 1000;
-const passing = [0, 90, 700, 1, 3000, 400, 300, 200, 500];
+const delaysMs = [0, 90, 700, 1, 3000, 400, 300, 200, 500];
 
 /** Checks that revisions within the age limit stay readable, and those 25% older are compacted. */
-function wrongOfAge(): string | undefined {
-  const stage = staged({ ageMs });
-  const madeAtMs = [0];
+function checkAgeLimit(): string | undefined {
+  const harness = createHarness({ ageMs });
+  const createdAtMs = [0];
   for (let write = 1; write <= writes; write += 1) {
-    stage.nowMs += passing[write % passing.length] ?? 0;
-    const nextMs = keys.due.nextMs(stage.keys);
-    if (nextMs !== undefined && nextMs <= stage.nowMs) {
-      stage.do(draft => ({ ended: keys.due.end(draft, 1000) }));
+    harness.nowMs += delaysMs[write % delaysMs.length] ?? 0;
+    const nextMs = keys.due.nextMs(harness.keys);
+    if (nextMs !== undefined && nextMs <= harness.nowMs) {
+      harness.do(draft => ({ ended: keys.due.fire(draft, 1000) }));
     }
-    const oldest = oldestRevision(stage.keys);
-    const wanted = madeAtMs.findLastIndex(madeMs => madeMs <= stage.nowMs - ageMs);
-    if (oldest > Math.max(0, wanted))
-      return `revision ${wanted} should be readable, but the oldest is ${oldest}`;
-    const next = madeAtMs[oldest + 1] ?? stage.nowMs;
-    if (next <= stage.nowMs - 1.25 * ageMs)
+    const oldest = oldestRevision(harness.keys);
+    const required = createdAtMs.findLastIndex(atMs => atMs <= harness.nowMs - ageMs);
+    if (oldest > Math.max(0, required))
+      return `revision ${required} should be readable, but the oldest is ${oldest}`;
+    const next = createdAtMs[oldest + 1] ?? harness.nowMs;
+    if (next <= harness.nowMs - 1.25 * ageMs)
       return `revision ${oldest} was retained beyond the age limit`;
-    stage.do(put('v'));
-    madeAtMs.push(stage.nowMs);
+    harness.do(put('v'));
+    createdAtMs.push(harness.nowMs);
   }
   return undefined;
 }
 
-export const checkKeptPast = (): string | undefined =>
-  wrongOf('setsMax', 40) ?? wrongOf('bytesMax', 8000) ?? wrongOfAge();
+export const checkHistoryRetention = (): string | undefined =>
+  checkLimit('setsMax', 40) ?? checkLimit('bytesMax', 8000) ?? checkAgeLimit();

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { type ByteString, endOfKey, endOfPrefix } from '../../src/common/codec/byte-string.ts';
 import type { Operation } from '../../src/machines/runtime/registry.ts';
-import { keysDataOf } from '../../src/simulation/models/keys-data.ts';
-import { grantedIn } from '../../src/simulation/models/leases-model.ts';
+import { getKeysData } from '../../src/simulation/models/keys-data.ts';
+import { getLeases } from '../../src/simulation/models/leases-model.ts';
 import type { ModelDraft } from '../../src/simulation/models/model-draft.ts';
-import { operate } from '../../src/simulation/models/model-transaction.ts';
-import type { ModelStage } from './model-stage.ts';
+import { runModelOperation } from '../../src/simulation/models/model-transaction.ts';
+import type { ModelHarness } from './model-stage.ts';
 
 /*
  * Generates random transactions for the machines and their reference models. A step's lease, token
@@ -29,21 +29,31 @@ const ttlMs = fc.constantFrom(10, 20, 30);
 const lock = fc.constantFrom(...lockNames);
 /** An index into the existing leases. */
 const pick = fc.nat(6);
-const hold = fc.oneof(
+const leaseChoice = fc.oneof(
   fc.constant({}),
   ttlMs.map(ms => ({ ttlMs: ms })),
   pick.map(nth => ({ nth })),
 );
 
 const kinds = {
-  put: fc.record({ key, value: fc.constantFrom(...values), hold, wantsPrevious: fc.boolean() }),
+  put: fc.record({
+    key,
+    value: fc.constantFrom(...values),
+    hold: leaseChoice,
+    wantsPrevious: fc.boolean(),
+  }),
   delete: fc.record({ bounds, wantsPrevious: fc.boolean() }),
   range: fc.record({ bounds, limit: fc.nat(3) }),
   add: fc.record({ key, by: fc.integer({ min: -9, max: 9 }) }),
   grant: fc.record({ ttlMs }),
   revoke: fc.record({ picks: fc.array(pick, { maxLength: 3 }) }),
   expire: fc.record({ picks: fc.array(pick, { maxLength: 3 }), isStale: fc.boolean() }),
-  acquire: fc.record({ lock, holder: fc.constantFrom(...holders), hold, waits: fc.boolean() }),
+  acquire: fc.record({
+    lock,
+    holder: fc.constantFrom(...holders),
+    hold: leaseChoice,
+    waits: fc.boolean(),
+  }),
   renew: fc.record({ lock, ttlMs, isRight: fc.boolean() }),
   release: fc.record({ lock, isRight: fc.boolean() }),
   leave: fc.record({ lock, nth: fc.nat(2) }),
@@ -65,30 +75,33 @@ const step = fc.oneof(
 );
 export const transaction = fc.array(step, { minLength: 1, maxLength: 4 });
 
-type Hold = { readonly ttlMs: number | undefined; readonly lease: number | undefined };
+type LeaseRequest = { readonly ttlMs: number | undefined; readonly lease: number | undefined };
 /** The resolved operations, and their expected results or abort reason. */
-type Played = { readonly operations: Operation[]; readonly expected: object[] | string };
+type ResolvedTransaction = {
+  readonly operations: Operation[];
+  readonly expected: object[] | string;
+};
 
-export function play(model: ModelStage, steps: readonly Step[]): Played {
+export function runOnModel(model: ModelHarness, steps: readonly Step[]): ResolvedTransaction {
   const operations: Operation[] = [];
   const expected = model.run(draft =>
     steps.map(step => {
-      const operation = operationOf(draft, step);
+      const operation = toOperation(draft, step);
       operations.push(operation);
-      return operate(draft, operation);
+      return runModelOperation(draft, operation);
     }),
   );
   return { operations, expected };
 }
 
-const wrong = 999_999;
+const invalidId = 999_999;
 
-function operationOf(draft: ModelDraft, step: Step): Operation {
+function toOperation(draft: ModelDraft, step: Step): Operation {
   switch (step.kind) {
     case 'put': {
       const { key, value, wantsPrevious } = step;
-      const hold = holdOf(draft, step.hold);
-      return { op: 'keys.put', key, value, type: 'text/plain', ...hold, wantsPrevious };
+      const leaseChoice = resolveLease(draft, step.hold);
+      return { op: 'keys.put', key, value, type: 'text/plain', ...leaseChoice, wantsPrevious };
     }
     case 'delete':
       return { op: 'keys.delete', ...step.bounds, wantsPrevious: step.wantsPrevious };
@@ -100,54 +113,59 @@ function operationOf(draft: ModelDraft, step: Step): Operation {
       return { op: 'leases.grant', ttlMs: step.ttlMs };
     case 'revoke':
     case 'expire':
-      return endOf(draft, step);
+      return toLeaseEndOperation(draft, step);
     default:
-      return lockOperationOf(draft, step);
+      return toLockOperation(draft, step);
   }
 }
 
-function endOf(
+function toLeaseEndOperation(
   draft: ModelDraft,
   { picks, ...step }: Extract<Step, { kind: 'revoke' | 'expire' }>,
 ): Operation {
-  const granted = grantedIn(draft);
+  const granted = getLeases(draft);
   const picked = picks.map(nth => leaseAt(nth, [...granted.keys()]));
   if (step.kind === 'revoke') return { op: 'leases.revoke', leases: picked };
-  const over = picked.map(lease => {
+  const expired = picked.map(lease => {
     const renewals = granted.get(lease)?.renewals ?? 0;
     return { lease, renewals: step.isStale ? renewals + 1 : renewals };
   });
-  return { op: 'leases.expire', leases: over };
+  return { op: 'leases.expire', leases: expired };
 }
 
-const leaseAt = (nth: number, all: readonly number[]): number => all[nth] ?? wrong;
+const leaseAt = (nth: number, all: readonly number[]): number => all[nth] ?? invalidId;
 
-function holdOf(draft: ModelDraft, hold: { ttlMs?: number; nth?: number }): Hold {
-  if (hold.nth === undefined) return { ttlMs: hold.ttlMs, lease: undefined };
+function resolveLease(
+  draft: ModelDraft,
+  leaseChoice: { ttlMs?: number; nth?: number },
+): LeaseRequest {
+  if (leaseChoice.nth === undefined) return { ttlMs: leaseChoice.ttlMs, lease: undefined };
   // Prefer shared leases, because attaching to a private one aborts.
-  const named = [...grantedIn(draft)].filter(([, { isPrivate }]) => !isPrivate || hold.nth === 0);
+  const candidates = [...getLeases(draft)].filter(
+    ([, { isPrivate }]) => !isPrivate || leaseChoice.nth === 0,
+  );
   const lease = leaseAt(
-    hold.nth,
-    named.map(([lease]) => lease),
+    leaseChoice.nth,
+    candidates.map(([lease]) => lease),
   );
   return { ttlMs: undefined, lease };
 }
 
-function lockOperationOf(
+function toLockOperation(
   draft: ModelDraft,
   step: Extract<Step, { kind: 'acquire' | 'renew' | 'release' | 'leave' | 'guard' }>,
 ): Operation {
-  const { locks, lines } = keysDataOf(draft);
+  const { locks, waitQueues } = getKeysData(draft);
   const { lock } = step;
   if (step.kind === 'acquire') {
     const { holder, waits } = step;
-    return { op: 'keys.acquire', lock, holder, waits, ...holdOf(draft, step.hold) };
+    return { op: 'keys.acquire', lock, holder, waits, ...resolveLease(draft, step.hold) };
   }
   if (step.kind === 'leave') {
-    const ticket = lines.get(lock)?.[step.nth]?.ticket ?? wrong;
+    const ticket = waitQueues.get(lock)?.[step.nth]?.ticket ?? invalidId;
     return { op: 'keys.leave', lock, ticket };
   }
-  const token = step.isRight ? (locks.get(lock)?.token ?? wrong) : wrong;
+  const token = step.isRight ? (locks.get(lock)?.token ?? invalidId) : invalidId;
   if (step.kind === 'renew') return { op: 'keys.renew', lock, token, ttlMs: step.ttlMs };
   return { op: step.kind === 'guard' ? 'keys.guard' : 'keys.release', lock, token };
 }

@@ -5,45 +5,52 @@ import { keys } from '../../src/machines/kv/machine.ts';
 import type { KeyBounds } from '../../src/machines/kv/reserved.ts';
 import { leases } from '../../src/machines/leases/machine.ts';
 import type { Operation } from '../../src/machines/runtime/registry.ts';
-import { itemOf, rowsIn } from '../../src/simulation/models/keys-data.ts';
-import { grantedIn } from '../../src/simulation/models/leases-model.ts';
-import { operate } from '../../src/simulation/models/model-transaction.ts';
+import { listRows, toItem } from '../../src/simulation/models/keys-data.ts';
+import { getLeases } from '../../src/simulation/models/leases-model.ts';
+import { runModelOperation } from '../../src/simulation/models/model-transaction.ts';
 import { lockNames } from './key-plans.ts';
-import type { ModelStage } from './model-stage.ts';
-import { blindView, type Stage } from './stage.ts';
+import type { ModelHarness } from './model-stage.ts';
+import { followerContext, type MachineHarness } from './stage.ts';
 
-export const plain = keyRange({ limit: 1000 });
+export const defaultQuery = keyRange({ limit: 1000 });
 
 /** Checks range reads at every retained revision against the model. */
-export function checkReads(stage: Stage, model: ModelStage, bounds: KeyBounds): void {
+export function checkReads(harness: MachineHarness, model: ModelHarness, bounds: KeyBounds): void {
   const { revision: newest, oldest } = model.keys;
   for (let revision = Math.max(oldest, 1); revision <= newest; revision += 1) {
-    const rows = rowsIn(model.past.get(revision) ?? new Map(), bounds);
-    const page = keys.queries.range.answer?.(
-      stage.keys,
-      { ...plain, ...bounds, revision },
-      blindView,
+    const rows = listRows(model.keysByRevision.get(revision) ?? new Map(), bounds);
+    const page = keys.queries.range.execute?.(
+      harness.keys,
+      { ...defaultQuery, ...bounds, revision },
+      followerContext,
     );
-    const items = rows.map(row => itemOf(row, true));
+    const items = rows.map(row => toItem(row, true));
     assert.deepEqual(page?.items, items, `at revision ${revision}`);
     assert.equal(page?.count, rows.length, `count at revision ${revision}`);
   }
-  checkSorts(stage, model, bounds);
+  checkSorts(harness, model, bounds);
 }
 
 const sorts = ['key', 'version', 'createRevision', 'modRevision', 'value'] as const;
 
-function checkSorts(stage: Stage, model: ModelStage, bounds: KeyBounds): void {
-  const rows = rowsIn(model.keys.keys, bounds).map(row => itemOf(row, true));
+function checkSorts(harness: MachineHarness, model: ModelHarness, bounds: KeyBounds): void {
+  const rows = listRows(model.keys.keys, bounds).map(row => toItem(row, true));
   const half = Math.ceil(model.keys.revision / 2);
   for (const sort of sorts) {
     for (const isDescending of [false, true]) {
-      const wanted = { ...plain, ...bounds, sort, isDescending, modifiedFrom: half, limit: 3 };
-      const page = keys.queries.range.answer?.(stage.keys, wanted, blindView);
+      const query = {
+        ...defaultQuery,
+        ...bounds,
+        sort,
+        isDescending,
+        modifiedFrom: half,
+        limit: 3,
+      };
+      const page = keys.queries.range.execute?.(harness.keys, query, followerContext);
       const sign = isDescending ? -1 : 1;
       const expected = rows
         .filter(({ modRevision }) => modRevision >= half)
-        .sort((a, b) => sign * compared(a[sort], b[sort]));
+        .sort((a, b) => sign * compare(a[sort], b[sort]));
       assert.deepEqual(page?.items, expected.slice(0, 3), `${sort} ${isDescending}`);
       assert.equal(page?.count, rows.length);
       assert.equal(page?.isMore, expected.length > 3);
@@ -51,52 +58,56 @@ function checkSorts(stage: Stage, model: ModelStage, bounds: KeyBounds): void {
   }
 }
 
-const compared = (a: string | number = '', b: string | number = ''): number =>
+const compare = (a: string | number = '', b: string | number = ''): number =>
   a === b ? 0 : a < b ? -1 : 1;
 
 /** Checks the change feed against the model, reading it in very small pages. */
 export function checkChanges(
-  stage: Stage,
-  model: ModelStage,
+  harness: MachineHarness,
+  model: ModelHarness,
   bounds: KeyBounds,
-  wants: { readonly puts: boolean; readonly deletes: boolean; readonly withPrevious: boolean },
+  options: { readonly puts: boolean; readonly deletes: boolean; readonly withPrevious: boolean },
 ): void {
   const { oldest } = model.keys;
-  const told: object[] = [];
-  let place = oldest;
-  while (place < keys.changes.place(stage.keys)) {
-    const from = { place, maxBytes: 3 };
+  const actual: object[] = [];
+  let cursor = oldest;
+  while (cursor < keys.changes.cursor(harness.keys)) {
+    const from = { cursor, maxBytes: 3 };
     const { changes, through } = keys.changes.after(
-      stage.keys,
+      harness.keys,
       from,
-      { ...bounds, ...wants },
-      blindView,
+      { ...bounds, ...options },
+      followerContext,
     );
-    assert.ok(through > place);
-    told.push(...changes);
-    place = through;
+    assert.ok(through > cursor);
+    actual.push(...changes);
+    cursor = through;
   }
-  const isWanted = ({ key, after }: ModelStage['changes'][number]): boolean =>
+  const matchesFilter = ({ key, after }: ModelHarness['changes'][number]): boolean =>
     key >= bounds.start &&
     (bounds.end === '' || key < bounds.end) &&
-    (after === undefined ? wants.deletes : wants.puts);
+    (after === undefined ? options.deletes : options.puts);
   const expected = model.changes
-    .filter(change => change.revision > oldest && isWanted(change))
+    .filter(change => change.revision > oldest && matchesFilter(change))
     .map(({ key, revision, before, after }) => ({
       key,
       revision,
-      item: after && itemOf([key, after], true),
-      previous: wants.withPrevious && before ? itemOf([key, before], true) : undefined,
+      item: after && toItem([key, after], true),
+      previous: options.withPrevious && before ? toItem([key, before], true) : undefined,
     }));
-  assert.deepEqual(told, expected);
+  assert.deepEqual(actual, expected);
 }
 
 /** Checks leases, locks and lock waiters against the model. */
-export function checkLocks(stage: Stage, model: ModelStage): void {
-  const { keys: known, locks, lines } = model.keys;
-  const there = grantedIn(model.draft);
-  const granted = leases.queries.list.answer?.(stage.leases, { start: 0, limit: 1000 }, blindView);
-  const expected = [...there].map(([lease, { ttlMs, isPrivate }]) => ({
+export function checkLocks(harness: MachineHarness, model: ModelHarness): void {
+  const { keys: modelKeys, locks, waitQueues } = model.keys;
+  const modelLeases = getLeases(model.draft);
+  const granted = leases.queries.list.execute?.(
+    harness.leases,
+    { start: 0, limit: 1000 },
+    followerContext,
+  );
+  const expected = [...modelLeases].map(([lease, { ttlMs, isPrivate }]) => ({
     lease,
     ttlMs,
     isPrivate,
@@ -105,52 +116,52 @@ export function checkLocks(stage: Stage, model: ModelStage): void {
   assert.deepEqual(granted?.leases, expected);
   for (const name of lockNames) {
     const { found, waiters } =
-      keys.queries.lock.answer?.(stage.keys, { lock: name, limit: 100 }, blindView) ?? {};
+      keys.queries.lock.execute?.(harness.keys, { lock: name, limit: 100 }, followerContext) ?? {};
     const held = locks.get(name);
     assert.deepEqual(
       found && { holder: found.holder, token: found.token, lease: found.lease },
       held && { holder: held.holder, token: held.token, lease: held.lease },
     );
-    const line = lines.get(name) ?? [];
-    assert.equal(found?.waiting ?? 0, line.length);
+    const waitQueue = waitQueues.get(name) ?? [];
+    assert.equal(found?.waiting ?? 0, waitQueue.length);
     assert.deepEqual(
       waiters?.map(({ holder, ticket, lease }) => ({ holder, ticket, lease })),
-      line.map(({ holder, ticket, lease }) => ({ holder, ticket, lease })),
+      waitQueue.map(({ holder, ticket, lease }) => ({ holder, ticket, lease })),
     );
   }
-  for (const lease of there.keys()) checkAttached(stage, model, lease);
-  assert.equal(keys.figures(stage.keys).locks, locks.size);
-  assert.equal(keys.figures(stage.keys).keys, known.size);
+  for (const lease of modelLeases.keys()) checkAttached(harness, model, lease);
+  assert.equal(keys.metrics(harness.keys).locks, locks.size);
+  assert.equal(keys.metrics(harness.keys).keys, modelKeys.size);
 }
 
-function checkAttached(stage: Stage, model: ModelStage, lease: number): void {
-  const { keys: known, locks: held, lines } = model.keys;
+function checkAttached(harness: MachineHarness, model: ModelHarness, lease: number): void {
+  const { keys: modelKeys, locks: held, waitQueues } = model.keys;
   const query = { lease, start: '' as ByteString, limit: 100 };
-  const attached = keys.queries.attached.answer?.(stage.keys, query, blindView);
-  const hanging = [...known].filter(([, key]) => key.lease === lease).map(([key]) => key);
+  const attached = keys.queries.attached.execute?.(harness.keys, query, followerContext);
+  const attachedKeys = [...modelKeys].filter(([, key]) => key.lease === lease).map(([key]) => key);
   const locks = [...held].filter(([, lock]) => lock.lease === lease).map(([name]) => name);
-  const waiting = [...lines.values()].flat().filter(waiter => waiter.lease === lease);
-  assert.deepEqual(attached?.keys, hanging.sort(compared));
-  assert.deepEqual(attached?.locks, locks.sort(compared));
-  assert.equal(attached?.count, hanging.length + locks.length + waiting.length);
+  const waiting = [...waitQueues.values()].flat().filter(waiter => waiter.lease === lease);
+  assert.deepEqual(attached?.keys, attachedKeys.sort(compare));
+  assert.deepEqual(attached?.locks, locks.sort(compare));
+  assert.equal(attached?.count, attachedKeys.length + locks.length + waiting.length);
 }
 
 /**
  * Compacts the model's history or sets its limit. Returns the operation and its expected result.
  */
-export function forget(
-  model: ModelStage,
-  how: { readonly share: number } | { readonly setsMax: number },
+export function compactModel(
+  model: ModelHarness,
+  action: { readonly share: number } | { readonly setsMax: number },
 ): { readonly operations: Operation[]; readonly expected: object[] | string } {
   const operation: Operation =
-    'share' in how
-      ? { op: 'keys.compact', revision: Math.floor(how.share * model.keys.revision) }
-      : { op: 'keys.limit', setsMax: how.setsMax, bytesMax: 1_000_000, ageMs: 0 };
-  const expected = model.run(draft => [operate(draft, operation)]);
+    'share' in action
+      ? { op: 'keys.compact', revision: Math.floor(action.share * model.keys.revision) }
+      : { op: 'keys.limit', setsMax: action.setsMax, bytesMax: 1_000_000, ageMs: 0 };
+  const expected = model.run(draft => [runModelOperation(draft, operation)]);
   return { operations: [operation], expected };
 }
 
 /** Checks that the machine and the model retain the same oldest revision. */
-export function checkOldest(stage: Stage, model: ModelStage): void {
-  assert.equal(stage.keys.history.sets.first - 1, model.keys.oldest);
+export function checkOldest(harness: MachineHarness, model: ModelHarness): void {
+  assert.equal(harness.keys.history.sets.first - 1, model.keys.oldest);
 }

@@ -1,7 +1,13 @@
 import test from 'ava';
-import { checkForgetting } from './forgetting.ts';
-import { checkKeptPast } from './kept-past.ts';
-import { checkAborts, checkBytes, checkKeys, checkRestores, checkSteps } from './key-runs.ts';
+import { checkCompaction } from './forgetting.ts';
+import { checkHistoryRetention } from './kept-past.ts';
+import {
+  checkAborts,
+  checkEncoding,
+  checkKeys,
+  checkRestores,
+  checkVersionLookups,
+} from './key-runs.ts';
 
 test('keys, locks and leases match their reference models at every retained revision', t => {
   t.is(checkKeys(300), undefined);
@@ -16,17 +22,17 @@ test('a key-value state restored from a snapshot behaves like the original', t =
 });
 
 test('operations and results round-trip through their codecs, and truncated input is rejected', t => {
-  t.is(checkBytes(50), undefined);
+  t.is(checkEncoding(50), undefined);
 });
 
 test('reading the oldest of 10,000 versions of a key takes at most 100 lookups', t => {
-  t.is(checkSteps(10_000, 100), undefined);
+  t.is(checkVersionLookups(10_000, 100), undefined);
 });
 
 test('compaction preserves the later versions of a key that is repeatedly deleted and recreated', t => {
-  t.is(checkForgetting(), undefined);
+  t.is(checkCompaction(), undefined);
 });
 
 test('history retention respects the count, size and age limits', t => {
-  t.is(checkKeptPast(), undefined);
+  t.is(checkHistoryRetention(), undefined);
 });

@@ -1,4 +1,4 @@
 import test from 'ava';
 import { leaseCases } from './lease-cases.ts';
 
-for (const { title, play } of leaseCases) test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of leaseCases) test(title, t => t.notThrowsAsync(async () => run()));

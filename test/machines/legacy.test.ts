@@ -1,4 +1,4 @@
 import test from 'ava';
 import { legacyCases } from './legacy-cases.ts';
 
-for (const { title, play } of legacyCases) test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of legacyCases) test(title, t => t.notThrowsAsync(async () => run()));

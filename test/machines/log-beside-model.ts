@@ -1,25 +1,25 @@
 import type { Entry } from '../../src/consensus/state/types.ts';
 import type { States } from '../../src/machines/contract/draft.ts';
 import { encodeCommand } from '../../src/machines/runtime/command.ts';
-import { answerQuery } from '../../src/machines/runtime/query.ts';
+import { executeQuery } from '../../src/machines/runtime/query.ts';
 import { applyEntry } from '../../src/machines/runtime/replicated-state.ts';
 import type { Transaction } from '../../src/machines/runtime/transaction.ts';
-import { canonical, withoutTimes } from '../../src/simulation/models/canonical.ts';
-import type { Known, Question } from '../../src/simulation/models/model.ts';
-import { itemsText, ModelLog } from '../../src/simulation/models/model-log.ts';
-import { answerOf } from '../../src/simulation/models/model-transaction.ts';
-import { LogOn } from './runtime/log-on.ts';
-import { blindView } from './stage.ts';
+import { toCanonicalJson, withoutTimes } from '../../src/simulation/models/canonical.ts';
+import type { GeneratorContext, NamedQuery } from '../../src/simulation/models/model.ts';
+import { ModelLog, serializeResults } from '../../src/simulation/models/model-log.ts';
+import { runModelQuery } from '../../src/simulation/models/model-transaction.ts';
+import { LogHarness } from './runtime/log-on.ts';
+import { followerContext } from './stage.ts';
 
 /** Applies one log to both the real state machines and their reference models. */
-export class LogBesideModel {
-  readonly log = new LogOn();
+export class DifferentialLog {
+  readonly log = new LogHarness();
   readonly model = new ModelLog();
 
   /** Applies the transactions to both sides. Returns a description of any mismatch. */
   run(transactions: readonly Transaction[], sequence: number): string | undefined {
-    const items = transactions.map((transaction, place) => ({
-      sequence: sequence + place,
+    const items = transactions.map((transaction, index) => ({
+      sequence: sequence + index,
       idempotency: undefined,
       transaction,
     }));
@@ -35,12 +35,12 @@ export class LogBesideModel {
       kind: 'command',
       payload,
     } as const;
-    const told = itemsText(applyEntry(state, entry));
-    const right = itemsText(this.model.apply(entry as unknown as Entry).applied);
-    return told === right ? undefined : `${told}\nbut the model returned: ${right}`;
+    const actual = serializeResults(applyEntry(state, entry));
+    const expected = serializeResults(this.model.apply(entry as unknown as Entry).applied);
+    return actual === expected ? undefined : `${actual}\nbut the model returned: ${expected}`;
   }
 
-  get known(): Pick<Known, 'draft'> {
+  get known(): Pick<GeneratorContext, 'draft'> {
     const draft = this.model.at();
     if (draft === undefined) throw new Error('the model has no state');
     return { draft };
@@ -52,12 +52,15 @@ export class LogBesideModel {
 }
 
 /** Runs a query on both sides. Returns a description of any mismatch. */
-export function wrongAnswer(beside: LogBesideModel, { name, query }: Question): string | undefined {
-  const told = answerQuery(beside.states, name as 'jobs.get', query as { id: string }, {
-    ...blindView,
+export function findQueryMismatch(
+  differential: DifferentialLog,
+  { name, query }: NamedQuery,
+): string | undefined {
+  const actual = executeQuery(differential.states, name as 'jobs.get', query as { id: string }, {
+    ...followerContext,
   });
-  const right = answerOf(beside.known.draft, name, query);
-  const [a, b] = [told, right].map(answer => canonical(withoutTimes(answer)));
+  const expected = runModelQuery(differential.known.draft, name, query);
+  const [a, b] = [actual, expected].map(answer => toCanonicalJson(withoutTimes(answer)));
   return a === b
     ? undefined
     : `${name} ${JSON.stringify(query)}: ${a}\nbut the model returned: ${b}`;

@@ -5,7 +5,7 @@ import { mebibyte } from '../../src/common/types.ts';
 import { machinesBytes } from '../../src/machines/runtime/memory-usage.ts';
 import { sessionsMemoryBytes } from '../../src/machines/runtime/sessions.ts';
 import { putKey } from '../fixtures/commands.ts';
-import { ServicesOnLog } from '../fixtures/services-on-log.ts';
+import { ServicesHarness } from '../fixtures/services-on-log.ts';
 import { addJob, claimJobs, createBatch, stateFillers } from '../fixtures/state-fillers.ts';
 
 setFlagsFromString('--expose-gc');
@@ -16,10 +16,10 @@ function heapBytes(): number {
   return process.memoryUsage().heapUsed;
 }
 
-const estimate = ({ state, keys }: ServicesOnLog): number =>
+const estimate = ({ state, keys }: ServicesHarness): number =>
   machinesBytes(state.states) + keys.history.bytes + sessionsMemoryBytes(state.sessions);
 
-type Grow = (log: ServicesOnLog, step: number) => unknown;
+type Grow = (log: ServicesHarness, step: number) => unknown;
 
 const workloads: Readonly<Record<string, Grow>> = {
   ...Object.fromEntries<Grow>(
@@ -36,7 +36,7 @@ const workloads: Readonly<Record<string, Grow>> = {
     log.do({ op: 'jobs.finish', id: `j${step}`, token: log.state.token, result: undefined });
   },
   'service instances': (log, step) => {
-    log.hear(['n0', 'n1', 'n2']);
+    log.renewNodes(['n0', 'n1', 'n2']);
     log.deploy(1000, `d${step}`);
   },
   'abandoned sessions': log => {
@@ -46,10 +46,10 @@ const workloads: Readonly<Record<string, Grow>> = {
 };
 
 /** Keeps every state alive, so that collecting one does not distort the next measurement. */
-const measured: ServicesOnLog[] = [];
+const measured: ServicesHarness[] = [];
 
-function createLog(): ServicesOnLog {
-  const log = new ServicesOnLog();
+function createLog(): ServicesHarness {
+  const log = new ServicesHarness();
   measured.push(log);
   log.wallMs = Date.UTC(2030, 0);
   log.tick([{ op: 'keys.limit', setsMax: 100_000, bytesMax: mebibyte, ageMs: 0 }]);

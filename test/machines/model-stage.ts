@@ -1,6 +1,10 @@
-import { type KeyData, type KeysData, keysDataOf } from '../../src/simulation/models/keys-data.ts';
+import { getKeysData, type KeyData, type KeysData } from '../../src/simulation/models/keys-data.ts';
 import { ModelAborted, type ModelDraft } from '../../src/simulation/models/model-draft.ts';
-import { draftAt, emptyStates, passed } from '../../src/simulation/models/model-transaction.ts';
+import {
+  commitDraft,
+  createModelDraft,
+  emptyStates,
+} from '../../src/simulation/models/model-transaction.ts';
 
 type KeyChange = {
   readonly key: string;
@@ -13,19 +17,19 @@ type KeyChange = {
  * Runs the simulator's reference models without a log. They use plain maps, full copies and linear
  * scans, and define the results that the real machines must return.
  */
-export class ModelStage {
-  #now = emptyStates();
+export class ModelHarness {
+  #states = emptyStates();
   #index = 0;
   /** The keys as they were at each revision. */
-  readonly past = new Map<number, ReadonlyMap<string, KeyData>>([[0, new Map()]]);
+  readonly keysByRevision = new Map<number, ReadonlyMap<string, KeyData>>([[0, new Map()]]);
   readonly changes: KeyChange[] = [];
 
   get draft(): ModelDraft {
-    return draftAt({ term: 1, index: this.#index, nowMs: 0, wallMs: 0 }, this.#now);
+    return createModelDraft({ term: 1, index: this.#index, nowMs: 0, wallMs: 0 }, this.#states);
   }
 
   get keys(): KeysData {
-    return keysDataOf(this.draft);
+    return getKeysData(this.draft);
   }
 
   /** Runs one transaction and returns its result or abort reason. */
@@ -34,7 +38,7 @@ export class ModelStage {
     const draft = this.draft;
     try {
       const result = body(draft);
-      this.#pass(draft);
+      this.#commit(draft);
       return result;
     } catch (error) {
       if (error instanceof ModelAborted) return error.reason;
@@ -42,12 +46,12 @@ export class ModelStage {
     }
   }
 
-  #pass(draft: ModelDraft): void {
+  #commit(draft: ModelDraft): void {
     const { keys: before } = this.keys;
-    const { keys: after, touched } = keysDataOf(draft);
-    this.#now = passed(draft);
+    const { keys: after, touched } = getKeysData(draft);
+    this.#states = commitDraft(draft);
     const { revision } = this.keys;
-    this.past.set(revision, after);
+    this.keysByRevision.set(revision, after);
     for (const key of touched) {
       const change = { key, revision, before: before.get(key), after: after.get(key) };
       if (change.before !== undefined || change.after !== undefined) this.changes.push(change);

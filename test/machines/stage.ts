@@ -1,32 +1,32 @@
-import { decode, encode, type FieldShapes, type Shape } from '../../src/common/codec/codec.ts';
+import { type Codec, decode, encode, type FieldCodecs } from '../../src/common/codec/codec.ts';
 import { Aborted, Draft, type States } from '../../src/machines/contract/draft.ts';
 import type {
   DerivedRule,
   Machine,
   OperationRule,
-  PartRule,
-  QueryView,
+  QueryContext,
+  SnapshotRule,
 } from '../../src/machines/contract/machine.ts';
 import { keys } from '../../src/machines/kv/machine.ts';
 import { leases } from '../../src/machines/leases/machine.ts';
 import type { Operation } from '../../src/machines/runtime/registry.ts';
 
-const usual: readonly Machine[] = [keys, leases];
+const defaultMachines: readonly Machine[] = [keys, leases];
 
 /** Looks up the definition of an operation. */
-export function ruleOf({ op }: Operation): OperationRule<FieldShapes, FieldShapes> {
+export function getOperationRule({ op }: Operation): OperationRule<FieldCodecs, FieldCodecs> {
   const [machine, name = ''] = op.split('.');
-  const rule = usual.find(one => one.name === machine)?.operations[name];
+  const rule = defaultMachines.find(candidate => candidate.name === machine)?.operations[name];
   if (rule === undefined) throw new RangeError(op);
   return rule;
 }
 
-type Part = PartRule<unknown> | DerivedRule<object, unknown>;
+type Part = SnapshotRule<unknown> | DerivedRule<object, unknown>;
 /** The encoded rows of each snapshot section. */
 export type Captured = Readonly<Record<string, readonly string[]>>;
 
 /** Runs transactions directly against a set of state machines, without a log or sessions. */
-export class Stage {
+export class MachineHarness {
   readonly #machines: readonly Machine[];
   states: States;
   token = 0;
@@ -34,7 +34,7 @@ export class Stage {
   wallMs = 0;
   #index = 0;
 
-  constructor(machines: readonly Machine[] = usual) {
+  constructor(machines: readonly Machine[] = defaultMachines) {
     this.#machines = machines;
     this.states = Object.fromEntries(machines.map(({ name, slot }) => [name, slot.create()]));
   }
@@ -43,8 +43,8 @@ export class Stage {
   run<Result>(body: (draft: Draft) => Result): Result | string {
     this.#index += 1;
     const at = { term: 1, index: this.#index, item: 0, nowMs: this.nowMs, wallMs: this.wallMs };
-    const draft = new Draft(at, this, (one, lease) => {
-      for (const { leaseEnded } of this.#machines) leaseEnded(one, lease);
+    const draft = new Draft(at, this, (current, lease) => {
+      for (const { leaseEnded } of this.#machines) leaseEnded(current, lease);
     });
     try {
       const result = body(draft);
@@ -82,29 +82,29 @@ export class Stage {
       for (const [part, rule] of Object.entries(parts) as [string, Part][]) {
         if (!('capture' in rule)) continue;
         const value = (this.states[name] as Record<string, unknown>)[part];
-        all[`${name}.${part}`] = [...rule.capture(value)].map(row => bytesOf(rule.row, row));
+        all[`${name}.${part}`] = [...rule.capture(value)].map(row => encodeRow(rule.row, row));
       }
     }
     return all;
   }
 
   /** Creates a harness from captured snapshot rows. */
-  static restored(
+  static restore(
     captured: Captured,
-    { token, nowMs }: Pick<Stage, 'token' | 'nowMs'>,
-    machines: readonly Machine[] = usual,
-  ): Stage {
-    const stage = new Stage(machines);
-    stage.token = token;
-    stage.nowMs = nowMs;
+    { token, nowMs }: Pick<MachineHarness, 'token' | 'nowMs'>,
+    machines: readonly Machine[] = defaultMachines,
+  ): MachineHarness {
+    const harness = new MachineHarness(machines);
+    harness.token = token;
+    harness.nowMs = nowMs;
     const states: Record<string, object> = {};
-    for (const { name, parts } of machines) states[name] = stateOf(name, parts, captured);
-    stage.states = states;
-    return stage;
+    for (const { name, parts } of machines) states[name] = restoreState(name, parts, captured);
+    harness.states = states;
+    return harness;
   }
 }
 
-function stateOf(name: string, parts: Machine['parts'], captured: Captured): object {
+function restoreState(name: string, parts: Machine['parts'], captured: Captured): object {
   const state: Record<string, unknown> = {};
   const rules = Object.entries(parts) as [string, Part][];
   for (const [part, rule] of rules) {
@@ -116,11 +116,11 @@ function stateOf(name: string, parts: Machine['parts'], captured: Captured): obj
   return state;
 }
 
-const bytesOf = (shape: Shape<unknown>, row: unknown): string =>
-  encode(shape, row).toString('latin1');
+const encodeRow = (codec: Codec<unknown>, row: unknown): string =>
+  encode(codec, row).toString('latin1');
 
 /** The query context of a follower, which does not know the remaining TTL of leases. */
-export const blindView: QueryView = {
+export const followerContext: QueryContext = {
   nowMs: 0,
   wallMs: 0,
   leaseRemainingMs: () => undefined,

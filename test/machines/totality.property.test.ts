@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict';
 import test from 'ava';
-import { decode, encode, type Shape } from '../../src/common/codec/codec.ts';
+import { type Codec, decode, encode } from '../../src/common/codec/codec.ts';
 import type { Entry } from '../../src/consensus/state/types.ts';
 import { QueryRefused } from '../../src/machines/contract/machine.ts';
 import { type Command, encodeCommand } from '../../src/machines/runtime/command.ts';
-import { commandTexts } from '../../src/machines/runtime/command-text.ts';
-import { figuresOf } from '../../src/machines/runtime/metrics.ts';
+import { formatCommand } from '../../src/machines/runtime/command-text.ts';
+import { collectMachineMetrics } from '../../src/machines/runtime/metrics.ts';
 import {
-  answerQuery,
   changesAfter,
-  decodeAnswer,
   decodeChange,
-  encodeAnswer,
+  decodeQueryResult,
   encodeChange,
-  queryText,
+  encodeQueryResult,
+  executeQuery,
+  formatQuery,
 } from '../../src/machines/runtime/query.ts';
 import {
   type Condition,
@@ -23,17 +23,17 @@ import {
   type WatchName,
 } from '../../src/machines/runtime/registry.ts';
 import { decodeResult, encodeResult } from '../../src/machines/runtime/result.ts';
-import { knownLevel, operationShape } from '../../src/machines/runtime/transaction.ts';
+import { operationCodec, supportedLevel } from '../../src/machines/runtime/transaction.ts';
 import { validateTransaction } from '../../src/server/validation/transaction.ts';
 import { Random } from '../../src/simulation/core/random.ts';
 import { ModelLog } from '../../src/simulation/models/model-log.ts';
 import { models } from '../../src/simulation/models/models.ts';
-import { valueBySeed } from '../common/codec/chance-reader.ts';
+import { generateValue } from '../common/codec/chance-reader.ts';
 import { forEachSeed } from '../common/codec/mutate-bytes.ts';
-import { alone } from '../fixtures/commands.ts';
-import { changes, conditions, type Declared, operations, queries } from './runtime/any-values.ts';
-import { LogOn } from './runtime/log-on.ts';
-import { blindView } from './stage.ts';
+import { transactCommand } from '../fixtures/commands.ts';
+import { changes, conditions, type NamedCodec, operations, queries } from './runtime/any-values.ts';
+import { LogHarness } from './runtime/log-on.ts';
+import { followerContext } from './stage.ts';
 
 /*
  * An exception during apply stops every replica. Operations are applied here even if admission
@@ -69,29 +69,29 @@ function distort(value: unknown, random: Random): unknown {
 }
 
 /** Undefined if the codec cannot carry the value: no server can receive it. */
-function roundTrip<Value>(shape: Shape<Value>, value: Value): Value | undefined {
+function roundTrip<Value>(codec: Codec<Value>, value: Value): Value | undefined {
   try {
-    return decode(shape, encode(shape, value));
+    return decode(codec, encode(codec, value));
   } catch {
     return undefined;
   }
 }
 
-function distortWithin<Value>(shape: Shape<Value>, original: Value, random: Random): Value {
+function distortWithin<Value>(codec: Codec<Value>, original: Value, random: Random): Value {
   let value = original;
   for (let attempts = random.pick([0, 0, 2, 10]); attempts > 0; attempts -= 1) {
-    value = roundTrip(shape, distort(value, random) as Value) ?? value;
+    value = roundTrip(codec, distort(value, random) as Value) ?? value;
   }
   return value;
 }
 
-const generated = new Map<Declared, object[]>();
+const generated = new Map<NamedCodec, object[]>();
 /** Generating from a codec is slow, so each one has a small pool. */
-function generate(declared: Declared, random: Random): object {
+function generate(declared: NamedCodec, random: Random): object {
   const pool = generated.get(declared) ?? [];
   generated.set(declared, pool);
   const seed = random.below(2);
-  pool[seed] ??= valueBySeed(declared.shape, seed) as object;
+  pool[seed] ??= generateValue(declared.shape, seed) as object;
   return distortWithin(declared.shape, pool[seed], random) as object;
 }
 
@@ -103,38 +103,43 @@ function unlessRefused(read: () => void): void {
   }
 }
 
-function checkQuery({ state }: LogOn, name: QueryName, query: object): void {
-  assert.notEqual(queryText(name, query as never), '');
+function checkQuery({ state }: LogHarness, name: QueryName, query: object): void {
+  assert.notEqual(formatQuery(name, query as never), '');
   const [machine, rule = ''] = name.split('.');
-  const isAnsweredByHost = !machines.find(one => one.name === machine)?.queries[rule]?.answer;
+  const isAnsweredByHost = !machines.find(candidate => candidate.name === machine)?.queries[rule]
+    ?.execute;
   if (isAnsweredByHost) return;
-  const view = { ...blindView, ...state.clock };
+  const view = { ...followerContext, ...state.clock };
   unlessRefused(() =>
-    decodeAnswer(name, encodeAnswer(name, answerQuery(state.states, name, query as never, view))),
+    decodeQueryResult(
+      name,
+      encodeQueryResult(name, executeQuery(state.states, name, query as never, view)),
+    ),
   );
 }
 
-function checkReads(log: LogOn, random: Random): void {
+function checkReads(log: LogHarness, random: Random): void {
   for (const query of queries) checkQuery(log, query.name as QueryName, generate(query, random));
   for (const declared of changes.filter(({ name }) => name.endsWith('.filter'))) {
     const name = declared.name.split('.')[0] as WatchName;
     const filter = generate(declared, random) as never;
-    const from = { place: random.below(5), maxBytes: 10_000 };
+    const from = { cursor: random.below(5), maxBytes: 10_000 };
     unlessRefused(() => {
-      for (const change of changesAfter(log.state.states, name, from, filter, blindView).changes) {
+      for (const change of changesAfter(log.state.states, name, from, filter, followerContext)
+        .changes) {
         decodeChange(name, encodeChange(name, change));
       }
     });
   }
-  const figures = figuresOf(log.state);
+  const metrics = collectMachineMetrics(log.state);
   log.restart();
-  assert.deepEqual(figuresOf(log.state), figures);
+  assert.deepEqual(collectMachineMetrics(log.state), metrics);
 }
 
-function apply(log: LogOn, reference: ModelLog, command: Command): void {
+function apply(log: LogHarness, reference: ModelLog, command: Command): void {
   const payload = encodeCommand(command);
   for (const { result } of log.apply(payload)) decodeResult(encodeResult(result));
-  assert.notEqual(commandTexts(command).length, 0);
+  assert.notEqual(formatCommand(command).length, 0);
   const { term, wallMs, state } = log;
   reference.apply({
     index: state.appliedIndex,
@@ -145,39 +150,39 @@ function apply(log: LogOn, reference: ModelLog, command: Command): void {
   } as unknown as Entry);
 }
 
-function play(seed: number, applied: Set<string>): void {
+function runSeed(seed: number, applied: Set<string>): void {
   const random = new Random(seed);
-  const log = new LogOn();
+  const log = new LogHarness();
   log.wallMs = Date.UTC(2030, 0);
   // The reference models generate operations that refer to existing keys, jobs and instances.
   const reference = new ModelLog();
   const model = models[seed % models.length] ?? assert.fail('no model');
-  const own = operations.filter(({ name }) => name.startsWith(`${model.name}.`));
+  const modelOperations = operations.filter(({ name }) => name.startsWith(`${model.name}.`));
   apply(log, reference, { type: 'openSession', nonce: '' });
-  apply(log, reference, { type: 'raiseLevel', level: knownLevel });
+  apply(log, reference, { type: 'raiseLevel', level: supportedLevel });
   for (let sequence = 1; sequence <= 80; sequence += 1) {
     log.wallMs += random.pick([0, 1, 100, 3000]);
-    const known = {
+    const existing = {
       draft: reference.at() ?? assert.fail('no state'),
       holder: 'me',
       value: `${sequence}`,
       ttlMs: 1000,
     };
-    const declared = pick(random.chance(0.7) ? own : operations, random);
+    const declared = pick(random.chance(0.7) ? modelOperations : operations, random);
     const drawn = random.chance(0.3)
       ? ({ ...generate(declared, random), op: declared.name } as Operation)
-      : distortWithin(operationShape, model.operation(random, known), random);
+      : distortWithin(operationCodec, model.operation(random, existing), random);
     // A model may increment a counter that is already at its maximum.
-    if (roundTrip(operationShape, drawn) === undefined) continue;
+    if (roundTrip(operationCodec, drawn) === undefined) continue;
     // Every release compared the count with the data, so it cannot overflow.
     const operation = drawn.op === 'journal.append' ? { ...drawn, count: 1 } : drawn;
     const condition = pick(conditions, random);
     const compare = [{ ...generate(condition, random), on: condition.name } as Condition];
     const transaction = { compare, success: [operation], failure: [operation] };
     assert.notEqual(validateTransaction(transaction), '');
-    apply(log, reference, alone({ session: 1, sequence }, transaction));
+    apply(log, reference, transactCommand({ session: 1, sequence }, transaction));
     applied.add(operation.op);
-    const { name, query } = model.question(random, known);
+    const { name, query } = model.question(random, existing);
     checkQuery(log, name as QueryName, query);
     if (sequence % 20 === 0) checkReads(log, random);
   }
@@ -185,7 +190,7 @@ function play(seed: number, applied: Set<string>): void {
 
 test('every operation applies, and every result, response, event and snapshot encodes', t => {
   const applied = new Set<string>();
-  forEachSeed(24, seed => play(seed, applied));
+  forEachSeed(24, seed => runSeed(seed, applied));
   t.deepEqual(
     operations.map(({ name }) => name).filter(name => !applied.has(name)),
     [],

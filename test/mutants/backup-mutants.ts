@@ -7,28 +7,28 @@ const reader = 'host/core/journal-reader.ts';
 export const backupMutants: readonly Mutant[] = [
   mutant(
     'reading compacted journal entries returns the content of later entries',
-    inFile(reader, 'if (place.index < log.firstIndex) {', 'if (!log) {'),
+    inFile(reader, 'if (location.index < log.firstIndex) {', 'if (!log) {'),
     inFile(
       reader,
-      'entriesOf(sources, place.index, throughIndex)',
-      'entriesOf(sources, Math.max(place.index, log.firstIndex), throughIndex)',
+      'readLogEntries(sources, location.index, throughIndex)',
+      'readLogEntries(sources, Math.max(location.index, log.firstIndex), throughIndex)',
     ),
     inFile(
       reader,
-      'if (place?.index !== entry.index) continue;',
-      'if (place !== undefined) place = { ...place, index: entry.index };',
+      'if (location?.index !== entry.index) continue;',
+      'if (location !== undefined) location = { ...location, index: entry.index };',
     ),
   ),
   mutant(
     'a journal read skips a missing archive file',
-    inFile(reader, 'demandNext(batch, next, { from, throughSeq });', ''),
+    inFile(reader, 'requireContiguous(batch, next, { from, throughSeq });', ''),
     inFile(archive, 'if (file.firstSeq > next)', 'if (!file)'),
   ),
   mutant(
     'lost archive files are treated as deleted by retention',
     inFile(
       archive,
-      'return this.#floor.lastSeq === 0 ? undefined : this.#floor.firstSeq;',
+      'return this.#manifest.lastSeq === 0 ? undefined : this.#manifest.firstSeq;',
       'return this.#files[0]?.firstSeq;',
     ),
   ),

@@ -1,6 +1,6 @@
 import type { Checker } from './checker.ts';
-import { checkersFor, isAlone } from './checkers.ts';
-import type { Found, HuntResult } from './run-mutants.ts';
+import { hasDedicatedCheckers, loadCheckers } from './checkers.ts';
+import type { CheckResult, Kill } from './run-mutants.ts';
 
 /*
  * Runs as a child process inside a mutated build and prints which check killed the mutant. The seed
@@ -10,58 +10,58 @@ import type { Found, HuntResult } from './run-mutants.ts';
 const seedsMax = 20_000;
 /** A limit on CPU time, so that it does not depend on machine load. */
 const timeLimitMs = 150_000;
-const [focus = 'all', planted = '', witness = ''] = process.argv.slice(2);
-const rooms = planted.split(',');
-let broken: string | undefined;
+const [focus = 'all', moduleList = '', witness = ''] = process.argv.slice(2);
+const modules = moduleList.split(',');
+let crash: string | undefined;
 
-async function hunt(): Promise<Found | undefined> {
+async function findKill(): Promise<Kill | undefined> {
   if (/^\d+$/.test(witness)) {
-    const again = await judge(Number(witness));
-    if (again !== undefined) return again;
+    const kill = await checkSeed(Number(witness));
+    if (kill !== undefined) return kill;
   }
-  const able = await checkersFor(focus, rooms);
-  const known = able.filter(({ name }) => name === witness);
-  for (const { name, run } of new Set([...known, ...able])) {
-    const what = await told(run);
-    if (what !== undefined) return { checker: name, what };
+  const checkers = await loadCheckers(focus, modules);
+  const preferred = checkers.filter(({ name }) => name === witness);
+  for (const { name, run } of new Set([...preferred, ...checkers])) {
+    const message = await runCheck(run);
+    if (message !== undefined) return { checker: name, message };
   }
-  return isAlone(focus) ? undefined : simulate();
+  return hasDedicatedCheckers(focus) ? undefined : simulate();
 }
 
 /** The simulator is loaded lazily because it is large and most mutants are killed without it. */
-const simulator = () => import('./seeds.ts');
+const loadSimulator = () => import('./seeds.ts');
 
-async function simulate(): Promise<Found | undefined> {
-  const { isAimed } = await simulator();
+async function simulate(): Promise<Kill | undefined> {
+  const { matchesFocus } = await loadSimulator();
   for (let seed = 1; seed <= seedsMax; seed += 1) {
-    if (!isAimed(focus, seed)) continue;
-    const found = await judge(seed);
-    if (found !== undefined) return found;
+    if (!matchesFocus(focus, seed)) continue;
+    const kill = await checkSeed(seed);
+    if (kill !== undefined) return kill;
     if (process.cpuUsage().user / 1000 > timeLimitMs) return undefined;
   }
   return undefined;
 }
 
-async function judge(seed: number): Promise<Found | undefined> {
-  const { violationIn } = await simulator();
-  const what = await told(() => violationIn(seed));
-  return what === undefined ? undefined : { checker: `simulator, seed ${seed}`, what, seed };
+async function checkSeed(seed: number): Promise<Kill | undefined> {
+  const { findViolation } = await loadSimulator();
+  const message = await runCheck(() => findViolation(seed));
+  return message === undefined ? undefined : { checker: `simulator, seed ${seed}`, message, seed };
 }
 
 /**
  * Runs a check and returns its failure message. A SyntaxError, ReferenceError or TypeError suggests
  * an invalid mutant and does not count as a kill.
  */
-async function told(check: Checker['run']): Promise<string | undefined> {
+async function runCheck(check: Checker['run']): Promise<string | undefined> {
   try {
     return await check();
   } catch (error) {
-    const isBroken = [SyntaxError, ReferenceError, TypeError].some(kind => error instanceof kind);
-    if (!isBroken && error instanceof Error) return `${error.name}: ${error.message}`;
-    broken ??= String(error);
+    const isCrash = [SyntaxError, ReferenceError, TypeError].some(kind => error instanceof kind);
+    if (!isCrash && error instanceof Error) return `${error.name}: ${error.message}`;
+    crash ??= String(error);
     return undefined;
   }
 }
 
-const result: HuntResult = { found: await hunt(), broken };
+const result: CheckResult = { kill: await findKill(), crash };
 process.stdout.write(JSON.stringify(result));

@@ -7,7 +7,7 @@ import type { Mutant } from './mutant.ts';
 export type Checker = {
   readonly name: string;
   /** The top-level directories of `src` that this checker covers. */
-  readonly rooms?: readonly string[];
+  readonly modules?: readonly string[];
   /** If set, the checker runs only for mutants with this focus. */
   readonly focus?: Mutant['focus'];
   run(): Promise<string | undefined> | string | undefined;

@@ -3,16 +3,16 @@ import type { Checker } from './checker.ts';
 /**
  * Checker suites are loaded lazily, because each mutant runs in a new process and needs only a few.
  */
-const lists = {
+const suites = {
   core: () => import('./checkers/core.ts'),
   host: () => import('./checkers/host.ts'),
   storage: () => import('./checkers/storage.ts'),
   machines: () => import('./checkers/machines.ts'),
   gateway: () => import('./checkers/doors.ts'),
 };
-type List = keyof typeof lists;
+type Suite = keyof typeof suites;
 
-const listsOfRooms: Readonly<Record<string, readonly List[]>> = {
+const suitesByModule: Readonly<Record<string, readonly Suite[]>> = {
   consensus: ['core'],
   transport: ['core'],
   host: ['host', 'storage'],
@@ -22,7 +22,7 @@ const listsOfRooms: Readonly<Record<string, readonly List[]>> = {
   formats: ['storage'],
   storage: ['storage'],
 };
-const listOfFocus: Readonly<Record<string, List>> = {
+const suiteByFocus: Readonly<Record<string, Suite>> = {
   machines: 'machines',
   keys: 'machines',
   jobs: 'machines',
@@ -33,19 +33,20 @@ const listOfFocus: Readonly<Record<string, List>> = {
 };
 
 /** Returns whether mutants with this focus use dedicated checkers instead of the simulator. */
-export const isAlone = (focus: string): boolean => Object.hasOwn(listOfFocus, focus);
+export const hasDedicatedCheckers = (focus: string): boolean => Object.hasOwn(suiteByFocus, focus);
 
 /**
  * Loads the dedicated checkers for `focus` or, if there are none, those for the mutated modules.
  */
-export async function checkersFor(
+export async function loadCheckers(
   focus: string,
-  rooms: readonly string[],
+  modules: readonly string[],
 ): Promise<readonly Checker[]> {
-  const own = listOfFocus[focus];
-  const wanted = own === undefined ? rooms.flatMap(room => listsOfRooms[room] ?? []) : [own];
-  const loaded = await Promise.all([...new Set(wanted)].map(list => lists[list]()));
-  const sees = ({ rooms: seen = [], focus: only }: Checker): boolean =>
-    own === undefined ? seen.some(room => rooms.includes(room)) : only === focus;
-  return loaded.flatMap(({ checkers }) => checkers).filter(sees);
+  const dedicated = suiteByFocus[focus];
+  const selected =
+    dedicated === undefined ? modules.flatMap(name => suitesByModule[name] ?? []) : [dedicated];
+  const loaded = await Promise.all([...new Set(selected)].map(suite => suites[suite]()));
+  const applies = ({ modules: covered = [], focus: checkerFocus }: Checker): boolean =>
+    dedicated === undefined ? covered.some(name => modules.includes(name)) : checkerFocus === focus;
+  return loaded.flatMap(({ checkers }) => checkers).filter(applies);
 }

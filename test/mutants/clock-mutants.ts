@@ -1,6 +1,6 @@
 import { inFile, type Mutant, machineMutant, mutant } from './mutant.ts';
 
-const stamps = 'consensus/replication/timestamps.ts';
+const timestamps = 'consensus/replication/timestamps.ts';
 const expiry = 'host/expiry.ts';
 const idempotency = 'machines/runtime/idempotency-keys.ts';
 
@@ -8,16 +8,24 @@ const idempotency = 'machines/runtime/idempotency-keys.ts';
 export const clockMutants: readonly Mutant[] = [
   machineMutant(
     'a leader with a lagging clock repeats the last timestamp in its log',
-    inFile(stamps, 'stampOf({ leadership }: Replica', 'stampOf({ leadership, log }: Replica'),
     inFile(
-      stamps,
-      'return stampAt(leadership.stampsFrom, now);',
+      timestamps,
+      'assignTimestamp({ leadership }: Replica',
+      'assignTimestamp({ leadership, log }: Replica',
+    ),
+    inFile(
+      timestamps,
+      'return computeTimestamp(leadership.timestampOrigin, now);',
       'return Math.max(wallMs, log.tail.at(-1)?.wallMs ?? 0) as WallMs;',
     ),
   ),
   machineMutant(
     'entry timestamps follow wall-clock jumps within a term',
-    inFile(stamps, 'return stampAt(leadership.stampsFrom, now);', 'return wallMs;'),
+    inFile(
+      timestamps,
+      'return computeTimestamp(leadership.timestampOrigin, now);',
+      'return wallMs;',
+    ),
   ),
   machineMutant(
     'the log clock compares timestamps from different leaders',
@@ -31,21 +39,21 @@ export const clockMutants: readonly Mutant[] = [
     'a leader proposes only one clock tick',
     inFile(
       expiry,
-      'requests.appliedAt(answer.position, () => {\n          this.#isProposed = false;\n',
-      'requests.appliedAt(answer.position, () => {\n',
+      'requests.appliedAt(result.position, () => {\n          this.#isProposed = false;\n',
+      'requests.appliedAt(result.position, () => {\n',
     ),
   ),
   machineMutant(
     'a full idempotency table evicts keys before their guaranteed lifetime',
     inFile(
       idempotency,
-      'if (!isOver || ageMs < limits.promisedMs) return;',
-      'if (!isOver) return;',
+      'if (!isOverLimit || ageMs < limits.retentionMinMs) return;',
+      'if (!isOverLimit) return;',
     ),
   ),
   machineMutant(
     'an expired idempotency key still returns its cached result',
-    inFile(idempotency, ' && nowMs - use.atMs < limits.lifetimeMs ?', ' ?'),
+    inFile(idempotency, ' && nowMs - record.atMs < limits.lifetimeMs ?', ' ?'),
   ),
   machineMutant(
     'deleting an idempotency key breaks lookups of colliding keys',

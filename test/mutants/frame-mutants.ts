@@ -1,12 +1,12 @@
 import { inFile, type Mutant, machineMutant, mutant } from './mutant.ts';
 
-const frame = 'machines/runtime/replicated-state.ts';
+const runtime = 'machines/runtime/replicated-state.ts';
 const sessions = 'machines/runtime/sessions.ts';
 const records = 'machines/runtime/snapshot-records.ts';
-const raised = 'machines/runtime/restored-state.ts';
+const restored = 'machines/runtime/restored-state.ts';
 
 /** Mutants of request deduplication, snapshots and restore in the state machine runtime. */
-export const frameMutants: readonly Mutant[] = [
+export const runtimeMutants: readonly Mutant[] = [
   machineMutant(
     'a session drops results before the client acknowledges them',
     inFile(
@@ -47,36 +47,35 @@ export const frameMutants: readonly Mutant[] = [
   machineMutant(
     'an aborted transaction is cached under its idempotency key',
     inFile(
-      frame,
-      "  if (result.type === 'aborted') return result;\n  keep(state, draft);\n",
-      "  if (result.type !== 'aborted') keep(state, draft);\n",
+      runtime,
+      "  if (result.type === 'aborted') return result;\n  commitDraft(state, draft);\n",
+      "  if (result.type !== 'aborted') commitDraft(state, draft);\n",
     ),
   ),
   machineMutant(
     'an idempotent replay is reported as having had an effect',
     inFile(
-      frame,
-      "hadEffect: use === undefined && result.type !== 'aborted'",
+      runtime,
+      "hadEffect: duplicate === undefined && result.type !== 'aborted'",
       "hadEffect: result.type !== 'aborted'",
     ),
   ),
   machineMutant(
     'requests do not see the writes of earlier requests in the same entry',
     inFile(
-      frame,
-      '  const session = useSession(state.sessions, id);\n',
-      '  const session = useSession(state.sessions, id);\n  const { states } = state;\n',
+      runtime,
+      '  const session = touchSession(state.sessions, id);\n',
+      '  const session = touchSession(state.sessions, id);\n  const { states } = state;\n',
     ),
     inFile(
-      frame,
+      runtime,
       '    return { session: id, sequence: item.sequence, result, hadEffect };',
-      '    if (place + 1 < items.length) state.states = states;\n' +
-        '    return { session: id, sequence: item.sequence, result, hadEffect };',
+      '    if (itemIndex + 1 < items.length) state.states = states;\n    return { session: id, sequence: item.sequence, result, hadEffect };',
     ),
   ),
   machineMutant(
     'a restored cluster reissues tokens of the original cluster',
-    inFile(raised, 'token: Math.max(state.token, floor),', 'token: state.token,'),
+    inFile(restored, 'token: Math.max(state.token, baseIndex),', 'token: state.token,'),
   ),
   machineMutant(
     'a restored cluster reuses revisions issued after the backup',
@@ -88,7 +87,7 @@ export const frameMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'sessions survive a restore from backup',
-    inFile(raised, '    sessions: createSessions(state.limits.sessions),\n', ''),
+    inFile(restored, '    sessions: createSessions(state.limits.sessions),\n', ''),
   ),
   machineMutant(
     'a snapshot omits the last eviction time of idempotency keys',

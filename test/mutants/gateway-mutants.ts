@@ -1,6 +1,6 @@
-import { aimedAt, inFile, type Mutant } from './mutant.ts';
+import { inFile, type Mutant, withFocus } from './mutant.ts';
 
-const gatewayMutant = aimedAt('gateway');
+const gatewayMutant = withFocus('gateway');
 
 const host = 'gateway/http/guards/host-check.ts';
 const page = 'client/read/journal-page.ts';
@@ -8,7 +8,7 @@ const member = 'client/cluster/member-view.ts';
 const claims = 'client/jobs/claims.ts';
 const health = 'client/cluster/health.ts';
 const feed = 'client/watch/watch-feed.ts';
-const words = 'api/watch-events.ts';
+const watchEvents = 'api/watch-events.ts';
 const idempotency = 'gateway/http/request/idempotency.ts';
 
 /** Mutants of the gateway and the client library. */
@@ -19,11 +19,11 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'a host name that ends with an allowed name is allowed',
-    inFile(host, 'withoutDot(other) === name', 'name.endsWith(withoutDot(other))'),
+    inFile(host, 'normalizeHost(other) === name', 'name.endsWith(normalizeHost(other))'),
   ),
   gatewayMutant(
     'a journal page with a gap is accepted',
-    inFile(page, 'seq !== first.seq + at', 'seq < first.seq + at'),
+    inFile(page, 'seq !== first.seq + index', 'seq < first.seq + index'),
   ),
   gatewayMutant(
     'a journal page that starts too late is accepted',
@@ -37,7 +37,7 @@ export const gatewayMutants: readonly Mutant[] = [
     'a member counts as following regardless of when it was last heard from',
     inFile(
       member,
-      'return ageMs + seenAgeMs <= own.fact.timing.electionTimeoutMs;',
+      'return ageMs + seenAgeMs <= leaderEntry.fact.timing.electionTimeoutMs;',
       'return ageMs + seenAgeMs >= 0;',
     ),
   ),
@@ -47,23 +47,27 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'a member that cannot vote counts towards fault tolerance',
-    inFile(health, 'sound.length - quorumSize', 'following.length - quorumSize'),
+    inFile(health, 'healthy.length - quorumSize', 'following.length - quorumSize'),
   ),
   gatewayMutant(
     'the health check omits members that have not joined yet',
     inFile(
       health,
-      "|| standing === 'voter') return inWay;",
-      '|| inWay.length === 0) return inWay;',
+      "|| standing === 'voter') return problems;",
+      '|| problems.length === 0) return problems;',
     ),
   ),
   gatewayMutant(
     'the watch cursor advances before a revision is fully delivered',
-    inFile(words, 'if (told[place + 1]?.[2] !== revision) seen = revision;', 'seen = revision;'),
+    inFile(
+      watchEvents,
+      'if (events[index + 1]?.[2] !== revision) seen = revision;',
+      'seen = revision;',
+    ),
   ),
   gatewayMutant(
     'a resumed watch repeats the last revision',
-    inFile(words, 'revision > seen);', 'revision >= seen);'),
+    inFile(watchEvents, 'revision > seen);', 'revision >= seen);'),
   ),
   gatewayMutant(
     'a watch closed for being too slow still receives pings',
@@ -103,15 +107,15 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'a forged cursor with an oversized key is accepted',
-    inFile('gateway/kv/key-cursor.ts', '(start, keyMaxBytes)', '(start, textMaxLength)'),
+    inFile('gateway/kv/key-cursor.ts', '(start, keyMaxBytes)', '(start, cursorMaxLength)'),
   ),
   gatewayMutant(
     'a content type that is invalid in an HTTP header is stored',
-    inFile('gateway/http/request/content-type.ts', '.regex(inHeader,', '.regex(/^/,'),
+    inFile('gateway/http/request/content-type.ts', '.regex(headerValuePattern,', '.regex(/^/,'),
   ),
   gatewayMutant(
     'an invalid stored content type is sent in the response',
-    inFile('gateway/http/request/content-type.ts', '? type : unknownType', '? type : type'),
+    inFile('gateway/http/request/content-type.ts', '? type : fallbackType', '? type : type'),
   ),
   gatewayMutant(
     'a key range whose start is after its end is accepted',
@@ -119,11 +123,19 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'a watch event omits prev for a newly created key',
-    inFile(words, 'withPrevious ? { prev: before }', 'withPrevious && before ? { prev: before }'),
+    inFile(
+      watchEvents,
+      'withPrevious ? { prev: before }',
+      'withPrevious && before ? { prev: before }',
+    ),
   ),
   gatewayMutant(
     'a watch event includes prev although it was not requested',
-    inFile(words, 'withPrevious ? { prev: before }', 'withPrevious || before ? { prev: before }'),
+    inFile(
+      watchEvents,
+      'withPrevious ? { prev: before }',
+      'withPrevious || before ? { prev: before }',
+    ),
   ),
   gatewayMutant(
     'a job delayed by a reconnect is delivered without renewing its lease',
@@ -135,7 +147,7 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'a stopping gateway does not release jobs that are in flight',
-    inFile(claims, 'this.#abandoned.size + this.#unansweredCount', 'this.#unansweredCount'),
+    inFile(claims, 'this.#abandoned.size + this.#inFlightCount', 'this.#inFlightCount'),
   ),
   gatewayMutant(
     'watch feed: a subscriber joins across a gap',

@@ -1,16 +1,16 @@
 import { isDeepStrictEqual } from 'node:util';
-import { told, toldLeaderships } from '../common/events/told-leadership.ts';
-import { checkOddFile, oddFiles } from '../config/odd-files.ts';
-import { findIn, recordChecks } from '../server/kept-records.ts';
+import { dumpCases, formatDump } from '../common/events/told-leadership.ts';
+import { checkFlawedFile, flawedFiles } from '../config/odd-files.ts';
+import { runCheck, textMirrorChecks } from '../server/kept-records.ts';
 
 /** Checks configuration parsing and the text log files. Returns the first failure, or undefined. */
-export function checkHands(): string | undefined {
-  for (const file of oddFiles) {
-    const problem = checkOddFile(file);
+export function checkTextFiles(): string | undefined {
+  for (const file of flawedFiles) {
+    const problem = checkFlawedFile(file);
     if (problem !== undefined) return problem;
   }
-  const wrong =
-    toldLeaderships.find(({ events, sentences }) => !isDeepStrictEqual(told(events), sentences)) ??
-    recordChecks.find(check => !isDeepStrictEqual(findIn(check), check.is));
-  return wrong?.what;
+  const failed =
+    dumpCases.find(({ events, lines }) => !isDeepStrictEqual(formatDump(events), lines)) ??
+    textMirrorChecks.find(check => !isDeepStrictEqual(runCheck(check), check.expected));
+  return failed?.title;
 }

@@ -1,6 +1,6 @@
 import { inFile, leaseMutant, type Mutant, mutant } from './mutant.ts';
 
-const gate = 'host/core/read-barrier.ts';
+const readBarrier = 'host/core/read-barrier.ts';
 const loop = 'host/core/apply-loop.ts';
 const watch = 'host/core/machine-watch.ts';
 const runner = 'host/core/effect-runner.ts';
@@ -9,27 +9,27 @@ const runner = 'host/core/effect-runner.ts';
 export const hostMutants: readonly Mutant[] = [
   mutant(
     'a quorum read does not wait for its read index to be applied',
-    inFile(gate, 'this.#whenApplied(answer.index, ', 'this.#whenApplied(0, '),
+    inFile(readBarrier, 'this.#whenApplied(answer.index, ', 'this.#whenApplied(0, '),
   ),
   leaseMutant(
     'a lease read does not wait for its read index to be applied',
-    inFile(gate, 'this.#whenApplied(begun.index, ', 'this.#whenApplied(0, '),
+    inFile(readBarrier, 'this.#whenApplied(leaseRead.index, ', 'this.#whenApplied(0, '),
   ),
   mutant(
     'a bounded read does not wait for its read index to be applied',
-    inFile(gate, 'this.#whenApplied(horizon.upTo.index, ', 'this.#whenApplied(0, '),
+    inFile(readBarrier, 'this.#whenApplied(horizon.upTo.index, ', 'this.#whenApplied(0, '),
   ),
   mutant(
     'a bounded read waits longer than its staleness bound',
     inFile(
-      gate,
+      readBarrier,
       'applyLoop.state.appliedIndex, end, boundMs);',
       'applyLoop.state.appliedIndex, end);',
     ),
   ),
   mutant(
     'a bounded read does not recheck staleness before responding',
-    inFile(gate, 'if (staleMs > maxStalenessMs) {', 'if (staleMs < 0) {'),
+    inFile(readBarrier, 'if (staleMs > maxStalenessMs) {', 'if (staleMs < 0) {'),
   ),
   mutant(
     'a leader guarantees freshness before committing an entry in its term',
@@ -44,7 +44,7 @@ export const hostMutants: readonly Mutant[] = [
     inFile(
       'consensus/step.ts',
       'learnHorizon(replica, body)',
-      'learnHorizon(replica, { ...body, probeMs: turn.now })',
+      'learnHorizon(replica, { ...body, probeMs: context.now })',
     ),
   ),
   mutant(
@@ -59,13 +59,13 @@ export const hostMutants: readonly Mutant[] = [
     'the host persists a vote only after sending it',
     inFile(
       runner,
-      'return durably(() => metadata.persistVote(effect.term, effect.vote));',
+      'return persist(() => metadata.persistVote(effect.term, effect.vote));',
       'return void Promise.resolve().then(() => metadata.persistVote(effect.term, effect.vote));',
     ),
   ),
   mutant(
     'a configuration is not persisted',
-    inFile(runner, 'durably(() => metadata.persistConfig(effect.config));', ''),
+    inFile(runner, 'persist(() => metadata.persistConfig(effect.config));', ''),
   ),
   mutant(
     'a snapshot includes state newer than its position',
@@ -77,7 +77,11 @@ export const hostMutants: readonly Mutant[] = [
   ),
   mutant(
     'the log is compacted before its journal entries are archived',
-    inFile('host/core/compactor.ts', 'await archive.add(archivable(sources, index), index);', ''),
+    inFile(
+      'host/core/compactor.ts',
+      'await archive.add(readUnarchivedBatches(sources, index), index);',
+      '',
+    ),
   ),
   mutant(
     'a fetched snapshot replaces the log but not the state',
@@ -87,21 +91,20 @@ export const hostMutants: readonly Mutant[] = [
     'a watch skips changes that do not fit in one message',
     inFile(
       watch,
-      'this.#through = found.through;',
-      'this.#through = placeOf(this.#state.states, this.#name);',
+      'this.#cursor = batch.through;',
+      'this.#cursor = getWatchCursor(this.#state.states, this.#name);',
     ),
   ),
   mutant(
     'a watch resumed on another server starts at the current revision',
-    inFile(watch, 'watch.after ?? placeOf', 'placeOf'),
+    inFile(watch, 'watch.after ?? getWatchCursor', 'getWatchCursor'),
   ),
   mutant(
     'a slow watcher loses changes when its backlog is full',
     inFile(
       watch,
       'this.#watcher.waitingBytes > backlogMaxBytes) return;',
-      'this.#watcher.waitingBytes > backlogMaxBytes) {\n' +
-        '        this.#through = placeOf(this.#state.states, this.#name);\n        return;\n      }',
+      'this.#watcher.waitingBytes > backlogMaxBytes) {\n        this.#cursor = getWatchCursor(this.#state.states, this.#name);\n        return;\n      }',
     ),
   ),
   mutant(

@@ -1,12 +1,12 @@
-import { aimedAt, inFile, type Mutant, mutant } from './mutant.ts';
+import { inFile, type Mutant, mutant, withFocus } from './mutant.ts';
 
 /** These mutants are checked against the jobs reference model instead of the simulator. */
-const jobMutant = aimedAt('jobs');
-const sdkMutant = aimedAt('gateway');
+const jobMutant = withFocus('jobs');
+const sdkMutant = withFocus('gateway');
 
-const life = 'machines/jobs/lifecycle.ts';
-const working = 'machines/jobs/worker-operations.ts';
-const configuring = 'machines/jobs/configure.ts';
+const lifecycle = 'machines/jobs/lifecycle.ts';
+const workerOperations = 'machines/jobs/worker-operations.ts';
+const configure = 'machines/jobs/configure.ts';
 const table = 'machines/jobs/job-table.ts';
 const state = 'machines/jobs/state.ts';
 const dispatcher = 'host/jobs/dispatcher.ts';
@@ -15,14 +15,18 @@ const dispatcher = 'host/jobs/dispatcher.ts';
 export const jobMutants: readonly Mutant[] = [
   jobMutant(
     'a worker can settle a job with a stale token',
-    inFile(working, 'token !== said.token || token === 0', 'token < said.token || token === 0'),
+    inFile(
+      workerOperations,
+      'token !== request.token || token === 0',
+      'token < request.token || token === 0',
+    ),
   ),
   jobMutant(
     'an expired lease does not count as an attempt',
     inFile(
-      life,
+      lifecycle,
       "else fail(draft, job, { end: timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired' });",
-      "else if (timesOutAtMs <= nowMs) fail(draft, job, { end: 'timedOut' });\n  else giveBack(draft, job);",
+      "else if (timesOutAtMs <= nowMs) fail(draft, job, { end: 'timedOut' });\n  else releaseJob(draft, job);",
     ),
   ),
   jobMutant(
@@ -37,57 +41,61 @@ export const jobMutants: readonly Mutant[] = [
     'a job with a duplicate name replaces the existing job',
     inFile(
       'machines/jobs/add.ts',
-      'if (known !== undefined) return { number',
-      'if (known !== undefined && known.state !== "ready") return { number',
+      'if (existing !== undefined)\n    return { number',
+      'if (existing !== undefined && existing.state !== "ready") return { number',
     ),
   ),
   jobMutant(
     'the limit on due jobs per entry is exceeded',
-    inFile(life, 'while (count < limit) {', 'while (count < 2 * limit) {'),
+    inFile(lifecycle, 'while (count < limit) {', 'while (count < 2 * limit) {'),
   ),
   jobMutant(
     'a released job moves to the back of the queue',
-    inFile(life, 'claim?.place ?? draft.nextToken()', 'draft.nextToken()'),
+    inFile(lifecycle, 'claim?.place ?? draft.nextToken()', 'draft.nextToken()'),
   ),
   jobMutant(
     'a jobs snapshot includes changes made after it started',
     inFile(
       'common/collections/radix-map.ts',
-      '    this.#owner = {};\n    return entriesOf',
-      '    return entriesOf',
+      '    this.#owner = {};\n    return iterateEntries',
+      '    return iterateEntries',
     ),
   ),
   jobMutant(
     'job changes of an aborted transaction are not fully rolled back',
     inFile(
       state,
-      'for (const change of made.reverse()) table.replace(change.after, change.before);',
-      'for (const change of made.slice(1)) table.replace(change.after, change.before);',
+      'for (const change of applied.reverse()) table.replace(change.after, change.before);',
+      'for (const change of applied.slice(1)) table.replace(change.after, change.before);',
     ),
   ),
   jobMutant(
     'job changes of an aborted transaction are rolled back in the wrong order',
-    inFile(state, 'made.reverse()', 'made'),
+    inFile(state, 'applied.reverse()', 'applied'),
   ),
   jobMutant(
     'retention deletes the newest finished job instead of the oldest',
     inFile(
-      life,
-      'table.get(table.queue(job.queue)?.lineOf(state).first?.[1] ?? 0)',
+      lifecycle,
+      'table.get(table.queue(job.queue)?.getJobs(state).first?.[1] ?? 0)',
       'table.get(job.number)',
     ),
   ),
   jobMutant(
     'a claim served by two leaders receives jobs twice',
-    inFile(working, 'if (table.claimed(taker.id).length > 0) continue;', ''),
+    inFile(workerOperations, 'if (table.claimed(request.id).length > 0) continue;', ''),
   ),
   jobMutant(
     'a job heartbeat renews the lease but not its expiry timer',
-    inFile(life, 'dueAtMs: claimEndsAt(renewed), run', 'run'),
+    inFile(lifecycle, 'dueAtMs: claimEndsAt(renewed), run', 'run'),
   ),
   jobMutant(
     'job leases use wall-clock time',
-    inFile(life, 'leaseEndsAtMs: nowMs + leaseMs,', 'leaseEndsAtMs: draft.at.wallMs + leaseMs,'),
+    inFile(
+      lifecycle,
+      'leaseEndsAtMs: nowMs + leaseMs,',
+      'leaseEndsAtMs: draft.at.wallMs + leaseMs,',
+    ),
   ),
   jobMutant(
     'a reclaimed job still belongs to its previous claim',
@@ -99,52 +107,59 @@ export const jobMutants: readonly Mutant[] = [
   ),
   jobMutant(
     'a retried completion is rejected',
-    inFile(working, "end === 'done' && said.result === run.result", "end !== 'done'"),
+    inFile(workerOperations, "end === 'done' && request.result === run.result", "end !== 'done'"),
   ),
   mutant(
     'a cancelled claim is reported as empty before its outcome is known',
     inFile(
       dispatcher,
-      'this.#promised.has(id) || (want !== undefined && !this.#isServing)',
-      'this.#promised.has(id)',
+      'this.#inFlight.has(id) || (waiter !== undefined && !this.#isServing)',
+      'this.#inFlight.has(id)',
     ),
   ),
   mutant(
     'waiting claims are dropped when a proposal fails',
-    inFile(dispatcher, '    this.#waitOn(wants);\n    this.#callOff ??=', '    this.#callOff ??='),
+    inFile(
+      dispatcher,
+      '    this.#requeue(waiters);\n    this.#cancelRetry ??=',
+      '    this.#cancelRetry ??=',
+    ),
   ),
   mutant(
     'undelivered jobs stay claimed until their lease expires',
-    inFile(dispatcher, 'if (desk.isClosed) this.#giveBack(id);', 'if (desk.isClosed) return true;'),
+    inFile(
+      dispatcher,
+      'if (connection.isClosed) this.#release(id);',
+      'if (connection.isClosed) return true;',
+    ),
   ),
   mutant(
     'a retried claim returns jobs that are being released',
-    inFile(dispatcher, '    if (this.#returning.has(id)) return false;\n', ''),
+    inFile(dispatcher, '    if (this.#releasing.has(id)) return false;\n', ''),
   ),
   mutant(
     'a claim sent to a former leader waits until it is re-elected',
     inFile(
       dispatcher,
-      '    if (desk.isClosed) return;\n    const { id } = taker;',
-      '    const { id } = taker;',
+      '    if (connection.isClosed) return;\n    const { id } = request;',
+      '    const { id } = request;',
     ),
   ),
   mutant(
     'delivered jobs are released when the connection breaks',
     inFile(
       dispatcher,
-      'else desk.listener.handed(id);',
-      `else desk.listener.handed(id);
-    this.#context.timers.after(2000, () => desk.isClosed && this.#giveBack(id));`,
+      'else connection.listener.claimed(id);',
+      'else connection.listener.claimed(id);\n    this.#context.timers.after(2000, () => connection.isClosed && this.#release(id));',
     ),
   ),
   mutant(
     'jobs of an in-flight claim are also assigned to the next claim',
-    inFile(dispatcher, 'if (this.#promised.size > 0 || this.#callOff', 'if (this.#callOff'),
+    inFile(dispatcher, 'if (this.#inFlight.size > 0 || this.#cancelRetry', 'if (this.#cancelRetry'),
   ),
   mutant(
     'a retried claim loses its position in the wait queue',
-    inFile(dispatcher, 'order: known?.order ?? this.#order', 'order: this.#order'),
+    inFile(dispatcher, 'order: existing?.order ?? this.#order', 'order: this.#order'),
   ),
   mutant(
     'a new leader dispatches jobs before applying earlier claims',
@@ -156,28 +171,28 @@ export const jobMutants: readonly Mutant[] = [
   ),
   jobMutant(
     'a paused queue dispatches jobs',
-    inFile(
-      configuring,
-      '  if (settings.isPaused) return { count: 0, opensAtMs: undefined };\n',
-      '',
-    ),
+    inFile(configure, '  if (settings.isPaused) return { count: 0, opensAtMs: undefined };\n', ''),
   ),
   jobMutant(
     'the rate limit window restarts with each job',
-    inFile(configuring, '{ sinceMs, count: count + 1 }', '{ sinceMs: nowMs, count: 1 }'),
+    inFile(configure, '{ sinceMs, count: count + 1 }', '{ sinceMs: nowMs, count: 1 }'),
   ),
   jobMutant(
     'job groups are not served round-robin',
-    inFile('machines/jobs/fair-queue.ts', 'served ?? own.line.first?.[0]', 'own.line.first?.[0]'),
+    inFile(
+      'machines/jobs/fair-queue.ts',
+      'lastServed ?? groupQueue.jobs.first?.[0]',
+      'groupQueue.jobs.first?.[0]',
+    ),
   ),
   jobMutant(
     'a job starts as soon as one of its parents completes',
-    inFile(life, 'if (open.length === 0) move(', 'if (open.length >= 0) move('),
+    inFile(lifecycle, 'if (open.length === 0) transition(', 'if (open.length >= 0) transition('),
   ),
   jobMutant(
     'a job is deleted while other jobs depend on it',
     inFile(
-      life,
+      lifecycle,
       'if (table.childrenOf(job.number) === undefined) remove(draft, job);',
       'if (job.number > 0) remove(draft, job);',
     ),
@@ -185,7 +200,7 @@ export const jobMutants: readonly Mutant[] = [
   jobMutant(
     'a transaction completes a job held by another worker',
     inFile(
-      working,
+      workerOperations,
       "if (job === undefined || !isHeldUnder(job, token)) throw new Aborted('jobNotHeld');",
       "if (job?.run.claim === undefined) throw new Aborted('jobNotHeld');",
     ),
@@ -194,9 +209,8 @@ export const jobMutants: readonly Mutant[] = [
     'a scheduled run fires again under a new leader',
     inFile(
       'machines/schedules/machine.ts',
-      'if (known === undefined || throughMs <= known.throughMs) return { jobs: 0 };\n' +
-        '    const due = slotsMs.filter(slotMs => slotMs > known.throughMs && slotMs <= throughMs);',
-      'if (known === undefined) return { jobs: 0 };\n    const due = slotsMs;',
+      'if (existing === undefined || throughMs <= existing.throughMs) return { jobs: 0 };\n    const due = slotsMs.filter(slotMs => slotMs > existing.throughMs && slotMs <= throughMs);',
+      'if (existing === undefined) return { jobs: 0 };\n    const due = slotsMs;',
     ),
   ),
   mutant(
@@ -205,7 +219,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   mutant(
     'a schedule whose queue is full is proposed in a loop',
-    inFile('host/jobs/scheduler.ts', '    this.#tried.add(scheduled);\n', ''),
+    inFile('host/jobs/scheduler.ts', '    this.#recentlyFired.add(scheduled);\n', ''),
   ),
   sdkMutant(
     'jobs SDK: close releases a started at-most-once job',
@@ -217,6 +231,6 @@ export const jobMutants: readonly Mutant[] = [
   ),
   sdkMutant(
     'jobs SDK: leases are not renewed without the thread',
-    inFile('sdk/jobs/lease-renewer-handle.ts', 'else this.#fallback.hear(word);', ''),
+    inFile('sdk/jobs/lease-renewer-handle.ts', 'else this.#fallback.handle(command);', ''),
   ),
 ];

@@ -1,73 +1,77 @@
 import { inFile, type Mutant, mutant } from './mutant.ts';
 
-const keeper = 'host/leases/lease-manager.ts';
+const leaseManager = 'host/leases/lease-manager.ts';
 const checkpointer = 'host/leases/lease-checkpointer.ts';
 const table = 'machines/leases/lease-table.ts';
 const heap = 'common/collections/min-heap.ts';
-const raiser = 'host/core/feature-level.ts';
+const featureLevel = 'host/core/feature-level.ts';
 const admission = 'host/core/admission.ts';
 const upgrading = 'host/core/upgrading.ts';
 
 /** Mutants of the leader's lease expiry, feature level upgrades and admission control. */
-export const keeperMutants: readonly Mutant[] = [
+export const leaderMutants: readonly Mutant[] = [
   mutant(
     'leases expire immediately after an event-loop stall',
-    inFile(keeper, 'if (this.#hasStoodStill()) this.#beginAnew();\n', ''),
-    inFile(keeper, 'this.#hasStoodStill() || !host.checkClock()', '!host.checkClock()'),
+    inFile(leaseManager, 'if (this.#hasStalled()) this.#resetAfterStall();\n', ''),
+    inFile(leaseManager, 'this.#hasStalled() || !host.checkClock()', '!host.checkClock()'),
   ),
   mutant(
     'leases expire immediately after a system suspend',
-    inFile(keeper, 'this.#hasStoodStill() || !host.checkClock()', 'this.#hasStoodStill()'),
+    inFile(leaseManager, 'this.#hasStalled() || !host.checkClock()', 'this.#hasStalled()'),
   ),
   mutant(
     'a lease renewed through the log keeps its old deadline',
     inFile(
-      keeper,
+      leaseManager,
       'const deadlineMs = now + value.ttlMs;',
-      'const deadlineMs = this.#kept.get(lease)?.deadlineMs ?? now + value.ttlMs;',
+      'const deadlineMs = this.#tracked.get(lease)?.deadlineMs ?? now + value.ttlMs;',
     ),
   ),
   mutant(
     'a keep-alive succeeds after the expiry of the lease was proposed',
     inFile(
-      keeper,
-      'this.#ending.has(lease) ? undefined : this.#kept.get(lease)',
-      'this.#kept.get(lease)',
+      leaseManager,
+      'this.#expiring.has(lease) ? undefined : this.#tracked.get(lease)',
+      'this.#tracked.get(lease)',
     ),
   ),
   mutant(
     'a lease is not requeued when its expiry proposal fails',
     inFile(
-      keeper,
-      'if (kept !== undefined && kept.queuedAtMs === undefined) this.#queue(lease, kept);',
+      leaseManager,
+      'if (tracked !== undefined && tracked.queuedAtMs === undefined) this.#queue(lease, tracked);',
       '',
     ),
   ),
   mutant(
     'a failed lease expiry is never retried',
-    inFile(keeper, 'this.#sleepUntil(this.#context.host.now() + retryMs);', ''),
+    inFile(leaseManager, 'this.#sleepUntil(this.#context.host.now() + retryMs);', ''),
   ),
   mutant(
     'deadlines of ended leases are never removed from the heap',
     inFile(
-      keeper,
-      'if (this.#deadlines.size > 2 * this.#kept.size + heapSlack) this.#sweep();',
+      leaseManager,
+      'if (this.#deadlines.size > 2 * this.#tracked.size + heapSlack) this.#rebuildHeap();',
       '',
     ),
   ),
   mutant(
     'rebuilding the deadline heap drops live leases',
     inFile(
-      keeper,
+      leaseManager,
       'if (queuedAtMs !== undefined) this.#deadlines.add',
       'if (lease < 0) this.#deadlines.add',
     ),
-    inFile(keeper, 'const [lease, { queuedAtMs }] of', 'const [lease, { queuedAtMs = 0 }] of'),
+    inFile(
+      leaseManager,
+      'const [lease, { queuedAtMs }] of',
+      'const [lease, { queuedAtMs = 0 }] of',
+    ),
   ),
   mutant(
     'a new leader starts lease timers before applying an entry of its term',
     inFile(
-      keeper,
+      leaseManager,
       'if (host.view().positionAt(appliedIndex as LogIndex).term !== term) return;',
       'if (host.view().positionAt(appliedIndex as LogIndex).term > term) return;',
     ),
@@ -75,7 +79,7 @@ export const keeperMutants: readonly Mutant[] = [
   mutant(
     'a deposed leader keeps expiring leases',
     inFile(
-      keeper,
+      leaseManager,
       "if (role !== 'leader' || (this.#term !== undefined && this.#term !== term)) {",
       'if (this.#term !== undefined && this.#term !== term) {',
     ),
@@ -87,24 +91,24 @@ export const keeperMutants: readonly Mutant[] = [
   mutant('the heap does not sift up', inFile(heap, 'while (index > 0)', 'while (index < 0)')),
   mutant(
     'the feature level is proposed again after every entry',
-    inFile(raiser, '    this.#isProposed = true;\n', ''),
+    inFile(featureLevel, '    this.#isProposed = true;\n', ''),
   ),
   mutant(
     'a failed feature level proposal is never retried',
-    inFile(raiser, '        end();\n        this.#lookLater();\n', ''),
+    inFile(featureLevel, '        finish();\n        this.#schedulePoll();\n', ''),
   ),
   mutant(
     'the feature levels of members are checked only once',
-    inFile(raiser, '      this.#lookLater();\n      return;', '      return;'),
+    inFile(featureLevel, '      this.#schedulePoll();\n      return;', '      return;'),
   ),
   mutant(
     'a leader replaying its log treats the cluster as new',
-    inFile(raiser, 'isCurrent && isUntouched', 'isUntouched'),
+    inFile(featureLevel, 'isCurrent && isUntouched', 'isUntouched'),
   ),
   mutant(
     'a follower tries to raise the feature level',
     inFile(
-      raiser,
+      featureLevel,
       "this.#isProposed || role !== 'leader'",
       "this.#isProposed || role === 'candidate'",
     ),
@@ -112,26 +116,30 @@ export const keeperMutants: readonly Mutant[] = [
   mutant(
     'the leader raises the feature level to its own maximum',
     inFile(
-      raiser,
+      featureLevel,
       'if (level <= applyLoop.state.level) {',
       'if (level > applyLoop.state.level) level = identity.commandLevel;\n    else {',
     ),
-    inFile(raiser, 'const level = this.#commonLevel();', 'let level = this.#commonLevel();'),
+    inFile(featureLevel, 'const level = this.#commonLevel();', 'let level = this.#commonLevel();'),
   ),
   mutant(
     'a command above the feature level is admitted',
-    inFile(admission, 'levelOf(transaction) > level', 'levelOf(transaction) > level + 1'),
+    inFile(
+      admission,
+      'requiredLevel(transaction) > level',
+      'requiredLevel(transaction) > level + 1',
+    ),
   ),
   mutant(
     'a command above the feature level fails its entire batch',
-    inFile(admission, "join(', ')}`, places };", "join(', ')}`, places: [...items.keys()] };"),
+    inFile(admission, "join(', ')}`, indexes };", "join(', ')}`, indexes: [...items.keys()] };"),
   ),
   mutant(
     'a full idempotency table rejects retries of known keys',
     inFile(
       admission,
-      'earlierUse(keys, idempotency.key, idempotency.fingerprint, nowMs) === undefined',
-      'earlierUse(keys, idempotency.key, idempotency.fingerprint, nowMs) !== keys',
+      'findIdempotencyRecord(keys, idempotency.key, idempotency.fingerprint, nowMs) === undefined',
+      'findIdempotencyRecord(keys, idempotency.key, idempotency.fingerprint, nowMs) !== keys',
     ),
   ),
   mutant(
@@ -146,31 +154,43 @@ export const keeperMutants: readonly Mutant[] = [
     'writes are admitted before legacy state is upgraded',
     inFile(
       admission,
-      "if (detail !== undefined) return { reason: 'level', detail, places: [...items.keys()] };",
+      "if (detail !== undefined) return { reason: 'level', detail, indexes: [...items.keys()] };",
       '',
     ),
-    inFile(admission, 'const detail = upgradeSentence(context);', 'upgradeSentence(context);'),
+    inFile(admission, 'const detail = describeUpgrade(context);', 'describeUpgrade(context);'),
   ),
   mutant(
     'queries treat legacy state as empty',
-    inFile('host/queries.ts', 'if (notYet !== undefined) {', "if (notYet === '') {"),
-    inFile('host/queries.ts', 'throw new Upgrading(notYet);', 'throw new Upgrading();'),
+    inFile(
+      'host/queries.ts',
+      'if (upgradeMessage !== undefined) {',
+      "if (upgradeMessage === '') {",
+    ),
+    inFile(
+      'host/queries.ts',
+      'throw new UpgradingError(upgradeMessage);',
+      'throw new UpgradingError();',
+    ),
   ),
   mutant(
     'a leader proposes clock ticks before legacy state is upgraded',
-    inFile('host/expiry.ts', "role === 'leader' && isNew ?", "role === 'leader' || isNew ?"),
+    inFile(
+      'host/expiry.ts',
+      "role === 'leader' && isUpgraded ?",
+      "role === 'leader' || isUpgraded ?",
+    ),
   ),
   mutant(
     'a legacy log that starts with a no-op is treated as current',
     inFile(
       upgrading,
-      "if (entry.kind === 'command') return isOldCommand(entry.payload);",
-      'return isOldCommand(entry.payload);',
+      "if (entry.kind === 'command') return isLegacyCommand(entry.payload);",
+      'return isLegacyCommand(entry.payload);',
     ),
   ),
   mutant(
     'unarchived legacy journal entries are not located',
-    inFile(upgrading, '  places.finish();\n', ''),
+    inFile(upgrading, '  locations.finish();\n', ''),
   ),
   mutant(
     'lease checkpoint: a keep-alive is confirmed before it is replicated',
@@ -202,7 +222,7 @@ export const keeperMutants: readonly Mutant[] = [
   ),
   mutant(
     'lease checkpoint: a renewal undoes a later keep-alive',
-    inFile(table, 'known.ttlMs ? 0 : previousMs', 'known.ttlMs ? 0 : 0'),
+    inFile(table, 'existing.ttlMs ? 0 : previousMs', 'existing.ttlMs ? 0 : 0'),
   ),
   mutant(
     'lease checkpoint: deadlines of ended leases remain',
@@ -210,10 +230,10 @@ export const keeperMutants: readonly Mutant[] = [
   ),
   mutant(
     'lease checkpoint: a new leader restarts every TTL',
-    inFile(keeper, 'now - elapsedMs', 'now'),
+    inFile(leaseManager, 'now - elapsedMs', 'now'),
   ),
   mutant(
     'lease checkpoint: holders get no time to renew after a stall',
-    inFile(keeper, 'this.#graceMs = stallGraceMs;', ''),
+    inFile(leaseManager, 'this.#graceMs = stallGraceMs;', ''),
   ),
 ];

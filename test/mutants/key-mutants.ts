@@ -16,19 +16,27 @@ export const keyMutants: readonly Mutant[] = [
   ),
   keyMutant(
     'compacting the first deletion of a key also drops its later deletion',
-    inFile(state, '?.place === place', ' !== undefined'),
+    inFile(state, '?.place === changeIndex', ' !== undefined'),
   ),
   keyMutant(
     'historical lookups do not use skip pointers',
-    inFile(history, 'far === undefined ? place : far.jump', 'far === undefined ? place : place'),
+    inFile(
+      history,
+      'ancestor === undefined ? changeIndex : ancestor.jump',
+      'ancestor === undefined ? changeIndex : changeIndex',
+    ),
   ),
   keyMutant(
     'a historical lookup skips past the requested revision',
-    inFile(history, 'far !== undefined && far.modRevision > revision', 'far !== undefined'),
+    inFile(
+      history,
+      'ancestor !== undefined && ancestor.modRevision > revision',
+      'ancestor !== undefined',
+    ),
   ),
   keyMutant(
     'history exposes an intermediate value from within a transaction',
-    inFile(change, 'now?.modRevision === revision', 'now?.modRevision === -1'),
+    inFile(change, 'current?.modRevision === revision', 'current?.modRevision === -1'),
   ),
   keyMutant(
     'a historical count omits keys that were deleted later',
@@ -36,47 +44,47 @@ export const keyMutants: readonly Mutant[] = [
   ),
   keyMutant(
     'a range count includes reserved keys',
-    inFile('machines/kv/reserved.ts', "start === '' ? firstOfPeople : start", 'start'),
+    inFile('machines/kv/reserved.ts', "start === '' ? firstUserKey : start", 'start'),
   ),
   keyMutant(
     'an inner B+ tree node keeps a stale size',
-    inFile('common/collections/btree-update.ts', 'size: size + made.size - child.size', 'size'),
+    inFile('common/collections/btree-update.ts', 'size: size + updated.size - child.size', 'size'),
   ),
   keyMutant(
     'a lock passes to a waiter whose lease expires at the same time',
-    inFile(locks, 'if (leaseOf(draft, waiter.lease) === undefined) continue;\n', ''),
+    inFile(locks, 'if (getLease(draft, waiter.lease) === undefined) continue;\n', ''),
   ),
   keyMutant(
     'a waiter acquires the lock with its ticket instead of a new token',
     inFile(
       locks,
-      'give(draft, lock, waiter, draft.nextToken());',
-      'give(draft, lock, waiter, ticketOf(key));',
+      'grantLock(draft, lock, waiter, draft.nextToken());',
+      'grantLock(draft, lock, waiter, parseTicket(key));',
     ),
   ),
   keyMutant(
     'lock waiters are served in reverse order',
     inFile(
       locks,
-      'of keysIn(draft.get(keysSlot), waitersOf(lock))) {\n    if',
-      'of [...keysIn(draft.get(keysSlot), waitersOf(lock))].reverse()) {\n    if',
+      'of scanKeys(draft.get(keysSlot), waitQueueRange(lock))) {\n    if',
+      'of [...scanKeys(draft.get(keysSlot), waitQueueRange(lock))].reverse()) {\n    if',
     ),
   ),
   keyMutant(
     'reacquiring a lock with a shorter TTL shortens its lease',
-    inFile(locks, 'Math.max(known.ttlMs, wantedMs)', 'wantedMs'),
+    inFile(locks, 'Math.max(existing.ttlMs, requestedMs)', 'requestedMs'),
   ),
   keyMutant(
     'lease expiry ignores the renewal count',
     inFile(
       'machines/leases/machine.ts',
-      'leaseOf(draft, lease)?.renewals === renewals',
-      'leaseOf(draft, lease) !== undefined && renewals >= 0',
+      'getLease(draft, lease)?.renewals === renewals',
+      'getLease(draft, lease) !== undefined && renewals >= 0',
     ),
   ),
   keyMutant(
     'the private lease of a key outlives the key',
-    inFile(operations, '    endPrivate(draft, leases);\n', ''),
+    inFile(operations, '    dropPrivateLeases(draft, leases);\n', ''),
   ),
   keyMutant(
     'leases that expire together are removed one at a time',
@@ -93,13 +101,13 @@ export const keyMutants: readonly Mutant[] = [
     'the index of keys by lease is not rebuilt from a snapshot',
     inFile(
       'machines/kv/snapshot.ts',
-      'attachedOf(state.keys)',
-      'attachedOf(state.keys) && nothingAttached',
+      'buildLeaseIndex(state.keys)',
+      'buildLeaseIndex(state.keys) && nothingAttached',
     ),
     inFile(
       'machines/kv/snapshot.ts',
-      'import { attachedOf }',
-      'import { attachedOf, nothingAttached }',
+      'import { buildLeaseIndex }',
+      'import { buildLeaseIndex, nothingAttached }',
     ),
   ),
 ];

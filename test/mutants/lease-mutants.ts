@@ -10,17 +10,15 @@ export const leaseMutants: readonly Mutant[] = [
     inFile(
       'consensus/step.ts',
       '    confirmRounds(replica);\n',
-      '    const before = replica.leadership?.confirmedRound;\n    confirmRounds(replica);\n' +
-        '    if (replica.leadership !== undefined && replica.leadership.confirmedRound !== before)\n' +
-        '      replica.leadership.confirmedAt = turn.now;\n',
+      '    const before = replica.leadership?.confirmedRound;\n    confirmRounds(replica);\n    if (replica.leadership !== undefined && replica.leadership.confirmedRound !== before)\n      replica.leadership.confirmedAt = context.now;\n',
     ),
   ),
   leaseMutant(
     'a restarted voter forgets the lease of the previous leader',
     inFile(
       'consensus/create-replica.ts',
-      'const isOwing = leaseOwedMs > 0;',
-      'const isOwing = false;',
+      'const mayHaveLease = leaseOwedMs > 0;',
+      'const mayHaveLease = false;',
     ),
   ),
   leaseMutant(
@@ -41,11 +39,11 @@ export const leaseMutants: readonly Mutant[] = [
   ),
   leaseMutant(
     'a candidate ignores the lease that it granted to the old leader',
-    inFile(election, '  deferCommit(replica, turn.now, olderLeaseMs(replica, turn.now));\n', ''),
+    inFile(election, '  deferCommit(replica, step.now, olderLeaseMs(replica, step.now));\n', ''),
   ),
   leaseMutant(
     'a candidate ignores the old lease reported by voters',
-    inFile(election, '  if (votes) deferCommit(replica, turn.now, voter.olderLeaseMs);\n', ''),
+    inFile(election, '  if (isVote) deferCommit(replica, step.now, voter.olderLeaseMs);\n', ''),
   ),
   leaseMutant(
     'the leader lease never expires',
@@ -74,11 +72,11 @@ export const leaseMutants: readonly Mutant[] = [
   ),
   sleepMutant(
     'a leader trusts its lease after a system suspend',
-    inFile('consensus/step.ts', '      distrustLease(replica);\n', ''),
+    inFile('consensus/step.ts', '      invalidateLease(replica);\n', ''),
   ),
   sleepMutant(
     'a server trusts its staleness estimate after a system suspend',
-    inFile('consensus/step.ts', '      distrustHorizon(replica, turn.now);\n', ''),
+    inFile('consensus/step.ts', '      invalidateHorizon(replica, context.now);\n', ''),
   ),
   mutant(
     'a new leader serves lease reads before committing an entry in its term',

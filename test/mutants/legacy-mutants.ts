@@ -7,20 +7,24 @@ const sessions = 'machines/runtime/legacy/old-sessions.ts';
 const records = 'machines/runtime/legacy/old-records.ts';
 const apply = 'machines/runtime/legacy/old-apply-transaction.ts';
 const appends = 'machines/runtime/legacy/old-appends.ts';
-const frame = 'machines/runtime/replicated-state.ts';
+const runtime = 'machines/runtime/replicated-state.ts';
 
 /** Mutants that misread or lose data in the legacy 0.1.0 format. */
 export const legacyMutants: readonly Mutant[] = [
   legacyMutant(
     'legacy entries do not advance the log clock',
-    inFile(state, 'state.clock = advanced(state.clock, entry);', 'advanced(state.clock, entry);'),
+    inFile(
+      state,
+      'state.clock = advanceClock(state.clock, entry);',
+      'advanceClock(state.clock, entry);',
+    ),
   ),
   legacyMutant(
     'a duplicate legacy command is applied twice',
     inFile(
       state,
-      'if (earlierAnswer(state.sessions, session, sequence) !== undefined) {',
-      "if (earlierAnswer(state.sessions, session, sequence)?.kind === 'sessionExpired') {",
+      'if (findCachedResult(state.sessions, session, sequence) !== undefined) {',
+      "if (findCachedResult(state.sessions, session, sequence)?.kind === 'sessionExpired') {",
     ),
   ),
   legacyMutant(
@@ -33,7 +37,7 @@ export const legacyMutants: readonly Mutant[] = [
   ),
   legacyMutant(
     'loading a legacy snapshot drops session results',
-    inFile(records, 'addAnswer(this.#state.sessions, this.#session, sequence, result);', ''),
+    inFile(records, 'addResult(this.#state.sessions, this.#session, sequence, result);', ''),
   ),
   legacyMutant(
     'loading a legacy snapshot drops locks',
@@ -64,8 +68,7 @@ export const legacyMutants: readonly Mutant[] = [
     inFile(
       apply,
       '      if (!(error instanceof Abort)) throw error;\n',
-      '      if (!(error instanceof Abort)) throw error;\n' +
-        '      if (draft.append) appendOld(journal, draft.append, entry, !succeeded);\n',
+      '      if (!(error instanceof Abort)) throw error;\n      if (draft.append) appendToLegacyJournal(journal, draft.append, entry, !succeeded);\n',
     ),
   ),
   legacyMutant(
@@ -88,21 +91,25 @@ export const legacyMutants: readonly Mutant[] = [
     'expired legacy keys reappear after the upgrade',
     inFile(
       upgrade,
-      'expiresAtMs === undefined ? undefined : remaining(expiresAtMs, nowMs);\n    if (ttlMs === 0) continue;\n    const record = {\n      ...{ value, type',
-      'expiresAtMs === undefined ? undefined : remaining(expiresAtMs, nowMs) || undefined;\n    const record = {\n      ...{ value, type',
+      'expiresAtMs === undefined ? undefined : remainingTtlMs(expiresAtMs, nowMs);\n    if (ttlMs === 0) continue;\n    const record = {\n      ...{ value, type',
+      'expiresAtMs === undefined ? undefined : remainingTtlMs(expiresAtMs, nowMs) || undefined;\n    const record = {\n      ...{ value, type',
     ),
   ),
   legacyMutant(
     'legacy keys that start with a zero byte become reserved keys',
     inFile(
       upgrade,
-      'while (isReserved(free) ||',
-      'while ((isReserved(free) && free.length > 1e6) ||',
+      'while (isReserved(candidate) ||',
+      'while ((isReserved(candidate) && candidate.length > 1e6) ||',
     ),
   ),
   legacyMutant(
     'legacy idempotency keys are lost in the upgrade',
-    inFile(upgrade, 'uses.addHashed(hash, anyUse,', 'if (term < 0) uses.addHashed(hash, anyUse,'),
+    inFile(
+      upgrade,
+      'uses.addHashed(hash, wildcardFingerprint,',
+      'if (term < 0) uses.addHashed(hash, wildcardFingerprint,',
+    ),
   ),
   legacyMutant(
     'a legacy batch cannot be found by ID after the upgrade',
@@ -110,20 +117,19 @@ export const legacyMutants: readonly Mutant[] = [
   ),
   legacyMutant(
     'the upgrade entry does not advance the log clock',
-    inFile(frame, '    old.clock = advanced(old.clock, entry);\n', ''),
+    inFile(runtime, '    legacy.clock = advanceClock(legacy.clock, entry);\n', ''),
   ),
   legacyMutant(
     'current-format commands are applied to legacy state',
     inFile(
-      frame,
-      '  if (state.old !== undefined) return beforeUpgrade(state, state.old, entry, command);\n',
-      "  if (state.old !== undefined && command.type === 'raiseLevel')\n" +
-        '    return beforeUpgrade(state, state.old, entry, command);\n',
+      runtime,
+      '  if (state.legacy !== undefined) return applyBeforeUpgrade(state, state.legacy, entry, command);\n',
+      "  if (state.legacy !== undefined && command.type === 'raiseLevel')\n    return applyBeforeUpgrade(state, state.legacy, entry, command);\n",
     ),
   ),
   legacyMutant(
     'legacy commands are accepted after current-format commands',
-    inFile(frame, 'if (state.old === undefined && !isUntouched(state)) {', 'if (!state) {'),
+    inFile(runtime, 'if (state.legacy === undefined && !isUntouched(state)) {', 'if (!state) {'),
   ),
   legacyMutant(
     'a legacy entry that had no effect is indexed as a journal append',

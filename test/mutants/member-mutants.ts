@@ -2,7 +2,7 @@ import { inFile, type Mutant, memberMutant } from './mutant.ts';
 
 const election = 'consensus/election/election.ts';
 const reconfigure = 'consensus/membership/reconfigure.ts';
-const departure = 'consensus/membership/removal.ts';
+const removal = 'consensus/membership/removal.ts';
 
 /** Mutants of membership changes, such as those that allow disjoint majorities. */
 export const memberMutants: readonly Mutant[] = [
@@ -19,7 +19,7 @@ export const memberMutants: readonly Mutant[] = [
     inFile(election, 'id: { term: replica.term, version: id.version }', 'id'),
     inFile(reconfigure, 'config.id.term !== term || commit.term !== term', 'commit.term !== term'),
     inFile(reconfigure, 'id: { term, version:', 'id: { term: config.id.term, version:'),
-    inFile(departure, 'term === id.term && compareConfigIds', 'term > 0 && compareConfigIds'),
+    inFile(removal, 'term === id.term && compareConfigIds', 'term > 0 && compareConfigIds'),
     inFile(
       'consensus/invariants.ts',
       "role !== 'leader' || configTerm === replica.term",
@@ -28,7 +28,7 @@ export const memberMutants: readonly Mutant[] = [
   ),
   memberMutant(
     'a configuration change does not wait for a majority to have the previous one',
-    inFile(reconfigure, '  if (!isQuorum(config, knowing)) return false;\n', ''),
+    inFile(reconfigure, '  if (!isQuorum(config, ackedBy)) return false;\n', ''),
   ),
   memberMutant(
     'a leader changes membership before committing an entry in its term',
@@ -37,11 +37,11 @@ export const memberMutants: readonly Mutant[] = [
       'config.id.term !== term || commit.term !== term',
       'config.id.term !== term',
     ),
-    inFile(reconfigure, 'voter => provenIndex(replica, voter)) >= commit.index', '() => 1) > 0'),
+    inFile(reconfigure, 'voter => getMatchIndex(replica, voter)) >= commit.index', '() => 1) > 0'),
     inFile(
       reconfigure,
-      'const isOurs = fact.term === replica.term && fact.durable.term === replica.term;',
-      'const isOurs = fact.term === replica.term;',
+      'const isCurrentTerm = fact.term === replica.term && fact.durable.term === replica.term;',
+      'const isCurrentTerm = fact.term === replica.term;',
     ),
   ),
   memberMutant(
@@ -60,33 +60,29 @@ export const memberMutants: readonly Mutant[] = [
     'a removed server rejoins through a stale configuration',
     inFile(
       'consensus/create-replica.ts',
-      'awaitedIn: leftConfig?.id ?? noConfig',
-      'awaitedIn: noConfig',
+      'pendingConfigId: leftConfig?.id ?? noConfig',
+      'pendingConfigId: noConfig',
     ),
     inFile(
       'consensus/membership/join.ts',
-      'if (compareConfigIds(config.id, replica.newcomer.awaitedIn) <= 0) return false;',
+      'if (compareConfigIds(config.id, replica.newcomer.pendingConfigId) <= 0) return false;',
       '',
     ),
   ),
   memberMutant(
     'a restarted server forgets that it was removed',
-    inFile(departure, 'what: { isDeparted: true }', 'what: {}'),
+    inFile(removal, 'what: { isDeparted: true }', 'what: {}'),
   ),
   memberMutant(
     'a server stops as soon as it sees a configuration that excludes it',
-    inFile(
-      departure,
-      "departure === 'done' || !isDispensable(replica, config)",
-      "departure === 'done'",
-    ),
+    inFile(removal, "removal === 'done' || !canStopSafely(replica, config)", "removal === 'done'"),
   ),
   memberMutant(
     'a removed server stops while it may have the only copy of a committed entry',
     inFile(
-      departure,
-      'livesIn(config, fact) && covers(config, fact.durable, last)',
-      'livesIn(config, fact)',
+      removal,
+      'hasConfigInTerm(config, fact) && coversLog(config, fact.durable, last)',
+      'hasConfigInTerm(config, fact)',
     ),
   ),
 ];

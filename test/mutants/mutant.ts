@@ -38,14 +38,14 @@ export const inFile = (file: string, from: string, to: string): Edit => ({
 export const mutant: MakeMutant = (name, ...edits) => ({ name, edits });
 
 /** Returns a factory for mutants with the given focus. */
-export const aimedAt =
+export const withFocus =
   (focus: NonNullable<Mutant['focus']>): MakeMutant =>
   (name, ...edits) => ({ name, edits, focus });
 
-export const leaseMutant = aimedAt('leases');
-export const memberMutant = aimedAt('members');
-export const machineMutant = aimedAt('machines');
-export const keyMutant = aimedAt('keys');
-export const sleepMutant = aimedAt('sleep');
-export const handMutant = aimedAt('textFiles');
-export const legacyMutant = aimedAt('legacy');
+export const leaseMutant = withFocus('leases');
+export const memberMutant = withFocus('members');
+export const machineMutant = withFocus('machines');
+export const keyMutant = withFocus('keys');
+export const sleepMutant = withFocus('sleep');
+export const textFileMutant = withFocus('textFiles');
+export const legacyMutant = withFocus('legacy');

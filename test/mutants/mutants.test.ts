@@ -1,15 +1,15 @@
 import test from 'ava';
 import { mutants } from './mutants.ts';
-import { runMutants, verdictOf } from './run-mutants.ts';
+import { formatVerdict, runMutants } from './run-mutants.ts';
 
 test('every mutant is killed by a checker or a simulation seed', async t => {
   t.timeout(2_400_000);
   const results = await runMutants(result => {
-    t.log(`${(result.tookMs / 1000).toFixed(1)} s  ${result.name}: ${verdictOf(result)}`);
+    t.log(`${(result.tookMs / 1000).toFixed(1)} s  ${result.name}: ${formatVerdict(result)}`);
   }, mutants);
   t.true(results.length >= 200);
   t.deepEqual(
-    results.filter(({ found }) => found === undefined).map(({ name }) => name),
+    results.filter(({ kill }) => kill === undefined).map(({ name }) => name),
     [],
   );
 });

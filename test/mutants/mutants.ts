@@ -1,24 +1,24 @@
 import { backupMutants } from './backup-mutants.ts';
 import { clockMutants } from './clock-mutants.ts';
-import { frameMutants } from './frame-mutants.ts';
+import { runtimeMutants } from './frame-mutants.ts';
 import { gatewayMutants } from './gateway-mutants.ts';
-import { handMutants } from './hand-mutants.ts';
+import { textFileMutants } from './hand-mutants.ts';
 import { hostMutants } from './host-mutants.ts';
 import { identityMutants } from './identity-mutants.ts';
 import { jobMutants } from './job-mutants.ts';
-import { keeperMutants } from './keeper-mutants.ts';
+import { leaderMutants } from './keeper-mutants.ts';
 import { keyMutants } from './key-mutants.ts';
 import { leaseMutants } from './lease-mutants.ts';
 import { legacyMutants } from './legacy-mutants.ts';
 import { memberMutants } from './member-mutants.ts';
 import { inFile, type Mutant, mutant } from './mutant.ts';
-import { pastMutants } from './past-mutants.ts';
+import { historyMutants } from './past-mutants.ts';
 import { quotaMutants } from './quota-mutants.ts';
 import { recoveryMutants } from './recovery-mutants.ts';
-import { seamMutants } from './seam-mutants.ts';
+import { applyMutants } from './seam-mutants.ts';
 import { serviceMutants } from './service-mutants.ts';
-import { shortcutMutants } from './shortcut-mutants.ts';
-import { silenceMutants } from './silence-mutants.ts';
+import { optimizationMutants } from './shortcut-mutants.ts';
+import { livenessMutants } from './silence-mutants.ts';
 import { storageMutants } from './storage-mutants.ts';
 import { transportMutants } from './transport-mutants.ts';
 import { validationMutants } from './validation-mutants.ts';
@@ -35,13 +35,13 @@ export const mutants: readonly Mutant[] = [
     inFile(commit, 'fact.term === replica.term && fact.durable.term', 'fact.durable.term'),
     inFile(
       'consensus/gossip/envelope.ts',
-      "if (standing === 'member') observeTerm",
-      "if (standing === 'member' && replica.role !== 'leader') observeTerm",
+      "if (trust === 'member') observeTerm",
+      "if (trust === 'member' && replica.role !== 'leader') observeTerm",
     ),
     inFile(
       'consensus/gossip/envelope.ts',
-      '  observeTerm(replica, turn, fact.term);\n',
-      "  if (replica.role !== 'leader') observeTerm(replica, turn, fact.term);\n",
+      '  observeTerm(replica, step, fact.term);\n',
+      "  if (replica.role !== 'leader') observeTerm(replica, step, fact.term);\n",
     ),
   ),
   mutant(
@@ -62,13 +62,13 @@ export const mutants: readonly Mutant[] = [
     'a commit position is adopted without checking its term',
     inFile(
       commit,
-      'if (holds(log, told)) setCommit(replica, turn, told);',
-      'if (told) setCommit(replica, turn, positionAt(log, told.index));',
+      'if (hasPosition(log, reported)) setCommit(replica, step, reported);',
+      'if (reported) setCommit(replica, step, positionAt(log, reported.index));',
     ),
   ),
   mutant(
     'a commit position beyond the local log commits the entire log',
-    inFile(commit, 'last.term === told.term && ', ''),
+    inFile(commit, 'last.term === reported.term && ', ''),
   ),
   mutant(
     'the leader counts its own entries before they are durable',
@@ -94,8 +94,8 @@ export const mutants: readonly Mutant[] = [
     'an append counts as durable immediately',
     inFile(
       appending,
-      "  turn.effects.push({ type: 'append', entries, logGeneration: log.generation });",
-      "  turn.effects.push({ type: 'append', entries, logGeneration: log.generation });\n  replica.durableIndex = log.lastIndex;",
+      "  step.effects.push({ type: 'append', entries, logGeneration: log.generation });",
+      "  step.effects.push({ type: 'append', entries, logGeneration: log.generation });\n  replica.durableIndex = log.lastIndex;",
     ),
   ),
   mutant(
@@ -133,29 +133,29 @@ export const mutants: readonly Mutant[] = [
     'a batch is appended without checking the term of the previous entry',
     inFile(
       pulling,
-      'if (!holds(replica.log, batch.prev)) {',
+      'if (!hasPosition(replica.log, batch.prev)) {',
       'if (batch.prev.index > replica.log.lastIndex) {',
     ),
   ),
   mutant(
     'a higher term is ignored',
-    inFile(pulling, '  observeTerm(replica, turn, last.term);\n', ''),
+    inFile(pulling, '  observeTerm(replica, step, last.term);\n', ''),
     inFile(
       'consensus/gossip/envelope.ts',
-      "  if (standing === 'member') observeTerm(replica, turn, envelope.term);\n",
+      "  if (trust === 'member') observeTerm(replica, step, envelope.term);\n",
       '',
     ),
-    inFile('consensus/gossip/envelope.ts', '  observeTerm(replica, turn, fact.term);\n', ''),
+    inFile('consensus/gossip/envelope.ts', '  observeTerm(replica, step, fact.term);\n', ''),
   ),
   mutant(
     'a batch is appended after a gap in the replication stream',
-    inFile(pulling, 'if (!holds(replica.log, batch.prev)) {', 'if (batch.prev.index < 0) {'),
+    inFile(pulling, 'if (!hasPosition(replica.log, batch.prev)) {', 'if (batch.prev.index < 0) {'),
   ),
   mutant(
     'a vote is sent without being persisted',
     inFile(
       election,
-      "  turn.effects.push({ type: 'persistVote', term: replica.term, vote: replica.vote });\n  restartElectionTimer",
+      "  step.effects.push({ type: 'persistVote', term: replica.term, vote: replica.vote });\n  restartElectionTimer",
       '  restartElectionTimer',
     ),
   ),
@@ -163,13 +163,17 @@ export const mutants: readonly Mutant[] = [
     'a candidate does not persist its own vote',
     inFile(
       election,
-      "  turn.effects.push({ type: 'persistVote', term: replica.term, vote: replica.vote });\n  tell",
-      '  tell',
+      "  step.effects.push({ type: 'persistVote', term: replica.term, vote: replica.vote });\n  emit",
+      '  emit',
     ),
   ),
   mutant(
     'a server votes twice in a term',
-    inFile(election, 'if (replica.vote !== undefined || !isAcceptable', 'if (!isAcceptable'),
+    inFile(
+      election,
+      'if (replica.vote !== undefined || !isEligibleCandidate',
+      'if (!isEligibleCandidate',
+    ),
   ),
   mutant(
     'a vote from an earlier term is counted',
@@ -207,7 +211,7 @@ export const mutants: readonly Mutant[] = [
     'a new term is sent without being persisted',
     inFile(
       'consensus/election/roles.ts',
-      "  turn.effects.push({ type: 'persistVote', term, vote: undefined });\n",
+      "  step.effects.push({ type: 'persistVote', term, vote: undefined });\n",
       '',
     ),
   ),
@@ -215,7 +219,7 @@ export const mutants: readonly Mutant[] = [
     'a new leader does not append a no-op entry',
     inFile(
       election,
-      "  appendOwn(replica, turn, [{ kind: 'noop', payload: new Uint8Array(0) }], 0 as WallMs);\n",
+      "  appendAsLeader(replica, step, [{ kind: 'noop', payload: new Uint8Array(0) }], 0 as WallMs);\n",
       '',
     ),
   ),
@@ -228,9 +232,8 @@ export const mutants: readonly Mutant[] = [
     ),
     inFile(
       'consensus/election/rounds.ts',
-      "awaitLeader(replica);\n  if (replica.role === 'candidate'",
-      'replica.evidence.seenAt = turn.now;\n  awaitLeader(replica);\n' +
-        "  if (replica.role === 'candidate'",
+      "resetLeaderTimeout(replica);\n  if (replica.role === 'candidate'",
+      "replica.evidence.seenAt = step.now;\n  resetLeaderTimeout(replica);\n  if (replica.role === 'candidate'",
     ),
   ),
   mutant(
@@ -242,8 +245,8 @@ export const mutants: readonly Mutant[] = [
     ),
     inFile(
       'consensus/membership/join.ts',
-      'if (own.directoryId !== directoryId) {',
-      'if (own.directoryId.length === 0) {',
+      'if (ownMember.directoryId !== directoryId) {',
+      'if (ownMember.directoryId.length === 0) {',
     ),
     inFile(commit, 'fact.directoryId !== voter.directoryId', 'fact.owner !== voter.id'),
   ),
@@ -295,7 +298,7 @@ export const mutants: readonly Mutant[] = [
     'a torn write is left in the file',
     inFile(
       'storage/log/read-log-files.ts',
-      "    if (ending.type === 'torn') await cutAt(segment, segment.endOffset);\n",
+      "    if (ending.type === 'torn') await truncateSegment(segment, segment.endOffset);\n",
       '',
     ),
     inFile(
@@ -316,7 +319,7 @@ export const mutants: readonly Mutant[] = [
     'truncated entries are reported as durable',
     inFile(
       'storage/log/write-ahead-log.ts',
-      '    if (this.#isSettled && index > 0)',
+      '    if (this.#hasOnlyWrites && index > 0)',
       '    if (index > 0)',
     ),
   ),
@@ -349,8 +352,8 @@ export const mutants: readonly Mutant[] = [
     'a log that conflicts with an installed snapshot is kept',
     inFile(
       'consensus/replication/install-snapshot.ts',
-      'holds(log, position) && replica.durableIndex >= position.index',
-      'log.lastIndex >= position.index && holds(log, log.base)',
+      'hasPosition(log, position) && replica.durableIndex >= position.index',
+      'log.lastIndex >= position.index && hasPosition(log, log.base)',
     ),
   ),
   mutant(
@@ -359,25 +362,25 @@ export const mutants: readonly Mutant[] = [
   ),
   ...clockMutants,
   ...backupMutants,
-  ...frameMutants,
+  ...runtimeMutants,
   ...gatewayMutants,
   ...validationMutants,
-  ...handMutants,
+  ...textFileMutants,
   ...hostMutants,
   ...identityMutants,
   ...jobMutants,
   ...keyMutants,
-  ...keeperMutants,
+  ...leaderMutants,
   ...leaseMutants,
   ...legacyMutants,
   ...memberMutants,
-  ...pastMutants,
+  ...historyMutants,
   ...quotaMutants,
   ...recoveryMutants,
-  ...seamMutants,
+  ...applyMutants,
   ...serviceMutants,
-  ...silenceMutants,
-  ...shortcutMutants,
+  ...livenessMutants,
+  ...optimizationMutants,
   ...storageMutants,
   ...transportMutants,
 ];

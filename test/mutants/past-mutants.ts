@@ -4,37 +4,33 @@ const history = 'machines/kv/history.ts';
 const keys = 'machines/kv/machine.ts';
 const change = 'machines/kv/change.ts';
 const operations = 'machines/kv/operations.ts';
-const watching = 'machines/kv/watch.ts';
+const watch = 'machines/kv/watch.ts';
 const table = 'machines/leases/lease-table.ts';
 
 /** Mutants of history retention, watches and keys attached to leases. */
-export const pastMutants: readonly Mutant[] = [
+export const historyMutants: readonly Mutant[] = [
   keyMutant(
     'a lease expiry reuses the revision of the previous write',
     inFile(
       change,
-      '  if (hanging.length === 0) return [];\n',
-      '  if (hanging.length === 0) return [];\n' +
-        '  draft.notes<Notes>(keysSlot, () => {\n' +
-        '    const before = draft.before(keysSlot);\n' +
-        '    const [revision, firstPlace] = [newestRevision(before), before.history.changes.end];\n' +
-        '    return { revision, firstPlace, changes: [], looked: 0 };\n  });\n',
+      '  if (attachedKeys.length === 0) return [];\n',
+      '  if (attachedKeys.length === 0) return [];\n  draft.scratch<PendingRevision>(keysSlot, () => {\n    const before = draft.before(keysSlot);\n    const [revision, firstIndex] = [newestRevision(before), before.history.changes.end];\n    return { revision, firstIndex, changes: [], scanned: 0 };\n  });\n',
     ),
   ),
   keyMutant(
     'the byte limit of the history is ignored',
     inFile(history, ' && history.bytes <= bytesMax) return undefined;', ') return undefined;'),
-    inFile(history, ' || bytes > sharePerCut * bytesMax;', ';'),
+    inFile(history, '||\n      bytes > compactionTargetRatio * bytesMax;', ';'),
   ),
   keyMutant(
     'exceeding the history limit compacts the entire history',
-    inFile(history, '    if (!isOver) break;\n', ''),
+    inFile(history, '    if (!isOverTarget) break;\n', ''),
   ),
   keyMutant(
     'compacted revisions still count towards the history size',
     inFile(
       history,
-      '  for (let gone = sets.first; gone <= oldest; gone += 1) bytes -= sizeOf(history, gone);\n',
+      'for (let revision = sets.first; revision <= oldest; revision += 1)\n    bytes -= getRevisionBytes(history, revision);',
       '',
     ),
   ),
@@ -50,7 +46,7 @@ export const pastMutants: readonly Mutant[] = [
     'a lower history limit takes effect only at the next write',
     inFile(
       operations,
-      'trimmed({ ...draft.get(keysSlot), limits })',
+      'enforceHistoryLimits({ ...draft.get(keysSlot), limits })',
       '{ ...draft.get(keysSlot), limits }',
     ),
   ),
@@ -64,16 +60,16 @@ export const pastMutants: readonly Mutant[] = [
   ),
   keyMutant(
     'a watch reports a key that one transaction created and deleted',
-    inFile(watching, 'deletes && isRecord(change.before) : puts', 'deletes : puts'),
+    inFile(watch, 'deletes && isRecord(change.before) : puts', 'deletes : puts'),
   ),
   keyMutant(
     'a put-only watch receives deletes',
-    inFile(watching, 'deletes && isRecord(change.before) : puts', 'isRecord(change.before) : puts'),
+    inFile(watch, 'deletes && isRecord(change.before) : puts', 'isRecord(change.before) : puts'),
   ),
   keyMutant(
     'a delete-only watch receives puts',
     inFile(
-      watching,
+      watch,
       'deletes && isRecord(change.before) : puts',
       'deletes && isRecord(change.before) : true',
     ),
@@ -81,7 +77,7 @@ export const pastMutants: readonly Mutant[] = [
   keyMutant(
     'a watch event has the latest value instead of the value at its revision',
     inFile(
-      watching,
+      watch,
       'const version = versionAt(history, newest, revision);',
       'const version = versionAt(history, newest, Infinity);',
     ),
@@ -89,7 +85,7 @@ export const pastMutants: readonly Mutant[] = [
   keyMutant(
     'a watch event reports the new value as the previous value',
     inFile(
-      watching,
+      watch,
       'isRecord(before) ? item(before)',
       'isRecord(before) ? item(isRecord(version) ? version : before)',
     ),
@@ -97,14 +93,14 @@ export const pastMutants: readonly Mutant[] = [
   keyMutant(
     'the state machine returns previous values to a watch that did not request them',
     inFile(
-      watching,
+      watch,
       'withPrevious && isRecord(before)',
       '(withPrevious || before) && isRecord(before)',
     ),
   ),
   keyMutant(
     'a watch from a compacted revision silently skips changes',
-    inFile(watching, '    demandTold(state, place);\n', ''),
+    inFile(watch, '    requireRetained(state, cursor);\n', ''),
   ),
   keyMutant(
     'the end of a key range is inclusive',
@@ -112,7 +108,7 @@ export const pastMutants: readonly Mutant[] = [
   ),
   keyMutant(
     'a private lease can be shared',
-    inFile(table, "  draft.demand(!known.isPrivate, 'leaseIsPrivate');\n", ''),
+    inFile(table, "  draft.require(!existing.isPrivate, 'leaseIsPrivate');\n", ''),
   ),
   keyMutant(
     'a shared lease ends when one of its keys is deleted',
@@ -124,7 +120,7 @@ export const pastMutants: readonly Mutant[] = [
   ),
   keyMutant(
     'a renewal does not increment the renewal count',
-    inFile(table, 'renewals: known.renewals + 1', 'renewals: known.renewals'),
+    inFile(table, 'renewals: existing.renewals + 1', 'renewals: existing.renewals'),
   ),
   keyMutant(
     'a key moved to another lease stays attached to the old one',
@@ -137,9 +133,9 @@ export const pastMutants: readonly Mutant[] = [
   keyMutant(
     'a watch skips the changes beyond its scan limit',
     inFile(
-      watching,
-      'return { changes: told, through };',
-      'return { changes: told, through: newestRevision(state) };',
+      watch,
+      'return { changes: events, through };',
+      'return { changes: events, through: newestRevision(state) };',
     ),
   ),
 ];

@@ -8,9 +8,9 @@ const folders = ['src', 'test'];
 const isNeeded = (path: string): boolean => !/\.(map|d\.ts)$|^dist\/test\/e2e/.test(path);
 
 /** A copy of the compiled project to which mutants are applied one at a time. */
-export class Workbench {
+export class MutantBuild {
   readonly folder: string;
-  #planted: readonly string[] = [];
+  #mutatedFiles: readonly string[] = [];
 
   constructor(name: string) {
     this.folder = join('dist/mutants', name);
@@ -22,12 +22,12 @@ export class Workbench {
   }
 
   /** Reverts the previous mutant and applies this one. */
-  plant(mutant: Mutant): void {
-    for (const file of this.#planted) cpSync(join('dist', file), join(this.folder, file));
-    const sources = [...edited(mutant)].map(
+  apply(mutant: Mutant): void {
+    for (const file of this.#mutatedFiles) cpSync(join('dist', file), join(this.folder, file));
+    const sources = [...applyEdits(mutant)].map(
       ([file, source]) => [file.replace(/\.ts$/, '.js'), source] as const,
     );
-    this.#planted = sources.map(([file]) => file);
+    this.#mutatedFiles = sources.map(([file]) => file);
     for (const [file, source] of sources) {
       writeFileSync(join(this.folder, file), transpile(source));
     }
@@ -39,13 +39,13 @@ export class Workbench {
 }
 
 /** Returns the mutated sources by path. Throws unless each edit matches exactly once. */
-export function edited({ name, edits }: Mutant): ReadonlyMap<string, string> {
+export function applyEdits({ name, edits }: Mutant): ReadonlyMap<string, string> {
   const sources = new Map<string, string>();
   for (const { file, from, to } of edits) {
     const source = sources.get(file) ?? readFileSync(file, 'utf8');
-    const places = source.split(from).length - 1;
-    if (places !== 1)
-      throw new Error(`mutant "${name}" matches ${file} ${places} times, expected once`);
+    const matchCount = source.split(from).length - 1;
+    if (matchCount !== 1)
+      throw new Error(`mutant "${name}" matches ${file} ${matchCount} times, expected once`);
     sources.set(
       file,
       source.replace(from, () => to),

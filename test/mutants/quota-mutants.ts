@@ -20,7 +20,7 @@ export const quotaMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'quota: schedules are not checked',
-    inFile(state, 'momentOf(state, entry, 0), transaction)', 'momentOf(state, entry, 0))'),
+    inFile(state, 'toApplyPoint(state, entry, 0), transaction)', 'toApplyPoint(state, entry, 0))'),
   ),
   machineMutant(
     'quota: snapshots lose the quota',
@@ -28,7 +28,7 @@ export const quotaMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'quota: deleted keys still count',
-    inFile('machines/kv/change.ts', 'sumKeyBytes(gone)', 'sumKeyBytes([])'),
+    inFile('machines/kv/change.ts', 'sumKeyBytes(removed)', 'sumKeyBytes([])'),
   ),
   machineMutant(
     'quota: the estimate depends on the height of a radix tree',

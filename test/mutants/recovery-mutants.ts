@@ -1,15 +1,15 @@
-import { aimedAt, inFile, type Mutant } from './mutant.ts';
+import { inFile, type Mutant, withFocus } from './mutant.ts';
 
 const recovery = 'consensus/recovery/log-loss.ts';
-const outdated = 'consensus/recovery/rollback-detection.ts';
+const rollbackDetection = 'consensus/recovery/rollback-detection.ts';
 
-const damageMutant = aimedAt('logLoss');
+const logLossMutant = withFocus('logLoss');
 
-const copyMutant = aimedAt('rollback');
+const rollbackMutant = withFocus('rollback');
 
 /** Mutants of recovery from log loss and of data directory rollback detection. */
 export const recoveryMutants: readonly Mutant[] = [
-  damageMutant(
+  logLossMutant(
     'a server votes after losing part of its log',
     inFile(
       'consensus/state/replica.ts',
@@ -22,7 +22,7 @@ export const recoveryMutants: readonly Mutant[] = [
       "assert(true, 'a recovering server",
     ),
   ),
-  damageMutant(
+  logLossMutant(
     'log recovery ends as soon as a leader responds',
     inFile(
       recovery,
@@ -30,52 +30,56 @@ export const recoveryMutants: readonly Mutant[] = [
       'if (!isHeld && !target) return;',
     ),
   ),
-  damageMutant(
+  logLossMutant(
     'a restarted server forgets that it lost part of its log',
     inFile(
       'consensus/create-replica.ts',
-      'isRecovering: isRecovering || !isWhole',
-      'isRecovering: !isWhole',
+      'isRecovering: isRecovering || !isLogIntactAtBoot',
+      'isRecovering: !isLogIntactAtBoot',
     ),
   ),
-  damageMutant(
+  logLossMutant(
     'log recovery targets a commit position from an older term',
     inFile(recovery, 'fact.commit.term === fact.term', 'fact.commit.index >= 0'),
   ),
-  damageMutant(
+  logLossMutant(
     'log recovery accepts its target from a non-leader',
     inFile(recovery, "fact?.role !== 'leader' || fact.term !== replica.term", 'fact === undefined'),
   ),
-  damageMutant(
+  logLossMutant(
     "log recovery targets a relayed position instead of the leader's commit position",
     inFile(recovery, '  { probeMs }: HeartbeatReply,', '  { probeMs, upTo }: HeartbeatReply,'),
     inFile(recovery, 'replica.recovery.target = fact.commit;', 'replica.recovery.target = upTo;'),
   ),
-  copyMutant(
+  rollbackMutant(
     'a server keeps running on a rolled-back data directory',
     inFile(
-      outdated,
+      rollbackDetection,
       'isNewer(fact, { incarnation, sequence }) ||',
       'isNewer(fact, { incarnation: incarnation + fact.incarnation, sequence }) ||',
     ),
   ),
-  copyMutant(
+  rollbackMutant(
     'a detected rollback is forgotten on restart',
     inFile(
-      outdated,
-      "  turn.effects.push({ type: 'remember', what: { isOutdated: true } });\n",
+      rollbackDetection,
+      "  step.effects.push({ type: 'remember', what: { isOutdated: true } });\n",
       '',
     ),
   ),
-  copyMutant(
+  rollbackMutant(
     'a rollback goes undetected once the restart count catches up',
-    inFile(outdated, 'return fact.term > term || (', 'return false && ('),
+    inFile(rollbackDetection, 'return fact.term > term || (', 'return false && ('),
   ),
-  copyMutant(
+  rollbackMutant(
     'a server ignores gossip that proves it was rolled back',
-    inFile('consensus/gossip/envelope.ts', '  if (isBeyondUs(replica, fact)) {', '  if (!fact) {'),
+    inFile(
+      'consensus/gossip/envelope.ts',
+      '  if (provesRollback(replica, fact)) {',
+      '  if (!fact) {',
+    ),
   ),
-  copyMutant(
+  rollbackMutant(
     'log loss detection compares indexes but not terms',
     inFile(
       recovery,
@@ -83,7 +87,7 @@ export const recoveryMutants: readonly Mutant[] = [
       'durable.index <= log.lastIndex',
     ),
   ),
-  copyMutant(
+  rollbackMutant(
     'the incarnations of peers are forgotten on restart',
     inFile(
       'consensus/create-replica.ts',
@@ -91,36 +95,36 @@ export const recoveryMutants: readonly Mutant[] = [
       '[]',
     ),
   ),
-  copyMutant(
+  rollbackMutant(
     'gossip from a rolled-back server is accepted',
     inFile(
       'consensus/gossip/envelope.ts',
-      '!isHeard || isOfForgottenBoot(replica, fact)',
-      '!isHeard',
+      '!isAccepted || isFromSupersededBoot(replica, fact)',
+      '!isAccepted',
     ),
   ),
-  copyMutant(
+  rollbackMutant(
     'different incarnations with the same restart count are treated as equal',
     inFile(
       'consensus/state/incarnation.ts',
-      'one !== other && bootOf(one)',
-      'one < 0 && bootOf(one)',
+      'a !== b && getBootCount(a)',
+      'a < 0 && getBootCount(a)',
     ),
   ),
-  copyMutant(
+  rollbackMutant(
     'a restarted server does not send peers their last known incarnation',
     inFile(
       'consensus/gossip/gossip.ts',
-      '  if (!replica.facts.has(peer.id)) news.push(...rememberedFact(replica, peer.id));\n',
+      '  if (!replica.facts.has(peer.id)) unsent.push(...buildIncarnationFact(replica, peer.id));\n',
       '',
     ),
   ),
-  copyMutant(
+  rollbackMutant(
     'a rolled-back peer with an equal restart count but a higher incarnation is trusted',
     inFile(
       'consensus/gossip/envelope.ts',
-      '!isNewer(known, own.fact) && !isOfForgottenBoot(replica, own.fact)',
-      '!isNewer(known, own.fact)',
+      '!isNewer(known, senderEntry.fact) && !isFromSupersededBoot(replica, senderEntry.fact)',
+      '!isNewer(known, senderEntry.fact)',
     ),
   ),
 ];

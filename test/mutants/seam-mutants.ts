@@ -1,18 +1,18 @@
 import { inFile, keyMutant, leaseMutant, type Mutant, machineMutant, mutant } from './mutant.ts';
 
-const frame = 'machines/runtime/replicated-state.ts';
+const runtime = 'machines/runtime/replicated-state.ts';
 const records = 'machines/runtime/snapshot-records.ts';
-const keeper = 'host/leases/lease-manager.ts';
+const leaseManager = 'host/leases/lease-manager.ts';
 const locks = 'machines/kv/locks.ts';
 
 /**
  * Mutants of how log entries are applied to the state machines, and of the leader's lease timers.
  */
-export const seamMutants: readonly Mutant[] = [
+export const applyMutants: readonly Mutant[] = [
   mutant(
     'a lease is reported as expired before its expiry is applied',
     inFile('host/queries.ts', '(await this.#hasApplied(endsAt))', 'endsAt > 0'),
-    inFile('host/queries.ts', 'if (!isPassed || !this.', 'if (!isPassed && !this.'),
+    inFile('host/queries.ts', 'if (!isApplied || !this.', 'if (!isApplied && !this.'),
   ),
   mutant(
     'a snapshot omits a state machine',
@@ -33,9 +33,9 @@ export const seamMutants: readonly Mutant[] = [
   mutant(
     'the changes of an aborted transaction are kept',
     inFile(
-      frame,
-      "if (result.type === 'aborted') return result;\n  keep(state, draft);",
-      "keep(state, draft);\n  if (result.type === 'aborted') return result;",
+      runtime,
+      "if (result.type === 'aborted') return result;\n  commitDraft(state, draft);",
+      "commitDraft(state, draft);\n  if (result.type === 'aborted') return result;",
     ),
   ),
   mutant(
@@ -49,62 +49,65 @@ export const seamMutants: readonly Mutant[] = [
   machineMutant(
     'an entry that cannot be decoded is skipped',
     inFile(
-      frame,
-      'const command = commandOf(entry, state.limits);\n',
-      'let command: Command;\n  try {\n    command = commandOf(entry, state.limits);\n  } catch {\n' +
-        '    state.appliedIndex = entry.index;\n    return [];\n  }\n',
+      runtime,
+      'const command = readCommand(entry, state.limits);\n',
+      'let command: Command;\n  try {\n    command = readCommand(entry, state.limits);\n  } catch {\n    state.appliedIndex = entry.index;\n    return [];\n  }\n',
     ),
   ),
   machineMutant(
     'idempotency keys age by the wall clock',
     inFile(
-      frame,
-      'const { term, index, nowMs } = draft.at;\n  const answer',
-      'const { term, index } = draft.at;\n  const nowMs = state.clock.wallMs;\n  const answer',
+      runtime,
+      'const { term, index, nowMs } = draft.at;\n  const encodedResult',
+      'const { term, index } = draft.at;\n  const nowMs = state.clock.wallMs;\n  const encodedResult',
     ),
   ),
   mutant(
     'two requests in one entry share a revision',
     inFile(
       'machines/kv/change.ts',
-      'return { revision: newestRevision(before) + 1, firstPlace,',
-      'return { revision: newestRevision(before) + (draft.at.item === 0 ? 1 : 0), firstPlace,',
+      'return { revision: newestRevision(before) + 1, firstIndex,',
+      'return { revision: newestRevision(before) + (draft.at.item === 0 ? 1 : 0), firstIndex,',
     ),
   ),
   mutant(
     'keep-alives are served without confirming leadership',
     inFile(
       'host/queries.ts',
-      "if (name !== 'leases.keepAlive' || isOfLeader) return demand;",
-      "if (name !== 'leases.keepAlive') return demand;\n  if (!isOfLeader || isOfLeader) return { ...demand, consistency: 'local' };",
+      "if (name !== 'leases.keepAlive' || provesLeadership) return options;",
+      "if (name !== 'leases.keepAlive') return options;\n  if (!provesLeadership || provesLeadership) return { ...options, consistency: 'local' };",
     ),
   ),
   mutant(
     'a new leader halves lease TTLs',
     inFile(
-      keeper,
+      leaseManager,
       'const deadlineMs = now + value.ttlMs;',
       'const deadlineMs = now + value.ttlMs * (this.#granted === undefined ? 0.5 : 1);',
     ),
   ),
   mutant(
     'a keep-alive does not extend the deadline',
-    inFile(keeper, 'kept.deadlineMs = Math.max(kept.deadlineMs, fromMs + ttlMs);\n', ''),
+    inFile(
+      leaseManager,
+      'tracked.deadlineMs = Math.max(tracked.deadlineMs, fromMs + ttlMs);\n',
+      '',
+    ),
   ),
   keyMutant(
     'a stale expiry ends a lease that was renewed through the log',
     inFile(
       'machines/leases/machine.ts',
-      'leaseOf(draft, lease)?.renewals === renewals,',
-      'renewals >= 0 && leaseOf(draft, lease) !== undefined,',
+      'getLease(draft, lease)?.renewals === renewals,',
+      'renewals >= 0 && getLease(draft, lease) !== undefined,',
     ),
   ),
   mutant(
     'keys.compact drops one revision too many',
     inFile(
       'machines/kv/operations.ts',
-      'draft.set(keysSlot, compacted(state, revision));',
-      'draft.set(keysSlot, compacted(state, Math.min(revision + 1, newestRevision(state))));',
+      'draft.set(keysSlot, compactTo(state, revision));',
+      'draft.set(keysSlot, compactTo(state, Math.min(revision + 1, newestRevision(state))));',
     ),
   ),
   mutant(
@@ -118,17 +121,15 @@ export const seamMutants: readonly Mutant[] = [
   mutant(
     'an aborted request also aborts later requests in its entry',
     inFile(
-      frame,
-      'const result = use?.result ?? transactUnderKey(state, draft, item);',
-      'const before = session?.answers.get(item.sequence - 1)?.result;\n' +
-        "  const isLost = place > 0 && before?.type === 'aborted';\n" +
-        '  const result = use?.result ?? (isLost ? before : transactUnderKey(state, draft, item));',
+      runtime,
+      'const result = duplicate?.result ?? transactAndRecord(state, draft, item);',
+      "const before = session?.answers.get(item.sequence - 1)?.result;\n  const isLost = itemIndex > 0 && before?.type === 'aborted';\n  const result = duplicate?.result ?? (isLost ? before : transactAndRecord(state, draft, item));",
     ),
   ),
   mutant(
     'all results of an entry carry the sequence number of its first request',
     inFile(
-      frame,
+      runtime,
       'return { session: id, sequence: item.sequence, result, hadEffect };',
       'return { session: id, sequence: items[0]?.sequence ?? item.sequence, result, hadEffect };',
     ),
@@ -136,7 +137,7 @@ export const seamMutants: readonly Mutant[] = [
   mutant(
     'two grants in one entry get the same token',
     inFile(
-      frame,
+      runtime,
       'state.token = token;',
       'state.token = draft.at.item === 0 ? token : state.token;',
     ),
@@ -144,16 +145,16 @@ export const seamMutants: readonly Mutant[] = [
   mutant(
     'an idempotency key does not deduplicate writes across gateways',
     inFile(
-      frame,
-      'const use = earlierUse(keys, idempotency.key, idempotency.fingerprint, nowMs);',
-      'const use = nowMs < 0 ? earlierUse(keys, idempotency.key, idempotency.fingerprint, nowMs) : undefined;',
+      runtime,
+      'const record = findIdempotencyRecord(keys, idempotency.key, idempotency.fingerprint, nowMs);',
+      'const record = nowMs < 0 ? findIdempotencyRecord(keys, idempotency.key, idempotency.fingerprint, nowMs) : undefined;',
     ),
   ),
   mutant(
     'an idempotency key can be reused for a different request',
     inFile(
-      frame,
-      "if (!use.isSame) return { result: { type: 'keyReused' }, answerBytes: 0 };\n",
+      runtime,
+      "if (!record.isSame) return { result: { type: 'keyReused' }, resultBytes: 0 };\n",
       '',
     ),
   ),
@@ -161,22 +162,22 @@ export const seamMutants: readonly Mutant[] = [
     'a released lock passes to the last waiter',
     inFile(
       locks,
-      'for (const [key, waiter] of keysIn(draft.get(keysSlot), waitersOf(lock))) {\n    if (leaseOf',
-      'for (const [key, waiter] of [...keysIn(draft.get(keysSlot), waitersOf(lock))].reverse()) {\n    if (leaseOf',
+      'for (const [key, waiter] of scanKeys(draft.get(keysSlot), waitQueueRange(lock))) {\n    if (getLease',
+      'for (const [key, waiter] of [...scanKeys(draft.get(keysSlot), waitQueueRange(lock))].reverse()) {\n    if (getLease',
     ),
   ),
   mutant(
     'keys outlive their lease',
     inFile(
       'machines/kv/machine.ts',
-      'const gone = eraseOfLease(draft, lease);',
-      'const gone = draft.at.item === 0 ? [] : eraseOfLease(draft, lease);',
+      'const removed = deleteLeaseKeys(draft, lease);',
+      'const removed = draft.at.item === 0 ? [] : deleteLeaseKeys(draft, lease);',
     ),
   ),
   leaseMutant(
     'a re-elected leader keeps lease timers from its earlier term',
     inFile(
-      keeper,
+      leaseManager,
       "role !== 'leader' || (this.#term !== undefined && this.#term !== term)",
       "role !== 'leader'",
     ),

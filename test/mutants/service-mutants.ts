@@ -1,15 +1,15 @@
-import { aimedAt, inFile, type Mutant } from './mutant.ts';
+import { inFile, type Mutant, withFocus } from './mutant.ts';
 
 /** These mutants are checked against the services reference model instead of the simulator. */
-const serviceMutant = aimedAt('services');
+const serviceMutant = withFocus('services');
 /** These mutants are checked with simulation seeds that run agents. */
-const fleetMutant = aimedAt('fleet');
+const fleetMutant = withFocus('fleet');
 
-const tending = 'machines/services/node-operations.ts';
+const nodeOperations = 'machines/services/node-operations.ts';
 const deploying = 'machines/services/deploy.ts';
-const life = 'machines/services/lifecycle.ts';
-const settle = 'machines/services/reconcile.ts';
-const publishing = 'machines/services/published-ports.ts';
+const lifecycle = 'machines/services/lifecycle.ts';
+const reconcile = 'machines/services/reconcile.ts';
+const publishedPorts = 'machines/services/published-ports.ts';
 const unit = 'machines/services/unit.ts';
 const fleet = 'machines/services/fleet.ts';
 const placement = 'machines/services/placement.ts';
@@ -21,39 +21,39 @@ const agent = 'orchestrator/agent/agent.ts';
 export const serviceMutants: readonly Mutant[] = [
   serviceMutant(
     'an agent report with a stale epoch is accepted',
-    inFile(tending, 'known?.epoch === told.epoch && ', 'known !== undefined && '),
+    inFile(nodeOperations, 'existing?.epoch === input.epoch && ', 'existing !== undefined && '),
   ),
   serviceMutant(
     'a replacement takes over before it is healthy',
     inFile(
-      tending,
-      "fleet.set({ ...known, state: 'running' });",
-      'becomeWell(fleet, known, told.addresses);',
+      nodeOperations,
+      "fleet.set({ ...existing, state: 'running' });",
+      'markHealthy(fleet, existing, input.addresses);',
     ),
   ),
   serviceMutant(
     'a failed replacement also removes the serving instance',
     inFile(
-      life,
-      'fleet.set({ ...before, failures, dueAtMs, message: messageOf(why) });',
-      'fleet.forget(before);',
+      lifecycle,
+      'fleet.set({ ...predecessor, failures, dueAtMs, message: encodeMessage(why) });',
+      'fleet.remove(predecessor);',
     ),
   ),
   serviceMutant(
     'a restarted database moves away from its volume',
-    inFile(settle, 'prefers: one.node, after: one', 'after: one'),
+    inFile(reconcile, 'prefers: instance.node, after: instance', 'after: instance'),
   ),
   serviceMutant(
     'a failing replica blocks a node drain',
-    inFile(settle, 'version === this.#version ? 0 : this.#unwell', 'this.#unwell'),
+    inFile(reconcile, 'version === this.#version ? 0 : this.#failing', 'this.#failing'),
   ),
   fleetMutant(
     'a service moved to another unit starts before its old instance stops',
-    inFile(fleet, 'one.services.some(service => unit.services.includes(service))', 'false'),
+    inFile(fleet, 'instance.services.some(service => unit.services.includes(service))', 'false'),
   ),
   serviceMutant(
     'rebalancing moves a service back without the extended cooldown',
-    inFile(balance, 'const quietsBeforeReturn = 10;', 'const quietsBeforeReturn = 1;'),
+    inFile(balance, 'const reversalCooldownFactor = 10;', 'const reversalCooldownFactor = 1;'),
   ),
   serviceMutant(
     'a brief load imbalance moves a service',
@@ -61,75 +61,83 @@ export const serviceMutants: readonly Mutant[] = [
   ),
   serviceMutant(
     'rebalancing moves a service although that only reverses the imbalance',
-    inFile(balance, '2 * share - gapOf(high, low)', '0 * share'),
+    inFile(balance, '2 * share - getLoadGap(high, low)', '0 * share'),
   ),
   serviceMutant(
     'two deployments publish the same port',
-    inFile(publishing, 'if (taken.has(port)) throw', 'if (port === 0) throw'),
+    inFile(publishedPorts, 'if (taken.has(port)) throw', 'if (port === 0) throw'),
   ),
   serviceMutant(
     'an instance with published ports stops before proxies switch over',
-    inFile(unit, 'Math.max(drainMs, switchMs)', 'drainMs'),
+    inFile(unit, 'Math.max(drainMs, routePropagationMs)', 'drainMs'),
   ),
   serviceMutant(
     'stopping instances count towards the load of a node',
-    inFile(placement, '  if (isLeaving(instance)) return;\n', ''),
+    inFile(placement, '  if (isTerminating(instance)) return;\n', ''),
   ),
   serviceMutant(
     'the memory of a stopping instance is reassigned too early',
     inFile(
       fleet,
-      '!mayRun(instance)) return;',
-      "!mayRun(instance) || instance.state === 'stopping') return;",
+      '!mayBeRunning(instance)) return;',
+      "!mayBeRunning(instance) || instance.state === 'stopping') return;",
     ),
   ),
   serviceMutant(
     'a briefly fenced database restarts on a node without its data',
     inFile(
-      life,
-      "if (isBack || isLost || wanted.unit.order === 'startFirst') {",
-      'if (one !== undefined) {',
+      lifecycle,
+      "if (hasAgentRestarted || isLost || desired.unit.order === 'startFirst') {",
+      'if (instance !== undefined) {',
     ),
   ),
   serviceMutant(
     'a rolled-back version replaces the serving instance',
-    inFile(settle, 'isOnlyTried && one.version !== version', 'isOnlyTried && version === 0'),
+    inFile(
+      reconcile,
+      'isReplacing && instance.version !== version',
+      'isReplacing && version === 0',
+    ),
   ),
   serviceMutant(
     'an instance that cannot be placed blocks the rolling update',
-    inFile(settle, "return fleet.instance(one.id)?.state !== 'pending';", 'return true;'),
+    inFile(reconcile, "return fleet.instance(instance.id)?.state !== 'pending';", 'return true;'),
   ),
   serviceMutant(
     'all instances of a service are replaced at once',
-    inFile(settle, 'if (isBusy || isWaiting) return false;', 'if (isWaiting) return false;'),
+    inFile(reconcile, 'if (isBusy || isWaiting) return false;', 'if (isWaiting) return false;'),
   ),
   serviceMutant(
     'a draining node keeps its instances',
-    inFile(settle, 'return isDraining ? ', 'return isDraining && one.node === undefined ? '),
+    inFile(
+      reconcile,
+      'return isDraining ? ',
+      'return isDraining && instance.node === undefined ? ',
+    ),
   ),
   serviceMutant(
     'gossip from an older incarnation renews a node lease',
-    inFile(tending, 'incarnation > known.incarnation || known.isLost', 'true'),
+    inFile(nodeOperations, 'incarnation > existing.incarnation || existing.isLost', 'true'),
   ),
   serviceMutant(
     'an instance that missed its start deadline is replaced before it stops',
     inFile(
-      life,
-      "      fleet.set({ ...one, state: 'overdue', dueAtMs: 0 });",
-      "      fleet.set({ ...one, state: 'failed', dueAtMs: fleet.at.nowMs });",
+      lifecycle,
+      "      fleet.set({ ...instance, state: 'overdue', dueAtMs: 0 });",
+      "      fleet.set({ ...instance, state: 'failed', dueAtMs: fleet.at.nowMs });",
     ),
   ),
   serviceMutant(
     'a leave request from the previous agent is applied to the new agent',
-    inFile(tending, 'node?.agentEpoch === epoch;', 'node !== undefined;'),
+    inFile(nodeOperations, 'node?.agentEpoch === epoch;', 'node !== undefined;'),
   ),
   serviceMutant(
     'a stop-first replacement does not record the node it came from',
-    inFile(settle, 'comesFrom: one.node, ', ''),
+    inFile(reconcile, 'comesFrom: instance.node, ', ''),
   ),
   serviceMutant(
     'a deployment is accepted although no server has its driver',
-    inFile(deploying, 'if (!isSettled || ', 'if (isSettled || '),
+    inFile(deploying, 'if (!haveAllReported || ', 'if (haveAllReported || '),
   ),
   fleetMutant(
     'an agent trusts a lease from before a reboot',
@@ -149,12 +157,16 @@ export const serviceMutants: readonly Mutant[] = [
   ),
   serviceMutant(
     'a shortened grace period applies before nodes learn of it',
-    inFile(tending, 'silentMs >= graceMs && nowMs >= settlesAtMs', 'silentMs >= graceMs'),
-    inFile(tending, 'const { graceMs, settlesAtMs }', 'const { graceMs }'),
+    inFile(nodeOperations, 'silentMs >= graceMs && nowMs >= settlesAtMs', 'silentMs >= graceMs'),
+    inFile(nodeOperations, 'const { graceMs, settlesAtMs }', 'const { graceMs }'),
   ),
   serviceMutant(
     'an instance fenced by its node counts as failed',
-    inFile(tending, "told.is === 'ended')", "told.is === 'ended' || told.is === 'givenUp')"),
+    inFile(
+      nodeOperations,
+      "input.is === 'ended')",
+      "input.is === 'ended' || input.is === 'givenUp')",
+    ),
   ),
   fleetMutant(
     'an agent does not stop instances when its lease expires',
@@ -166,11 +178,11 @@ export const serviceMutants: readonly Mutant[] = [
   ),
   fleetMutant(
     'a new agent restarts instances that the previous agent stopped',
-    inFile(agent, ' && epoch > this.#floorEpoch', ''),
+    inFile(agent, ' && epoch > this.#registeredEpoch', ''),
   ),
   fleetMutant(
     'an agent counts its lease from the response instead of the request',
-    inFile(agent, 'askedAtMs + told.leaseMs', 'this.#options.now() + 2 * told.leaseMs'),
-    inFile(agent, '    const askedAtMs = this.#options.now();\n', ''),
+    inFile(agent, 'sentAtMs + response.leaseMs', 'this.#options.now() + 2 * response.leaseMs'),
+    inFile(agent, '    const sentAtMs = this.#options.now();\n', ''),
   ),
 ];

@@ -1,14 +1,14 @@
-import { aimedAt, inFile, type Mutant, mutant } from './mutant.ts';
+import { inFile, type Mutant, mutant, withFocus } from './mutant.ts';
 
-const gatewayMutant = aimedAt('gateway');
-const machineMutant = aimedAt('machines');
+const gatewayMutant = withFocus('gateway');
+const machineMutant = withFocus('machines');
 
-const frame = 'machines/runtime/replicated-state.ts';
+const runtime = 'machines/runtime/replicated-state.ts';
 const segment = 'storage/log/segment.ts';
 const wireFact = 'transport/wire/fact.ts';
 
 /** Mutants of performance optimizations: batching, caching and fast paths. */
-export const shortcutMutants: readonly Mutant[] = [
+export const optimizationMutants: readonly Mutant[] = [
   gatewayMutant(
     'an ack is matched to the wrong put',
     inFile(
@@ -21,24 +21,28 @@ export const shortcutMutants: readonly Mutant[] = [
     'each new put resets the timeout for an unresponsive leader',
     inFile(
       'client/write/stall-detector.ts',
-      'this.#standstill?.refresh();',
-      'this.#standstill?.refresh(); this.#silence?.refresh();',
+      'this.#progressTimer?.refresh();',
+      'this.#progressTimer?.refresh(); this.#responseTimer?.refresh();',
     ),
   ),
   gatewayMutant(
     'one rejected batch fails all batches in flight',
-    inFile('client/write/in-flight.ts', 'flight?.requestId === requestId', 'flight !== undefined'),
+    inFile(
+      'client/write/in-flight.ts',
+      'attempt?.requestId === requestId',
+      'attempt !== undefined',
+    ),
   ),
   machineMutant(
     'only the first request of a retried batch is deduplicated',
-    inFile(frame, 'if (earlier !== undefined)', 'if (earlier !== undefined && place === 0)'),
+    inFile(runtime, 'if (earlier !== undefined)', 'if (earlier !== undefined && itemIndex === 0)'),
   ),
   machineMutant(
     'a batch is partially applied but fully acknowledged',
     inFile(
-      frame,
-      '  keep(state, draft);\n  if (idempotency',
-      '  if (draft.at.item === 0) keep(state, draft);\n  if (idempotency',
+      runtime,
+      '  commitDraft(state, draft);\n  if (idempotency',
+      '  if (draft.at.item === 0) commitDraft(state, draft);\n  if (idempotency',
     ),
   ),
   machineMutant(
@@ -48,16 +52,16 @@ export const shortcutMutants: readonly Mutant[] = [
   mutant(
     'encoded gossip facts are cached per server and become stale',
     inFile(wireFact, 'new WeakMap<Fact, Buffer>()', 'new Map()'),
-    inFile(wireFact, 'written.get(fact)', 'written.get(fact.owner)'),
+    inFile(wireFact, 'encodedFacts.get(fact)', 'encodedFacts.get(fact.owner)'),
     inFile(
       wireFact,
-      'written.set(fact, bytes);\n  return bytes',
-      'written.set(fact.owner, bytes);\n  return bytes',
+      'encodedFacts.set(fact, bytes);\n  return bytes',
+      'encodedFacts.set(fact.owner, bytes);\n  return bytes',
     ),
   ),
   mutant(
     'a read is served although the leader lease expired during it',
-    inFile('host/core/read-barrier.ts', 'if (leftMs <= 0) {', 'if (false) {'),
+    inFile('host/core/read-barrier.ts', 'if (remainingMs <= 0) {', 'if (false) {'),
   ),
   mutant(
     'a write-through append is not synced',
@@ -65,14 +69,14 @@ export const shortcutMutants: readonly Mutant[] = [
   ),
   mutant(
     'write-through is used although earlier writes are not synced',
-    inFile(segment, 'segment.isSynced && isFilled', 'isFilled'),
+    inFile(segment, 'segment.isSynced && isPreallocated', 'isPreallocated'),
   ),
   mutant(
     'a write-through append that fails on a full disk counts as durable',
     inFile(
       segment,
-      'if (isOutOfRoom(error)) return false;',
-      'if (isOutOfRoom(error)) return true;',
+      'if (isOutOfSpace(error)) return false;',
+      'if (isOutOfSpace(error)) return true;',
     ),
   ),
   mutant(

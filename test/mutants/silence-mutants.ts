@@ -1,11 +1,11 @@
 import { inFile, type Mutant, mutant } from './mutant.ts';
 
 const election = 'consensus/election/election.ts';
-const support = 'consensus/election/pre-vote.ts';
-const fruitless = 'consensus/election/stalled-leader.ts';
+const preVote = 'consensus/election/pre-vote.ts';
+const stalledLeader = 'consensus/election/stalled-leader.ts';
 
 /** Mutants of leader failure detection, pre-vote and sync source selection. */
-export const silenceMutants: readonly Mutant[] = [
+export const livenessMutants: readonly Mutant[] = [
   mutant(
     'a leader is considered dead immediately after a refused connection',
     inFile(
@@ -22,23 +22,23 @@ export const silenceMutants: readonly Mutant[] = [
     'a pre-candidate does not grant itself a pre-vote',
     inFile(
       election,
-      "  if (replica.role === 'preCandidate') supportOurselves(replica, turn);\n",
-      '  void supportOurselves;\n',
+      "  if (replica.role === 'preCandidate') preVoteForSelf(replica, step);\n",
+      '  void preVoteForSelf;\n',
     ),
   ),
   mutant(
     'each pre-vote request takes the pre-vote from the previous candidate',
-    inFile(support, 'supported !== undefined && comesBefore', 'supported === null && comesBefore'),
+    inFile(preVote, 'holder !== undefined && ranksBefore', 'holder === null && ranksBefore'),
   ),
   mutant(
     'a candidate that timed out keeps its pre-vote priority',
-    inFile(support, '  election.hadTurnAt.set(election.support, now);\n', ''),
+    inFile(preVote, '  election.preVoteFailedAt.set(election.preVote, now);\n', ''),
   ),
   mutant(
     'a server campaigns without waiting for the candidate it pre-voted for',
     inFile(
       election,
-      "  if (replica.role === 'preCandidate' && isYielding(replica, turn.now)) return;\n",
+      "  if (replica.role === 'preCandidate' && isYielding(replica, step.now)) return;\n",
       '  void isYielding;\n',
     ),
   ),
@@ -52,44 +52,52 @@ export const silenceMutants: readonly Mutant[] = [
   ),
   mutant(
     'a sync source rejects a pull for entries it has yet to receive',
-    inFile('consensus/replication/serve-entries.ts', 'if (isEarly(', 'if (!isEarly && isEarly('),
+    inFile(
+      'consensus/replication/serve-entries.ts',
+      'if (isPullerAhead(',
+      'if (!isPullerAhead && isPullerAhead(',
+    ),
   ),
   mutant(
     'two followers far from the leader choose each other as sync source',
     inFile(
       'consensus/replication/sync-source.ts',
-      '(isFirstOfEquals(replica, better) ? 2 : 1)',
+      '(shouldDelaySwitch(replica, better) ? 2 : 1)',
       '1',
     ),
     inFile(
       'consensus/replication/sync-source.ts',
-      'function isFirstOfEquals',
-      'export function isFirstOfEquals',
+      'function shouldDelaySwitch',
+      'export function shouldDelaySwitch',
     ),
   ),
   mutant(
     'a sync source that sends heartbeats but no entries is kept',
-    inFile('consensus/step.ts', '  leaveIdleSource(replica, turn);\n', '  void leaveIdleSource;\n'),
+    inFile(
+      'consensus/step.ts',
+      '  dropIdleSource(replica, context);\n',
+      '  void dropIdleSource;\n',
+    ),
   ),
   mutant(
     'an isolated server rejoins with a diverged pre-vote rotation',
     inFile(
-      support,
-      'if (isQuorum(config, new Set([identity.id, ...heard]))) {',
-      'if (heard.length >= 0) {',
+      preVote,
+      'if (isQuorum(config, new Set([identity.id, ...liveIds]))) {',
+      'if (liveIds.length >= 0) {',
     ),
-    inFile(support, 'import { isQuorum, memberOf }', 'import { memberOf }'),
+    inFile(preVote, 'import { findMember, isQuorum }', 'import { findMember }'),
   ),
   mutant(
     'stale pre-votes count towards a quorum',
-    inFile(election, ' &&\n    !isOld(replica, turn.now, known);', ';'),
+    inFile(election, ' &&\n    !isStale(replica, step.now, known);', ';'),
   ),
   mutant(
     'the pull timeout does not grow on a slow link',
     inFile(
       'consensus/replication/pull-timeout.ts',
-      'Math.max(neededMs, ',
-      'Math.max(0 * neededMs, ',
+      'Math.max(latencyMs, ',
+      'Math.max(0 * latencyMs, ',
     ),
   ),
   mutant(
@@ -106,26 +114,30 @@ export const silenceMutants: readonly Mutant[] = [
   ),
   mutant(
     'a leader does not step down when heartbeats arrive but replication stalls',
-    inFile(fruitless, 'isNeeded || ', 'isNeeded || replica.leader || '),
+    inFile(stalledLeader, 'isNeededForQuorum || ', 'isNeededForQuorum || replica.leader || '),
   ),
   mutant(
     'the replication stall timeout ignores the round-trip time',
-    inFile(fruitless, 'roundTripsPerPull = 4', 'roundTripsPerPull = 0'),
+    inFile(stalledLeader, 'roundTripsPerPull = 4', 'roundTripsPerPull = 0'),
   ),
   mutant(
     'a leader steps down while a voter is catching up',
-    inFile(fruitless, '!isWaiting || heldIndexes !== leadership.heldIndexes', '!isWaiting'),
+    inFile(
+      stalledLeader,
+      '!isWaiting || durableIndexSum !== leadership.durableIndexSum',
+      '!isWaiting',
+    ),
   ),
   mutant(
     'a stalled leader steps down although no other server can be elected',
-    inFile(fruitless, 'isNeeded || ', 'false && isNeeded || '),
+    inFile(stalledLeader, 'isNeededForQuorum || ', 'false && isNeededForQuorum || '),
   ),
   mutant(
     'followers keep waiting for a leader that has stepped down',
     inFile(
       'consensus/gossip/envelope.ts',
-      '  considerResignation(replica, turn, fact);\n',
-      '  void considerResignation;\n',
+      '  detectLeaderStepDown(replica, step, fact);\n',
+      '  void detectLeaderStepDown;\n',
     ),
   ),
 ];

@@ -56,24 +56,24 @@ export const storageMutants: readonly Mutant[] = [
     'the incarnation does not increase in term 0',
     inFile(
       metadata,
-      'incarnation: nextIncarnation(this.incarnation, draw) }',
-      'incarnation: this.term > 0 ? nextIncarnation(this.incarnation, draw) : this.incarnation }',
+      'incarnation: nextIncarnation(this.incarnation, random) }',
+      'incarnation: this.term > 0 ? nextIncarnation(this.incarnation, random) : this.incarnation }',
     ),
   ),
   mutant(
     'a metadata update clears the recovering flag',
     inFile(
       metadata,
-      '{ ...this.#low.data, ...patch }',
-      '{ ...this.#low.data, isRecovering: false, ...patch }',
+      '{ ...this.#db.data, ...patch }',
+      '{ ...this.#db.data, isRecovering: false, ...patch }',
     ),
   ),
   mutant(
     'metadata is accepted without verifying its checksum',
     inFile(
       'storage/metadata/metadata-document.ts',
-      '!isOfVersion1 && checksum !== checksumOf(content)',
-      '!isOfVersion1 && checksum === undefined',
+      '!isVersion1 && checksum !== computeChecksum(content)',
+      '!isVersion1 && checksum === undefined',
     ),
   ),
   mutant(
@@ -96,37 +96,36 @@ export const storageMutants: readonly Mutant[] = [
     'a misnamed segment is treated as belonging to another server',
     inFile(
       'storage/log/scan-segment.ts',
-      '  if (ownerOf(header) === directoryId) return false;\n',
+      '  if (decodeDirectoryId(header) === directoryId) return false;\n',
       '',
     ),
   ),
   mutant(
     'log loss is not recorded in the metadata',
-    inFile('storage/log/recover-log.ts', '  floorStore.update({ isRecovering: true });\n', ''),
+    inFile('storage/log/recover-log.ts', '  watermarkStore.update({ isRecovering: true });\n', ''),
   ),
   mutant(
     'the log watermark is raised before the new segment exists',
     inFile(
       log,
       '    const segment = await createSegment(',
-      '    this.#floor.rolled([...this.#segments, { firstIndex: index }]);\n' +
-        '    const segment = await createSegment(',
+      '    this.#watermark.afterRollover([...this.#segments, { firstIndex: index }]);\n    const segment = await createSegment(',
     ),
   ),
   mutant(
     'the log watermark is not lowered before a truncation',
-    inFile(log, '    this.#floor.beforeCut(fromIndex, this.#segments);\n', ''),
+    inFile(log, '    this.#watermark.beforeTruncate(fromIndex, this.#segments);\n', ''),
   ),
   mutant(
     'the log watermark is not lowered before a log reset',
-    inFile(log, '    this.#floor.beforeClear(baseIndex);\n', ''),
+    inFile(log, '    this.#watermark.beforeClear(baseIndex);\n', ''),
   ),
   mutant(
     'the log watermark still requires compacted segments',
     inFile(
       'storage/log/log-watermark.ts',
-      'this.set({ ...floor, firstIndex });',
-      'this.set(floor);',
+      'this.set({ ...watermark, firstIndex });',
+      'this.set(watermark);',
     ),
   ),
   mutant(
@@ -163,7 +162,7 @@ export const storageMutants: readonly Mutant[] = [
     'an archive that lost its files restarts its sequence numbers',
     inFile(
       'storage/archive/archive-manifest.ts',
-      'const lastSeq = Math.max(known?.lastSeq ?? 0, newest?.lastSeq ?? 0);',
+      'const lastSeq = Math.max(stored?.lastSeq ?? 0, newest?.lastSeq ?? 0);',
       'const lastSeq = newest?.lastSeq ?? 0;',
     ),
   ),
@@ -183,8 +182,8 @@ export const storageMutants: readonly Mutant[] = [
     'archive files are deleted before the manifest is updated',
     inFile(
       archive,
-      '    this.#keep({ ...this.#floor, firstSeq });\n    await this.#removeBefore(firstSeq);\n',
-      '    await this.#removeBefore(firstSeq);\n    this.#keep({ ...this.#floor, firstSeq });\n',
+      '    this.#saveManifest({ ...this.#manifest, firstSeq });\n    await this.#removeBefore(firstSeq);\n',
+      '    await this.#removeBefore(firstSeq);\n    this.#saveManifest({ ...this.#manifest, firstSeq });\n',
     ),
   ),
   mutant(
@@ -197,7 +196,7 @@ export const storageMutants: readonly Mutant[] = [
   ),
   mutant(
     'an interrupted archive transfer leaks its partial file',
-    inFile(archive, '      await this.#giveUp().catch(() => undefined);\n', ''),
+    inFile(archive, '      await this.#abortWrite().catch(() => undefined);\n', ''),
   ),
   mutant(
     'an archive file deleted by retention during a read is reported as corrupt',
@@ -205,7 +204,7 @@ export const storageMutants: readonly Mutant[] = [
   ),
   mutant(
     'entries truncated during a scrub are reported as corrupt',
-    inFile(log, ' || cuts !== this.#cutCount) continue;', ') continue;'),
+    inFile(log, ' || version !== this.#removalVersion) continue;', ') continue;'),
   ),
   mutant(
     'the log scrubber checks only the newest segment',
@@ -220,8 +219,8 @@ export const storageMutants: readonly Mutant[] = [
     'a gap between the archive and the log is not detected',
     inFile(
       'host/core/journal-reader.ts',
-      '(known !== undefined && known.index >= log.firstIndex && known.first <= firstSeq)',
-      '(known !== undefined && known.index >= 0)',
+      '(firstLocation !== undefined &&\n      firstLocation.index >= log.firstIndex &&\n      firstLocation.first <= firstSeq)',
+      '(firstLocation !== undefined && firstLocation.index >= 0)',
     ),
   ),
   mutant(
@@ -234,6 +233,6 @@ export const storageMutants: readonly Mutant[] = [
   ),
   mutant(
     'a corrupt log prefix is compacted before it is archived',
-    inFile('host/core/compactor.ts', 'if (index > heldIndex) return false;', ''),
+    inFile('host/core/compactor.ts', 'if (index > coveredIndex) return false;', ''),
   ),
 ];

@@ -1,6 +1,6 @@
 import { inFile, type Mutant, mutant } from './mutant.ts';
 
-const pieces = 'transport/wire/chunks.ts';
+const chunks = 'transport/wire/chunks.ts';
 
 /** Mutants of message chunking, stream ownership and buffer retention. */
 export const transportMutants: readonly Mutant[] = [
@@ -8,17 +8,17 @@ export const transportMutants: readonly Mutant[] = [
     'small payloads retain their entire network buffers',
     inFile(
       'consensus/state/copy-payloads.ts',
-      'usedBytes >= usedFractionMin * heldBytes',
-      'usedBytes <= heldBytes',
+      'usedBytes >= usedFractionMin * retainedBytes',
+      'usedBytes <= retainedBytes',
     ),
   ),
   mutant(
     'a chunk is accepted at the wrong offset',
-    inFile(pieces, ' || offset !== this.#bytes', ''),
+    inFile(chunks, ' || offset !== this.#bytes', ''),
   ),
   mutant(
     'chunks of different entries are joined',
-    inFile(pieces, 'name !== this.#name || totalBytes !== this.#totalBytes || offset', 'offset'),
+    inFile(chunks, 'name !== this.#name || totalBytes !== this.#totalBytes || offset', 'offset'),
   ),
   mutant(
     'both halves of a split message carry the same previous position',
@@ -27,22 +27,22 @@ export const transportMutants: readonly Mutant[] = [
   mutant(
     'queued replies of an old stream are sent on the new stream',
     inFile('transport/peer/pull-replies.ts', '    this.#waiting = [];\n', ''),
-    inFile('transport/peer/pull-replies.ts', '    this.#parts = undefined;\n', ''),
+    inFile('transport/peer/pull-replies.ts', '    this.#chunks = undefined;\n', ''),
   ),
   mutant(
     'a peer with the same server ID takes over the stream of a member',
     inFile(
       'transport/peer/inbound-streams.ts',
-      '    if (this.#isMembersName(sender)) {\n',
-      '    if (this.#isMembersName(sender) && this.#peers.size < 0) {\n',
+      '    if (this.#conflictsWithMember(sender)) {\n',
+      '    if (this.#conflictsWithMember(sender) && this.#peers.size < 0) {\n',
     ),
   ),
   mutant(
     'a vote reply is sent to a cancelled call',
     inFile(
       'transport/peer/inbound-streams.ts',
-      'if (place >= 0) votes.splice(place, 1);',
-      'if (place < 0) votes.splice(place, 1);',
+      'if (index >= 0) votes.splice(index, 1);',
+      'if (index < 0) votes.splice(index, 1);',
     ),
   ),
 ];

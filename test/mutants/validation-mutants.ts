@@ -1,11 +1,11 @@
-import { aimedAt, inFile, type Mutant } from './mutant.ts';
+import { inFile, type Mutant, withFocus } from './mutant.ts';
 
 const transaction = 'server/validation/transaction.ts';
 const jobs = 'server/validation/jobs.ts';
 const checks = 'server/rpc/validate-commands.ts';
 
 const mutant = (name: string, file: string, from: string, to: string): Mutant =>
-  aimedAt('gateway')(`validation: ${name}`, inFile(file, from, to));
+  withFocus('gateway')(`validation: ${name}`, inFile(file, from, to));
 
 export const validationMutants: readonly Mutant[] = [
   mutant('the failure branch is skipped', transaction, "'failure', failure,", "'failure', [],"),

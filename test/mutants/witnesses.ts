@@ -16,13 +16,13 @@ export const readWitnesses = (): Witnesses =>
     .parse(JSON.parse(readFileSync(path, 'utf8')));
 
 /** Saves a mutant's witness and drops the witnesses of mutants that no longer exist. */
-export function keepWitness(
+export function saveWitness(
   name: string,
   witness: number | string,
-  planted: readonly string[],
+  mutantNames: readonly string[],
 ): void {
   const all = Object.entries({ ...readWitnesses(), [name]: witness });
-  const kept = all.filter(([other]) => planted.includes(other));
-  const sorted = kept.toSorted(([a], [b]) => (a < b ? -1 : 1));
+  const current = all.filter(([other]) => mutantNames.includes(other));
+  const sorted = current.toSorted(([a], [b]) => (a < b ? -1 : 1));
   writeFileSync(path, `${JSON.stringify(Object.fromEntries(sorted), null, 2)}\n`);
 }

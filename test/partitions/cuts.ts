@@ -6,12 +6,12 @@ import type { Link, Packets } from './laboratory.ts';
  * and `L-*` blocks all links of the leader.
  */
 
-export type Cut = {
+export type Scenario = {
   readonly name: string;
   /** The cluster sizes that this scenario applies to. */
-  readonly counts: readonly number[];
+  readonly clusterSizes: readonly number[];
   /** The blocked links. Multiple entries alternate every two seconds. */
-  readonly lost: readonly string[];
+  readonly blocked: readonly string[];
   /**
    * Links blocked beforehand for less than an election timeout, so that a server's log falls
    * behind.
@@ -20,68 +20,94 @@ export type Cut = {
   readonly packets?: Packets;
 };
 
-const places = 'LABCD';
+const letters = 'LABCD';
 
 /** Parses a pattern such as `L-A A>B` into directed links. `servers[0]` is the leader. */
-export function linksOf(text: string, servers: readonly string[]): Link[] {
-  const named = (letter: string): readonly string[] =>
-    letter === '*' ? servers : servers.filter((_, place) => places[place] === letter);
+export function parseLinks(text: string, servers: readonly string[]): Link[] {
+  const resolveLetter = (letter: string): readonly string[] =>
+    letter === '*' ? servers : servers.filter((_, index) => letters[index] === letter);
   return text.split(' ').flatMap(([from = '', kind, to = '']) =>
-    named(from)
-      .flatMap(one => named(to).map(other => [one, other] as const))
-      .filter(([one, other]) => one !== other)
-      .flatMap(([one, other]): Link[] =>
-        kind === '-' ? [`${one} ${other}`, `${other} ${one}`] : [`${one} ${other}`],
+    resolveLetter(from)
+      .flatMap(source => resolveLetter(to).map(target => [source, target] as const))
+      .filter(([source, target]) => source !== target)
+      .flatMap(([source, target]): Link[] =>
+        kind === '-' ? [`${source} ${target}`, `${target} ${source}`] : [`${source} ${target}`],
       ),
   );
 }
 
 /** Returns all links of a five-server cluster except the given ones. */
-function allBut(left: string): string {
-  const isLeft = (pair: string): boolean =>
-    left.includes(pair) || left.includes([...pair].reverse().join(''));
-  return [...places]
-    .flatMap((one, place) => [...places.slice(place + 1)].map(other => `${one}-${other}`))
-    .filter(pair => !isLeft(pair))
+function allLinksExcept(open: string): string {
+  const isOpen = (pair: string): boolean =>
+    open.includes(pair) || open.includes([...pair].reverse().join(''));
+  return [...letters]
+    .flatMap((source, index) => [...letters.slice(index + 1)].map(target => `${source}-${target}`))
+    .filter(pair => !isOpen(pair))
     .join(' ');
 }
 
-const every = [3, 5];
+const allSizes = [3, 5];
 const packets = 'large';
 
-export const cuts: readonly Cut[] = [
+export const scenarios: readonly Scenario[] = [
   // Control run, which shows the background noise of the machine.
-  { name: 'none (control)', counts: every, lost: [''] },
-  { name: 'leader and a follower', counts: every, lost: ['L-A'] },
-  { name: 'leader and the other follower', counts: [3], lost: ['L-B'] },
-  { name: 'two followers', counts: every, lost: ['A-B'] },
-  { name: 'leader to a follower', counts: every, lost: ['L>A'] },
-  { name: 'leader to the other follower', counts: [3], lost: ['L>B'] },
-  { name: 'a follower to the leader', counts: every, lost: ['A>L'] },
-  { name: 'the other follower to the leader', counts: [3], lost: ['B>L'] },
-  { name: 'a follower to the other one', counts: [3], lost: ['A>B'] },
-  { name: 'the other follower to the first', counts: [3], lost: ['B>A'] },
-  { name: 'leader isolated', counts: every, lost: ['L-*'] },
-  { name: 'leader isolated: outbound blocked', counts: every, lost: ['L>*'] },
-  { name: 'leader isolated: inbound blocked', counts: every, lost: ['*>L'] },
+  { name: 'none (control)', clusterSizes: allSizes, blocked: [''] },
+  { name: 'leader and a follower', clusterSizes: allSizes, blocked: ['L-A'] },
+  { name: 'leader and the other follower', clusterSizes: [3], blocked: ['L-B'] },
+  { name: 'two followers', clusterSizes: allSizes, blocked: ['A-B'] },
+  { name: 'leader to a follower', clusterSizes: allSizes, blocked: ['L>A'] },
+  { name: 'leader to the other follower', clusterSizes: [3], blocked: ['L>B'] },
+  { name: 'a follower to the leader', clusterSizes: allSizes, blocked: ['A>L'] },
+  { name: 'the other follower to the leader', clusterSizes: [3], blocked: ['B>L'] },
+  { name: 'a follower to the other one', clusterSizes: [3], blocked: ['A>B'] },
+  { name: 'the other follower to the first', clusterSizes: [3], blocked: ['B>A'] },
+  { name: 'leader isolated', clusterSizes: allSizes, blocked: ['L-*'] },
+  { name: 'leader isolated: outbound blocked', clusterSizes: allSizes, blocked: ['L>*'] },
+  { name: 'leader isolated: inbound blocked', clusterSizes: allSizes, blocked: ['*>L'] },
   {
     name: 'leader and one follower split from the others',
-    counts: [5],
-    lost: ['L-B L-C L-D A-B A-C A-D'],
+    clusterSizes: [5],
+    blocked: ['L-B L-C L-D A-B A-C A-D'],
   },
-  { name: 'chain, leader in the middle', counts: [5], lost: [allBut('A-B B-L L-C C-D')] },
-  { name: 'chain, leader at one end', counts: [5], lost: [allBut('L-A A-B B-C C-D')] },
-  { name: 'star around the leader', counts: [5], lost: [allBut('L-A L-B L-C L-D')] },
-  { name: 'star around a follower', counts: [5], lost: [allBut('A-L A-B A-C A-D')] },
+  {
+    name: 'chain, leader in the middle',
+    clusterSizes: [5],
+    blocked: [allLinksExcept('A-B B-L L-C C-D')],
+  },
+  {
+    name: 'chain, leader at one end',
+    clusterSizes: [5],
+    blocked: [allLinksExcept('L-A A-B B-C C-D')],
+  },
+  {
+    name: 'star around the leader',
+    clusterSizes: [5],
+    blocked: [allLinksExcept('L-A L-B L-C L-D')],
+  },
+  {
+    name: 'star around a follower',
+    clusterSizes: [5],
+    blocked: [allLinksExcept('A-L A-B A-C A-D')],
+  },
   {
     name: 'star around a follower with an older log, leader isolated',
-    ...{ counts: [5], before: 'A-*', lost: [allBut('A-B A-C A-D')] },
+    ...{ clusterSizes: [5], before: 'A-*', blocked: [allLinksExcept('A-B A-C A-D')] },
   },
-  { name: 'bridge: the leader joins two pairs', counts: [5], lost: ['A-C A-D B-C B-D'] },
-  { name: 'bridge: a follower joins two pairs', counts: [5], lost: ['L-C L-D A-C A-D'] },
-  { name: 'flapping: leader and a follower', counts: every, lost: ['L-A', ''] },
-  { name: 'flapping: all links of the leader', counts: every, lost: ['L-*', ''] },
-  { name: 'flapping: each pair in turn', counts: [3], lost: ['L-A', 'A-B', 'L-B'] },
-  { name: 'large packets: leader and a follower', counts: every, lost: ['L-A'], packets },
-  { name: 'large packets: all links of the leader', counts: every, lost: ['L-*'], packets },
+  { name: 'bridge: the leader joins two pairs', clusterSizes: [5], blocked: ['A-C A-D B-C B-D'] },
+  { name: 'bridge: a follower joins two pairs', clusterSizes: [5], blocked: ['L-C L-D A-C A-D'] },
+  { name: 'flapping: leader and a follower', clusterSizes: allSizes, blocked: ['L-A', ''] },
+  { name: 'flapping: all links of the leader', clusterSizes: allSizes, blocked: ['L-*', ''] },
+  { name: 'flapping: each pair in turn', clusterSizes: [3], blocked: ['L-A', 'A-B', 'L-B'] },
+  {
+    name: 'large packets: leader and a follower',
+    clusterSizes: allSizes,
+    blocked: ['L-A'],
+    packets,
+  },
+  {
+    name: 'large packets: all links of the leader',
+    clusterSizes: allSizes,
+    blocked: ['L-*'],
+    packets,
+  },
 ];

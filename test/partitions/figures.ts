@@ -1,47 +1,54 @@
-import type { Look } from './observation.ts';
-import type { Word } from './systems.ts';
+import type { StatusSample } from './observation.ts';
+import type { ServerStatus } from './systems.ts';
 
 /**
  * The effect of a partition on one system. Timestamps are relative to the start of the partition.
  */
-export type Figures = {
+export type PartitionMetrics = {
   /** Periods without an acknowledged write during the partition. */
   readonly gaps: readonly Gap[];
-  readonly newLeaders: readonly Reign[];
+  readonly newLeaders: readonly LeaderChange[];
   readonly terms: number;
   /** Time from healing until all servers follow a stable leader, or undefined on timeout. */
   readonly recoveryMs: number | undefined;
 };
 export type Gap = { readonly atMs: number; readonly lengthMs: number };
-type Reign = { readonly atMs: number; readonly id: string; readonly term: number };
+type LeaderChange = { readonly atMs: number; readonly id: string; readonly term: number };
 /** The start and end of a partition. */
-export type Times = { readonly cutAtMs: number; readonly mendedAtMs: number };
+export type PartitionWindow = { readonly partitionedAtMs: number; readonly healedAtMs: number };
 
 /** Shorter gaps are ignored, because they also occur on a busy machine without a partition. */
 const gapMinMs = 500;
 
-export function gapsOf(acknowledgedAtMs: readonly number[], { cutAtMs, mendedAtMs }: Times): Gap[] {
-  const within = acknowledgedAtMs.filter(atMs => atMs > cutAtMs && atMs < mendedAtMs);
-  const begins = [cutAtMs, ...within];
-  return begins
-    .map((beginMs, place) => ({
-      ...{ atMs: beginMs - cutAtMs, lengthMs: (within[place] ?? mendedAtMs) - beginMs },
+export function findWriteGaps(
+  acknowledgedAtMs: readonly number[],
+  { partitionedAtMs, healedAtMs }: PartitionWindow,
+): Gap[] {
+  const within = acknowledgedAtMs.filter(atMs => atMs > partitionedAtMs && atMs < healedAtMs);
+  const gapStarts = [partitionedAtMs, ...within];
+  return gapStarts
+    .map((beginMs, index) => ({
+      ...{ atMs: beginMs - partitionedAtMs, lengthMs: (within[index] ?? healedAtMs) - beginMs },
     }))
     .filter(({ lengthMs }) => lengthMs >= gapMinMs);
 }
 
-export function reignsOf(
-  looks: readonly Look[],
-  { cutAtMs }: Times,
-): Pick<Figures, 'newLeaders' | 'terms'> {
-  const words = looks.flatMap(look => look.words.map(word => ({ ...word, ...look })));
-  const termBefore = highest(words.filter(({ atMs }) => atMs <= cutAtMs).map(({ term }) => term));
-  const leaders = words.filter(({ isLeader, term }) => isLeader && term > termBefore);
+export function findLeaderChanges(
+  samples: readonly StatusSample[],
+  { partitionedAtMs }: PartitionWindow,
+): Pick<PartitionMetrics, 'newLeaders' | 'terms'> {
+  const statuses = samples.flatMap(sample =>
+    sample.statuses.map(status => ({ ...status, ...sample })),
+  );
+  const termBefore = highest(
+    statuses.filter(({ atMs }) => atMs <= partitionedAtMs).map(({ term }) => term),
+  );
+  const leaders = statuses.filter(({ isLeader, term }) => isLeader && term > termBefore);
   return {
     newLeaders: leaders
-      .filter(({ term }, place) => leaders.findIndex(word => word.term === term) === place)
-      .map(({ atMs, id, term }) => ({ atMs: atMs - cutAtMs, id, term })),
-    terms: highest(words.map(({ term }) => term)) - termBefore,
+      .filter(({ term }, index) => leaders.findIndex(status => status.term === term) === index)
+      .map(({ atMs, id, term }) => ({ atMs: atMs - partitionedAtMs, id, term })),
+    terms: highest(statuses.map(({ term }) => term)) - termBefore,
   };
 }
 
@@ -49,31 +56,34 @@ export function reignsOf(
  * Returns the time since which all servers have followed one leader and have had every entry
  * applied before the partition healed. Returns undefined if they have not recovered.
  */
-export function wholeSince(
-  looks: readonly Look[],
+export function recoveredSince(
+  samples: readonly StatusSample[],
   count: number,
-  mendedAtMs: number,
+  healedAtMs: number,
 ): number | undefined {
-  const before = looks.filter(({ atMs }) => atMs <= mendedAtMs);
-  const appliedIndex = highest(before.flatMap(({ words }) => words.map(word => word.appliedIndex)));
-  const isWhole = ({ words }: Look): boolean =>
-    leaderOf(words, count) !== undefined && words.every(word => word.appliedIndex >= appliedIndex);
+  const before = samples.filter(({ atMs }) => atMs <= healedAtMs);
+  const appliedIndex = highest(
+    before.flatMap(({ statuses }) => statuses.map(status => status.appliedIndex)),
+  );
+  const isRecovered = ({ statuses }: StatusSample): boolean =>
+    agreedLeader(statuses, count) !== undefined &&
+    statuses.every(status => status.appliedIndex >= appliedIndex);
   // Ignore samples in which a server did not respond in time.
-  const after = looks.slice(before.length).filter(({ words }) => words.length === count);
-  const broken = after.findLastIndex(look => !isWhole(look));
-  return broken === -1 ? after[0] && mendedAtMs : after[broken + 1]?.atMs;
+  const after = samples.slice(before.length).filter(({ statuses }) => statuses.length === count);
+  const lastUnhealthy = after.findLastIndex(sample => !isRecovered(sample));
+  return lastUnhealthy === -1 ? after[0] && healedAtMs : after[lastUnhealthy + 1]?.atMs;
 }
 
 /** Returns the leader if all servers agree on it. */
-export function leaderOf(words: readonly Word[], count: number): string | undefined {
-  const [first] = words;
-  const isAgreed = words.every(
+export function agreedLeader(statuses: readonly ServerStatus[], count: number): string | undefined {
+  const [first] = statuses;
+  const isAgreed = statuses.every(
     ({ term, leader }) => leader !== undefined && leader === first?.leader && term === first.term,
   );
-  return isAgreed && words.length === count
-    ? words.find(({ isLeader }) => isLeader)?.id
+  return isAgreed && statuses.length === count
+    ? statuses.find(({ isLeader }) => isLeader)?.id
     : undefined;
 }
 
 const highest = (numbers: readonly number[]): number =>
-  numbers.reduce((most, number) => Math.max(most, number), 0);
+  numbers.reduce((max, number) => Math.max(max, number), 0);

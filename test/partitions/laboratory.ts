@@ -28,10 +28,10 @@ const rules = `table bridge cuts {
 }`;
 
 /** Returns the IP address of the server with the given index. */
-export const addressOf = (place: number): string => `${subnet}.${place + 2}`;
+export const serverAddress = (index: number): string => `${subnet}.${index + 2}`;
 
 /** Returns the program and arguments that run `command` in a server's network namespace. */
-export const inNetworkOf = (id: string, command: readonly string[]): [string, string[]] => [
+export const inNamespace = (id: string, command: readonly string[]): [string, string[]] => [
   'nsenter',
   [`--net=/run/netns/${id}`, ...command],
 ];
@@ -39,16 +39,16 @@ export const inNetworkOf = (id: string, command: readonly string[]): [string, st
 /**
  * Creates the bridge and namespaces. It never removes them, so call it only under `runIsolated`.
  */
-export async function openLaboratory(ids: readonly string[]): Promise<void> {
+export async function createNetwork(ids: readonly string[]): Promise<void> {
   const lines = [
     'ip link add switch type bridge',
     `ip addr add ${subnet}.1/24 dev switch`,
     'ip link set switch up',
-    ...ids.flatMap((id, place) => [
+    ...ids.flatMap((id, index) => [
       `ip netns add ${id}`,
       `ip link add ${id} type veth peer name eth0 netns ${id}`,
       `ip link set ${id} master switch up`,
-      `ip -n ${id} addr add ${addressOf(place)}/24 dev eth0`,
+      `ip -n ${id} addr add ${serverAddress(index)}/24 dev eth0`,
       `ip -n ${id} link set eth0 up`,
       `ip -n ${id} link set lo up`,
     ]),
@@ -58,14 +58,14 @@ export async function openLaboratory(ids: readonly string[]): Promise<void> {
 }
 
 /** Atomically changes the blocked links from `before` to `links`, so no packet slips through. */
-export async function lose(
+export async function setBlockedLinks(
   packets: Packets,
   before: readonly Link[],
   links: readonly Link[],
 ): Promise<void> {
-  const change = (how: string, changed: readonly Link[]): string[] => {
+  const change = (action: string, changed: readonly Link[]): string[] => {
     const elements = changed.map(link => link.replace(/(.*) (.*)/, '"$1" . "$2"')).join(', ');
-    return elements === '' ? [] : [`${how} element bridge cuts ${packets} { ${elements} }`];
+    return elements === '' ? [] : [`${action} element bridge cuts ${packets} { ${elements} }`];
   };
   const changes = [
     ...change(
@@ -81,7 +81,7 @@ export async function lose(
 }
 
 /** Returns the number of packets dropped so far on all links. */
-export async function lostCount(): Promise<number> {
+export async function countDroppedPackets(): Promise<number> {
   const { stdout } = await run('nft', ['list', 'chain', 'bridge', 'cuts', 'links']);
   return [...stdout.matchAll(/packets (\d+)/g)].reduce((sum, [, count]) => sum + Number(count), 0);
 }

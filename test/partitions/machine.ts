@@ -1,9 +1,9 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { cuts } from './cuts.ts';
-import { lostCount, openLaboratory } from './laboratory.ts';
-import { play } from './play.ts';
-import { startEtcd, startOurs } from './systems.ts';
+import { scenarios } from './cuts.ts';
+import { countDroppedPackets, createNetwork } from './laboratory.ts';
+import { runScenario } from './play.ts';
+import { startEtcd, startGossipRaft } from './systems.ts';
 
 /*
  * Started by `run.ts` in isolated namespaces. Applies one partition scenario to both systems at the
@@ -11,19 +11,22 @@ import { startEtcd, startOurs } from './systems.ts';
  */
 
 const [, , name, count, seconds, folder = ''] = process.argv;
-const cut = cuts.find(one => one.name === name);
-if (cut === undefined) throw new Error(`unknown partition scenario: ${name}`);
-const idsOf = (letter: string): string[] =>
-  Array.from({ length: Number(count) }, (_, place) => `${letter}${place}`);
-const [ours, etcds] = [idsOf('n'), idsOf('e')];
+const scenario = scenarios.find(candidate => candidate.name === name);
+if (scenario === undefined) throw new Error(`unknown partition scenario: ${name}`);
+const createIds = (letter: string): string[] =>
+  Array.from({ length: Number(count) }, (_, index) => `${letter}${index}`);
+const [gossipRaftIds, etcdIds] = [createIds('n'), createIds('e')];
 
 mkdirSync(folder, { recursive: true });
-await openLaboratory([...ours, ...etcds]);
-const systems = [startOurs(ours, 0, folder), startEtcd(etcds, ours.length, folder)];
+await createNetwork([...gossipRaftIds, ...etcdIds]);
+const systems = [
+  startGossipRaft(gossipRaftIds, 0, folder),
+  startEtcd(etcdIds, gossipRaftIds.length, folder),
+];
 const lengthMs = Number(seconds) * 1000;
-const figures = await Promise.all(systems.map(system => play(system, cut, lengthMs)));
-const hasLost = cut.lost.some(links => links !== '');
-if (hasLost && (await lostCount()) === 0)
+const metrics = await Promise.all(systems.map(system => runScenario(system, scenario, lengthMs)));
+const blocksLinks = scenario.blocked.some(links => links !== '');
+if (blocksLinks && (await countDroppedPackets()) === 0)
   throw new Error(`${name}: the partition dropped no packets`);
-writeFileSync(join(folder, 'figures.json'), JSON.stringify(figures));
+writeFileSync(join(folder, 'figures.json'), JSON.stringify(metrics));
 process.exit();

@@ -1,23 +1,23 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import type { System, Word } from './systems.ts';
+import type { ServerStatus, System } from './systems.ts';
 
 const writeDeadlineMs = 1000;
 const writePauseMs = 25;
-const lookEveryMs = 100;
+const sampleIntervalMs = 100;
 
-export type Look = { readonly atMs: number; readonly words: readonly Word[] };
+export type StatusSample = { readonly atMs: number; readonly statuses: readonly ServerStatus[] };
 
 /** Continuously writes to a system and samples the status of its servers. */
 export class Observation {
   readonly acknowledgedAtMs: number[] = [];
-  readonly looks: Look[] = [];
+  readonly samples: StatusSample[] = [];
   readonly #system: System;
 
   constructor(system: System) {
     this.#system = system;
     // Start one client per server, so that every etcd server initially has a client.
     for (const client of system.ids.keys()) void this.#write(client);
-    void this.#look();
+    void this.#sample();
   }
 
   /** Writes in a loop until the process exits. */
@@ -29,11 +29,11 @@ export class Observation {
     }
   }
 
-  async #look(): Promise<never> {
+  async #sample(): Promise<never> {
     for (;;) {
-      const words = await this.#system.words().catch(() => []);
-      this.looks.push({ atMs: performance.now(), words });
-      await wait(lookEveryMs);
+      const statuses = await this.#system.statuses().catch(() => []);
+      this.samples.push({ atMs: performance.now(), statuses });
+      await wait(sampleIntervalMs);
     }
   }
 }

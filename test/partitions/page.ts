@@ -1,15 +1,15 @@
-import type { Cut } from './cuts.ts';
-import type { Figures } from './figures.ts';
+import type { Scenario } from './cuts.ts';
+import type { PartitionMetrics } from './figures.ts';
 
 /** The metrics of both systems for one scenario and cluster size. */
 export type Result = {
-  readonly cut: Cut;
+  readonly scenario: Scenario;
   readonly count: number;
-  readonly ours: Figures;
-  readonly etcds: Figures;
+  readonly ours: PartitionMetrics;
+  readonly etcd: PartitionMetrics;
 };
 
-const head = [
+const header = [
   ...['blocked links', 'write downtime: gossip-raft', 'etcd'],
   ...['new leaders, terms: gossip-raft', 'etcd', 'recovery time: gossip-raft', 'etcd'],
 ];
@@ -18,11 +18,13 @@ const head = [
  * Renders the Markdown report, one table per cluster size. `run` gives the command, machine and
  * date.
  */
-export function pageOf(results: readonly Result[], run: string, seconds: string): string {
+export function renderReport(results: readonly Result[], run: string, seconds: string): string {
   const counts = [...new Set(results.map(({ count }) => count))];
   const tables = counts.map(count => {
-    const rows = results.filter(result => result.count === count).map(cellsOf);
-    const lines = [head, head.map(() => '---'), ...rows].map(cells => `| ${cells.join(' | ')} |`);
+    const rows = results.filter(result => result.count === count).map(formatRow);
+    const lines = [header, header.map(() => '---'), ...rows].map(
+      cells => `| ${cells.join(' | ')} |`,
+    );
     return `## ${count} servers\n\n${lines.join('\n')}\n`;
   });
   return `# Network partitions compared with etcd
@@ -38,22 +40,22 @@ A gossip-raft cluster and an etcd cluster with the same timing (200 ms heartbeat
 ${tables.join('\n')}`;
 }
 
-export const cellsOf = ({ cut, ours, etcds }: Result): string[] => [
-  cut.name,
-  ...[ours, etcds].map(silenceOf),
-  ...[ours, etcds].map(({ newLeaders, terms }) => `${newLeaders.length}, ${terms}`),
-  ...[ours, etcds].map(({ recoveryMs }) =>
-    recoveryMs === undefined ? 'over 60 s' : secondsOf(recoveryMs),
+export const formatRow = ({ scenario, ours, etcd }: Result): string[] => [
+  scenario.name,
+  ...[ours, etcd].map(formatDowntime),
+  ...[ours, etcd].map(({ newLeaders, terms }) => `${newLeaders.length}, ${terms}`),
+  ...[ours, etcd].map(({ recoveryMs }) =>
+    recoveryMs === undefined ? 'over 60 s' : formatSeconds(recoveryMs),
   ),
 ];
 
 /**
  * Formats the total write downtime, with the longest gap if there were several: `4.1 s (1.9 s)`.
  */
-function silenceOf({ gaps }: Figures): string {
+function formatDowntime({ gaps }: PartitionMetrics): string {
   const lengths = gaps.map(({ lengthMs }) => lengthMs);
-  const all = secondsOf(lengths.reduce((sum, lengthMs) => sum + lengthMs, 0));
-  return lengths.length > 1 ? `${all} (${secondsOf(Math.max(...lengths))})` : all;
+  const total = formatSeconds(lengths.reduce((sum, lengthMs) => sum + lengthMs, 0));
+  return lengths.length > 1 ? `${total} (${formatSeconds(Math.max(...lengths))})` : total;
 }
 
-const secondsOf = (ms: number): string => (ms === 0 ? '0' : `${(ms / 1000).toFixed(1)} s`);
+const formatSeconds = (ms: number): string => (ms === 0 ? '0' : `${(ms / 1000).toFixed(1)} s`);

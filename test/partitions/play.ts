@@ -1,69 +1,88 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { until } from '../fixtures/until.ts';
-import { type Cut, linksOf } from './cuts.ts';
-import { type Figures, gapsOf, leaderOf, reignsOf, type Times, wholeSince } from './figures.ts';
-import { type Link, lose } from './laboratory.ts';
+import { parseLinks, type Scenario } from './cuts.ts';
+import {
+  agreedLeader,
+  findLeaderChanges,
+  findWriteGaps,
+  type PartitionMetrics,
+  type PartitionWindow,
+  recoveredSince,
+} from './figures.ts';
+import { type Link, setBlockedLinks } from './laboratory.ts';
 import { Observation } from './observation.ts';
 import type { System } from './systems.ts';
 
 const startMaxMs = 180_000;
-const turnMs = 2000;
+const flapIntervalMs = 2000;
 /** Less than an election timeout. */
-const beforeMs = 700;
+const lagMs = 700;
 /** A cluster counts as stable after being healthy for this long. */
-const calmMs = 3000;
+const stableMs = 3000;
 const recoveryMaxMs = 60_000;
 
 /** Partitions a freshly started cluster under write load, heals it, and returns the metrics. */
-export async function play(system: System, cut: Cut, lengthMs: number): Promise<Figures> {
+export async function runScenario(
+  system: System,
+  scenario: Scenario,
+  lengthMs: number,
+): Promise<PartitionMetrics> {
   const count = system.ids.length;
-  const { looks, acknowledgedAtMs } = new Observation(system);
+  const { samples, acknowledgedAtMs } = new Observation(system);
   // Wait for steady writes first, so that startup delays are not attributed to the partition.
   const leader = await until(
     'an agreed leader and steady writes',
     () => {
       const now = performance.now();
-      const calm = { cutAtMs: now - calmMs, mendedAtMs: now };
-      const isCalm = gapsOf(acknowledgedAtMs, calm).length === 0;
-      return isCalm && leaderOf(looks.at(-1)?.words ?? [], count);
+      const recent = { partitionedAtMs: now - stableMs, healedAtMs: now };
+      const isSteady = findWriteGaps(acknowledgedAtMs, recent).length === 0;
+      return isSteady && agreedLeader(samples.at(-1)?.statuses ?? [], count);
     },
     startMaxMs,
   );
 
-  const times = await loseLinks([leader, ...system.ids.filter(id => id !== leader)], cut, lengthMs);
-  const isWhole = (): boolean => {
-    const sinceMs = wholeSince(looks, count, times.mendedAtMs);
-    return sinceMs !== undefined && performance.now() > sinceMs + calmMs;
+  const times = await applyPartition(
+    [leader, ...system.ids.filter(id => id !== leader)],
+    scenario,
+    lengthMs,
+  );
+  const hasRecovered = (): boolean => {
+    const sinceMs = recoveredSince(samples, count, times.healedAtMs);
+    return sinceMs !== undefined && performance.now() > sinceMs + stableMs;
   };
-  await until('the cluster to recover', isWhole, recoveryMaxMs).catch(() => undefined);
-  const sinceMs = wholeSince(looks, count, times.mendedAtMs);
+  await until('the cluster to recover', hasRecovered, recoveryMaxMs).catch(() => undefined);
+  const sinceMs = recoveredSince(samples, count, times.healedAtMs);
   return {
-    gaps: gapsOf(acknowledgedAtMs, times),
-    ...reignsOf(looks, times),
-    recoveryMs: sinceMs === undefined ? undefined : sinceMs - times.mendedAtMs,
+    gaps: findWriteGaps(acknowledgedAtMs, times),
+    ...findLeaderChanges(samples, times),
+    recoveryMs: sinceMs === undefined ? undefined : sinceMs - times.healedAtMs,
   };
 }
 
 /**
  * Blocks the scenario's links for `lengthMs` and then restores them. `servers[0]` is the leader.
  */
-async function loseLinks(servers: readonly string[], cut: Cut, lengthMs: number): Promise<Times> {
-  let lost: readonly Link[] = [];
+async function applyPartition(
+  servers: readonly string[],
+  scenario: Scenario,
+  lengthMs: number,
+): Promise<PartitionWindow> {
+  let blocked: readonly Link[] = [];
   const change = async (text: string): Promise<void> => {
-    const links = linksOf(text, servers);
-    await lose(cut.packets ?? 'every', lost, links);
-    lost = links;
+    const links = parseLinks(text, servers);
+    await setBlockedLinks(scenario.packets ?? 'every', blocked, links);
+    blocked = links;
   };
-  if (cut.before !== undefined) {
-    await change(cut.before);
-    await wait(beforeMs);
+  if (scenario.before !== undefined) {
+    await change(scenario.before);
+    await wait(lagMs);
   }
   const cutAtMs = performance.now();
-  for (let turn = 0; performance.now() < cutAtMs + lengthMs; turn += 1) {
-    await change(cut.lost[turn % cut.lost.length] ?? '');
-    const leftMs = cutAtMs + lengthMs - performance.now();
-    await wait(cut.lost.length > 1 ? Math.min(turnMs, leftMs) : leftMs);
+  for (let phase = 0; performance.now() < cutAtMs + lengthMs; phase += 1) {
+    await change(scenario.blocked[phase % scenario.blocked.length] ?? '');
+    const remainingMs = cutAtMs + lengthMs - performance.now();
+    await wait(scenario.blocked.length > 1 ? Math.min(flapIntervalMs, remainingMs) : remainingMs);
   }
   await change('');
-  return { cutAtMs, mendedAtMs: performance.now() };
+  return { partitionedAtMs: cutAtMs, healedAtMs: performance.now() };
 }

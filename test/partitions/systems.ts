@@ -5,10 +5,10 @@ import { join } from 'node:path';
 import { nodeFlags } from '../../src/cli/node-command.ts';
 import { etcdFlags, etcdStatus } from '../fixtures/etcd.ts';
 import type { ClusterBody } from '../fixtures/test-cluster.ts';
-import { addressOf, inNetworkOf } from './laboratory.ts';
+import { inNamespace, serverAddress } from './laboratory.ts';
 
 /** The Raft status that a server reports. */
-export type Word = {
+export type ServerStatus = {
   readonly id: string;
   readonly term: number;
   /** The leader known to this server, in the system's own ID format. */
@@ -21,7 +21,7 @@ export type Word = {
 export type System = {
   readonly ids: readonly string[];
   /** Returns the status of each server that responds. */
-  words(): Promise<readonly Word[]>;
+  statuses(): Promise<readonly ServerStatus[]>;
   /**
    * Sends one write for a client, and returns whether it was acknowledged before `signal` aborted.
    */
@@ -36,34 +36,34 @@ const value = 'x'.repeat(2000);
 const clientUrl = 'http://127.0.0.1:8000';
 
 /** Starts a Gossip-Raft cluster. Its gateway can always reach all servers. */
-export function startOurs(
+export function startGossipRaft(
   ids: readonly string[],
-  firstPlace: number,
+  firstIndex: number,
   logs: string,
   settings: object = {},
 ): System & { readonly url: string } {
   const folder = mkdtempSync(join(tmpdir(), 'cuts-'));
-  const nodes = ids.map((id, place) => {
-    return [id, { host: addressOf(firstPlace + place), port: serverPort }] as const;
+  const nodes = ids.map((id, index) => {
+    return [id, { host: serverAddress(firstIndex + index), port: serverPort }] as const;
   });
   const file = join(folder, 'cluster.json');
   const configuration = { nodes: Object.fromEntries(nodes), dataDirectory: 'data', ...settings };
   writeFileSync(file, JSON.stringify(configuration));
-  const words = [...nodeFlags, 'dist/main.js'];
+  const args = [...nodeFlags, 'dist/main.js'];
   for (const id of ids) {
-    const server = [process.execPath, ...words, 'server', id, '--config', file];
-    start(inNetworkOf(id, server), join(logs, id));
+    const server = [process.execPath, ...args, 'server', id, '--config', file];
+    start(inNamespace(id, server), join(logs, id));
   }
-  start([process.execPath, [...words, 'client', '--config', file]], join(logs, 'client'));
+  start([process.execPath, [...args, 'client', '--config', file]], join(logs, 'client'));
   const request = {
     ...{ method: 'POST', body: JSON.stringify([{ value }]) },
     headers: { 'x-gossip-raft': '1', 'content-type': 'application/json' },
   };
   return {
     ...{ ids, url: clientUrl },
-    words: async () => {
-      const answer = await fetch(`${clientUrl}/v1/cluster`);
-      const { members } = (await answer.json()) as ClusterBody;
+    statuses: async () => {
+      const response = await fetch(`${clientUrl}/v1/cluster`);
+      const { members } = (await response.json()) as ClusterBody;
       return members
         .filter(({ reachable }) => reachable)
         .map(({ id, term, leader, role, applied_index: appliedIndex }) => ({
@@ -71,24 +71,24 @@ export function startOurs(
           appliedIndex: appliedIndex ?? 0,
         }));
     },
-    put: (_, signal) => isDone(`${clientUrl}/put_all`, { ...request, signal }),
+    put: (_, signal) => tryFetch(`${clientUrl}/put_all`, { ...request, signal }),
   };
 }
 
 /** Starts an etcd cluster. A client moves to the next server after a failed write. */
-export function startEtcd(ids: readonly string[], firstPlace: number, logs: string): System {
+export function startEtcd(ids: readonly string[], firstIndex: number, logs: string): System {
   const folder = mkdtempSync(join(tmpdir(), 'cuts-'));
-  const servers = ids.map((_, place) => {
-    const url = `http://${addressOf(firstPlace + place)}`;
+  const servers = ids.map((_, index) => {
+    const url = `http://${serverAddress(firstIndex + index)}`;
     return { clientUrl: `${url}:2379`, peerUrl: `${url}:2380` };
   });
-  for (const [place, id] of ids.entries()) {
-    const flags = etcdFlags(place, servers, join(folder, id));
+  for (const [index, id] of ids.entries()) {
+    const flags = etcdFlags(index, servers, join(folder, id));
     // Pre-vote is the default in newer versions. It keeps a rejoining server from causing an
     // election.
-    start(inNetworkOf(id, ['etcd', ...flags, '--pre-vote']), join(logs, id));
+    start(inNamespace(id, ['etcd', ...flags, '--pre-vote']), join(logs, id));
   }
-  const asked = new Map<number, number>();
+  const serverByClient = new Map<number, number>();
   const base64 = (text: string): string => Buffer.from(text).toString('base64');
   const request = {
     method: 'POST',
@@ -96,38 +96,38 @@ export function startEtcd(ids: readonly string[], firstPlace: number, logs: stri
   };
   return {
     ids,
-    words: async () => {
-      const all = await Promise.all(servers.map(server => etcdStatus(server.clientUrl)));
-      return all.flatMap((status, place) => {
+    statuses: async () => {
+      const statuses = await Promise.all(servers.map(server => etcdStatus(server.clientUrl)));
+      return statuses.flatMap((status, index) => {
         if (status === undefined) return [];
         const { header, leader, raftTerm, raftAppliedIndex } = status;
         return {
-          ...{ id: ids[place] ?? '', term: Number(raftTerm), leader },
+          ...{ id: ids[index] ?? '', term: Number(raftTerm), leader },
           ...{ isLeader: leader === header.member_id, appliedIndex: Number(raftAppliedIndex) },
         };
       });
     },
     put: async (client, signal) => {
-      const place = asked.get(client) ?? client;
-      const url = servers[place % servers.length]?.clientUrl;
-      const isAcknowledged = await isDone(`${url}/v3/kv/put`, { ...request, signal });
-      asked.set(client, isAcknowledged ? place : place + 1);
+      const index = serverByClient.get(client) ?? client;
+      const url = servers[index % servers.length]?.clientUrl;
+      const isAcknowledged = await tryFetch(`${url}/v3/kv/put`, { ...request, signal });
+      serverByClient.set(client, isAcknowledged ? index : index + 1);
       return isAcknowledged;
     },
   };
 }
 
 /** Spawns a process that runs until the enclosing PID namespace exits. */
-function start([program, words]: readonly [string, readonly string[]], log: string): void {
+function start([program, args]: readonly [string, readonly string[]], log: string): void {
   const output = openSync(`${log}.log`, 'w');
-  spawn(program, words, { stdio: ['ignore', output, output] });
+  spawn(program, args, { stdio: ['ignore', output, output] });
 }
 
-async function isDone(url: string, request: RequestInit): Promise<boolean> {
+async function tryFetch(url: string, request: RequestInit): Promise<boolean> {
   try {
-    const answer = await fetch(url, request);
-    await answer.arrayBuffer();
-    return answer.ok;
+    const response = await fetch(url, request);
+    await response.arrayBuffer();
+    return response.ok;
   } catch {
     return false;
   }

@@ -3,6 +3,6 @@ import { isolationCases } from './isolation-cases.ts';
 import { storedDataCases } from './stored-data-cases.ts';
 import { validationCases } from './validation-cases.ts';
 
-for (const { title, play } of [...validationCases, ...isolationCases, ...storedDataCases]) {
-  test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of [...validationCases, ...isolationCases, ...storedDataCases]) {
+  test(title, t => t.notThrowsAsync(async () => run()));
 }

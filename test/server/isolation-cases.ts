@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { EventEmitter } from 'node:events';
 import { status } from '@grpc/grpc-js';
 import type { AckSubscriber } from '../../src/host/core/pending-requests.ts';
-import type { DeskListener } from '../../src/host/jobs/dispatcher.ts';
+import type { ClaimListener } from '../../src/host/jobs/dispatcher.ts';
 import { decodeCommand } from '../../src/machines/runtime/command.ts';
 import { encodeFilter, encodeQuery } from '../../src/machines/runtime/query.ts';
 import { clientService } from '../../src/server/rpc/client-service.ts';
@@ -10,11 +10,11 @@ import type { AckEntriesReply } from '../../src/transport/generated/gossipraft/A
 import type { QueriesReply } from '../../src/transport/generated/gossipraft/QueriesReply.ts';
 import type { WatchReply } from '../../src/transport/generated/gossipraft/WatchReply.ts';
 import type { Case } from '../fixtures/cases.ts';
-import { only, putKey } from '../fixtures/commands.ts';
-import { clientOfFakes } from '../fixtures/fake-servers.ts';
-import { Owner } from '../fixtures/owner.ts';
+import { putKey, txn } from '../fixtures/commands.ts';
+import { connectToFakeServers } from '../fixtures/fake-servers.ts';
+import { TeardownScope } from '../fixtures/owner.ts';
 import { until } from '../fixtures/until.ts';
-import { LogOn } from '../machines/runtime/log-on.ts';
+import { LogHarness } from '../machines/runtime/log-on.ts';
 
 const cluster = { clusterId: 'id', clusterName: 'test' };
 const throwBug = (): never => {
@@ -72,12 +72,12 @@ async function checkQueries(): Promise<void> {
   const queries = [query, query, query, query, { ...query, fields: Buffer.of(255) }].map(
     (query, id) => ({ id, leftMs: 60_000, query }),
   );
-  const ask = async () => ({ answer: answers.shift()?.(), warrant: { consistency: 'local' } });
-  const { replies, logged } = invoke<QueriesReply>('Queries', { queries: { ask } }, { queries });
+  const run = async () => ({ answer: answers.shift()?.(), guarantee: { consistency: 'local' } });
+  const { replies, logged } = invoke<QueriesReply>('Queries', { queries: { run } }, { queries });
   const all = () => replies.flatMap(message => message.replies ?? []);
   await until('all replies', () => all().length === queries.length);
   assert.deepEqual(
-    queries.map(({ id }) => all().find(one => one.id === id)?.reply?.refused?.reason),
+    queries.map(({ id }) => all().find(item => item.id === id)?.reply?.refused?.reason),
     ['REFUSAL_INTERNAL', 'REFUSAL_INTERNAL', 'REFUSAL_TOO_LARGE', undefined, 'REFUSAL_INVALID'],
   );
   assert.equal(logged.length, 2);
@@ -110,7 +110,7 @@ async function checkAcks(): Promise<void> {
 }
 
 function checkWatch(): void {
-  const log = new LogOn();
+  const log = new LogHarness();
   log.open();
   const applied = new EventEmitter();
   const onAdvance = (run: () => void) => {
@@ -134,13 +134,13 @@ function checkWatch(): void {
 }
 
 function checkWork(): void {
-  const open = (listener: DeskListener) => {
-    listener.handed('claim');
+  const open = (listener: ClaimListener) => {
+    listener.claimed('claim');
     return { close: () => undefined };
   };
   const { replies, statuses, close } = invoke('Work', {
     dispatcher: { open },
-    applyLoop: new LogOn(),
+    applyLoop: new LogHarness(),
     queries: { view: throwBug },
   });
   close();
@@ -148,11 +148,11 @@ function checkWork(): void {
 }
 
 async function checkRetry(): Promise<void> {
-  const owner = new Owner();
+  const owner = new TeardownScope();
   const messages: number[][] = [];
   const submit = () =>
-    client.transact(only(putKey('k', 'v')), { timeoutMs: 30_000 }).catch(() => undefined);
-  const client = await clientOfFakes(owner, [
+    client.transact(txn(putKey('k', 'v')), { timeoutMs: 30_000 }).catch(() => undefined);
+  const client = await connectToFakeServers(owner, [
     {
       PutEntries: call => {
         call.on('data', ({ requestId, commands }) => {
@@ -167,7 +167,7 @@ async function checkRetry(): Promise<void> {
   ]);
   try {
     void Promise.all([submit(), submit(), submit()]);
-    const retry = await until('the retry', () => messages.slice(1).find(one => one.includes(2)));
+    const retry = await until('the retry', () => messages.slice(1).find(item => item.includes(2)));
     assert.deepEqual(retry, [2, 3]);
   } finally {
     await owner.end();
@@ -177,15 +177,15 @@ async function checkRetry(): Promise<void> {
 export const isolationCases: readonly Case[] = [
   ...['DescribeServer', 'AckEntries', 'PutEntries'].map(name => ({
     title: `an exception in the ${name} handler is logged and fails only that call`,
-    play: async () => {
+    run: async () => {
       const { statuses, logged } = invoke(name, { host: { view: throwBug } }, { sessionId: 1 });
       await until('the status', () => statuses.length > 0);
       assert.deepEqual([statuses, logged.length], [[status.INTERNAL], 1]);
     },
   })),
-  { title: 'a query that cannot be decoded, run or encoded fails alone', play: checkQueries },
-  { title: 'a result that cannot be encoded does not affect other acks', play: checkAcks },
-  { title: 'an event that cannot be encoded ends only its watch', play: checkWatch },
-  { title: 'a claim response that fails leaves the work stream open', play: checkWork },
-  { title: 'the rest of a rejected message is resent without new requests', play: checkRetry },
+  { title: 'a query that cannot be decoded, run or encoded fails alone', run: checkQueries },
+  { title: 'a result that cannot be encoded does not affect other acks', run: checkAcks },
+  { title: 'an event that cannot be encoded ends only its watch', run: checkWatch },
+  { title: 'a claim response that fails leaves the work stream open', run: checkWork },
+  { title: 'the rest of a rejected message is resent without new requests', run: checkRetry },
 ];

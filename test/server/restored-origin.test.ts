@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { makeDirectory } from '../../src/cli/backup/create-data-directory.ts';
+import { restoreDirectory } from '../../src/cli/backup/create-data-directory.ts';
 import type { LogIndex, Term } from '../../src/common/types.ts';
 import { loadConfiguration } from '../../src/config/load-configuration.ts';
 import { createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
@@ -19,10 +19,10 @@ test('servers restored from different backups cannot bootstrap a cluster togethe
   const state = createReplicatedState();
   state.appliedIndex = 7;
 
-  const hashOf = async (name: string, origin: string): Promise<string> => {
+  const restoreAndHash = async (name: string, origin: string): Promise<string> => {
     const dataDirectory = join(root, name);
     const owner = { clusterName: configuration.clusterName, nodeId: 'n0' };
-    await makeDirectory(dataDirectory, owner, {
+    await restoreDirectory(dataDirectory, owner, {
       position: { term: 1 as Term, index: 7 as LogIndex },
       state,
       batches: async function* () {},
@@ -42,7 +42,7 @@ test('servers restored from different backups cannot bootstrap a cluster togethe
     await storage.close();
     return identity.membersHash;
   };
-  const one = await hashOf('one', 'an-id-7-aa');
-  t.is(await hashOf('again', 'an-id-7-aa'), one);
-  t.not(await hashOf('other', 'an-id-7-bb'), one);
+  const firstHash = await restoreAndHash('one', 'an-id-7-aa');
+  t.is(await restoreAndHash('again', 'an-id-7-aa'), firstHash);
+  t.not(await restoreAndHash('other', 'an-id-7-bb'), firstHash);
 });

@@ -1,10 +1,10 @@
 import { EventEmitter } from 'node:events';
 import test from 'ava';
-import { utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import { encodeUtf8 } from '../../src/common/codec/byte-string.ts';
 import { mebibyte } from '../../src/common/types.ts';
 import { keyRange } from '../../src/machines/kv/key-range.ts';
 import { encodeCommand } from '../../src/machines/runtime/command.ts';
-import { answerQuery, encodeFilter, encodeQuery } from '../../src/machines/runtime/query.ts';
+import { encodeFilter, encodeQuery, executeQuery } from '../../src/machines/runtime/query.ts';
 import {
   applyEntry,
   createReplicatedState,
@@ -14,9 +14,9 @@ import { AckStream } from '../../src/server/rpc/ack-stream.ts';
 import { queries } from '../../src/server/rpc/queries.ts';
 import { watch } from '../../src/server/rpc/watch.ts';
 import { write } from '../../src/transport/grpc/backpressure.ts';
-import { PullAnswers } from '../../src/transport/peer/pull-replies.ts';
-import { at, entriesOf, fact, messageOf } from '../consensus/fixtures.ts';
-import { alone, only, putKey } from '../fixtures/commands.ts';
+import { PullReplyQueue } from '../../src/transport/peer/pull-replies.ts';
+import { at, fact, makeEntries, makeMessage } from '../consensus/fixtures.ts';
+import { putKey, transactCommand, txn } from '../fixtures/commands.ts';
 
 /** A fake stream whose client reads nothing until `drain` is called. */
 class SlowStream extends EventEmitter {
@@ -24,23 +24,23 @@ class SlowStream extends EventEmitter {
   readonly written: object[] = [];
   readonly cancelled = false;
   writableEnded = false;
-  #taken: (() => void)[] = [];
+  #callbacks: (() => void)[] = [];
 
   constructor(request: object = {}) {
     super();
     this.request = request;
   }
 
-  write(message: object, taken?: () => void): void {
+  write(message: object, callback?: () => void): void {
     this.written.push(message);
-    if (taken !== undefined) this.#taken.push(taken);
+    if (callback !== undefined) this.#callbacks.push(callback);
   }
 
   /** Completes all writes made so far. */
-  take(): void {
-    const taken = this.#taken;
-    this.#taken = [];
-    for (const tell of taken) tell();
+  drain(): void {
+    const callbacks = this.#callbacks;
+    this.#callbacks = [];
+    for (const callback of callbacks) callback();
   }
 
   end(): void {
@@ -96,13 +96,13 @@ test('a blocked write times out only if the client makes no progress', async t =
     writableLength: 16,
     write: () => false,
   });
-  const taking = setInterval(() => {
+  const reader = setInterval(() => {
     call.writableLength -= 1;
     if (call.writableLength === 0) call.emit('drain');
   }, 20);
-  t.teardown(() => clearInterval(taking));
+  t.teardown(() => clearInterval(reader));
   await t.notThrowsAsync(write(call as never, {}, 100));
-  clearInterval(taking);
+  clearInterval(reader);
   await t.throwsAsync(write(call as never, {}, 100), { message: /has read nothing for 0.1 s/ });
 });
 
@@ -112,17 +112,17 @@ function setKeys(state: ReplicatedState, count: number): void {
   const open = encodeCommand({ type: 'openSession', nonce: 'n' });
   applyEntry(state, { ...entry, index: 1, payload: open });
   for (let index = 2; index <= count + 1; index += 1) {
-    const set = only(putKey(`k${index}`, 'v'.repeat(mebibyte)));
-    const command = alone({ session: 1, sequence: index }, set);
+    const set = txn(putKey(`k${index}`, 'v'.repeat(mebibyte)));
+    const command = transactCommand({ session: 1, sequence: index }, set);
     applyEntry(state, { ...entry, index, payload: encodeCommand(command) });
   }
 }
 
 test('a watch pauses while the client does not read, then delivers every change', t => {
   const state = createReplicatedState();
-  const range = { start: utf8BytesOf('k'), end: utf8BytesOf('l') };
-  const wanted = { ...range, puts: true, deletes: true, withPrevious: false };
-  const filter = encodeFilter('keys', wanted);
+  const range = { start: encodeUtf8('k'), end: encodeUtf8('l') };
+  const options = { ...range, puts: true, deletes: true, withPrevious: false };
+  const filter = encodeFilter('keys', options);
   const call = new SlowStream({ machine: 'keys', filter, after: 0 });
   let advanced = (): void => undefined;
   const requests = {
@@ -137,23 +137,23 @@ test('a watch pauses while the client does not read, then delivers every change'
   watch(context as never)(call as never);
   setKeys(state, 30);
   advanced();
-  const told = (): number =>
+  const sentChanges = (): number =>
     (call.written as { changes?: unknown[] }[]).reduce(
       (sum, { changes }) => sum + (changes?.length ?? 0),
       0,
     );
-  t.true(told() >= 4 && told() < 8);
-  for (let turn = 0; turn < 30; turn += 1) call.take();
-  t.is(told(), 30);
+  t.true(sentChanges() >= 4 && sentChanges() < 8);
+  for (let round = 0; round < 30; round += 1) call.drain();
+  t.is(sentChanges(), 30);
   call.emit('close');
 });
 
 test('a pull stream buffers little for a slow follower and drops batches of a superseded pull', t => {
   const call = new SlowStream();
-  const answers = new PullAnswers(call as never);
-  const { envelope } = messageOf({ type: 'updatePosition', isOneWay: false }, [fact('n1')]);
+  const answers = new PullReplyQueue(call as never);
+  const { envelope } = makeMessage({ type: 'updatePosition', isOneWay: false }, [fact('n1')]);
   const send = (pullId: number, index: number): void => {
-    const entries = entriesOf([1], index).map(entry => ({
+    const entries = makeEntries([1], index).map(entry => ({
       ...entry,
       payload: new Uint8Array(mebibyte),
     }));
@@ -164,7 +164,7 @@ test('a pull stream buffers little for a slow follower and drops batches of a su
   for (let index = 1; index <= 100; index += 1) send(1, index);
   t.is(call.written.length, 2);
   send(2, 7);
-  for (let turn = 0; turn < 10; turn += 1) call.take();
+  for (let round = 0; round < 10; round += 1) call.drain();
   const batches = (call.written as { batch: { pullId: number; piece: object } }[]).map(
     ({ batch }) => batch,
   );
@@ -174,7 +174,7 @@ test('a pull stream buffers little for a slow follower and drops batches of a su
   );
   t.is(batches.length, 6);
   for (let index = 8; index <= 100; index += 1) send(2, index);
-  for (let turn = 0; turn < 500; turn += 1) call.take();
+  for (let round = 0; round < 500; round += 1) call.drain();
   // Batches beyond the buffer limit are dropped. The follower then starts a new pull.
   t.true(call.written.length < 6 + 4 * 34);
 });
@@ -183,29 +183,29 @@ test('Queries encodes large responses only as the client reads, and drops expire
   const state = createReplicatedState();
   setKeys(state, 10);
   const view = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined } as never;
-  const ask = async (name: 'keys.range', query: never) => ({
-    answer: answerQuery(state.states, name, query, view),
-    warrant: { consistency: 'local' },
+  const run = async (name: 'keys.range', query: never) => ({
+    answer: executeQuery(state.states, name, query, view),
+    guarantee: { consistency: 'local' },
   });
-  const context = { queries: { ask }, applyLoop: { state }, host: { view: () => ({ term: 1 }) } };
+  const context = { queries: { run }, applyLoop: { state }, host: { view: () => ({ term: 1 }) } };
   const call = Object.assign(new SlowStream(), { pause: () => undefined, resume: () => undefined });
   const fields = encodeQuery('keys.range', keyRange({ limit: 1000 }));
   const consistency = 'CONSISTENCY_LOCAL';
   const query = { name: 'keys.range', fields, consistency, maxStalenessMs: 0, minIndex: 0 };
-  const asked = Array.from({ length: 20 }, (_, id) => ({
+  const batch = Array.from({ length: 20 }, (_, id) => ({
     ...{ id, query },
     leftMs: id === 19 ? 0 : 60_000,
   }));
-  queries(context as never)(call as never).take({ queries: asked } as never);
-  const turns = async (): Promise<void> => {
-    for (let turn = 0; turn < 50; turn += 1) await new Promise(resolve => setImmediate(resolve));
+  queries(context as never)(call as never).handle({ queries: batch } as never);
+  const flushEventLoop = async (): Promise<void> => {
+    for (let round = 0; round < 50; round += 1) await new Promise(resolve => setImmediate(resolve));
   };
-  await turns();
+  await flushEventLoop();
   // Each response is several MiB.
   t.true(call.written.length <= 5, `${call.written.length} responses were encoded`);
   for (let times = 0; times < 20; times += 1) {
-    call.take();
-    await turns();
+    call.drain();
+    await flushEventLoop();
   }
   t.is(call.written.length, 19);
 });

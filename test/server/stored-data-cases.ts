@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
 import { prepareReplay } from '../../src/cli/backup/prepare-replay.ts';
-import { utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import { encodeUtf8 } from '../../src/common/codec/byte-string.ts';
 import { splitJsonArray } from '../../src/common/codec/split-json-array.ts';
 import { keyRange } from '../../src/machines/kv/key-range.ts';
 import { endOfStoredKey } from '../../src/machines/kv/migrated-key.ts';
-import { restoredCommand } from '../../src/machines/runtime/parse-command-text.ts';
-import { encodeAnswer, encodeChange, encodeQuery } from '../../src/machines/runtime/query.ts';
-import { operationText } from '../../src/machines/runtime/transaction.ts';
+import { parseCommandLine } from '../../src/machines/runtime/parse-command-text.ts';
+import { encodeChange, encodeQuery, encodeQueryResult } from '../../src/machines/runtime/query.ts';
+import { formatOperation } from '../../src/machines/runtime/transaction.ts';
 import type { Case } from '../fixtures/cases.ts';
-import { addingJob } from '../fixtures/commands.ts';
-import { JobsApp } from '../gateway/jobs-app.ts';
+import { addJobOperation } from '../fixtures/commands.ts';
+import { InMemoryGateway } from '../gateway/jobs-app.ts';
 
 /** Stored bytes in Latin-1, and the JSON that is restored from them. */
 const batches = [
@@ -23,20 +23,20 @@ const batches = [
 export const storedDataCases: readonly Case[] = [
   ...batches.map(([stored, expected]) => ({
     title: `the malformed batch ${stored} survives the text mirror and a restore`,
-    play: () => {
+    run: () => {
       const data = Buffer.from(stored, 'latin1');
       const count = splitJsonArray(data).length;
-      const line = operationText({ op: 'journal.append', batchId: 'b', count, data });
-      const [restored] = prepareReplay(restoredCommand(`${line} 1`) ?? assert.fail(line)).success;
+      const line = formatOperation({ op: 'journal.append', batchId: 'b', count, data });
+      const [restored] = prepareReplay(parseCommandLine(`${line} 1`) ?? assert.fail(line)).success;
       assert(restored?.op === 'journal.append');
       assert.deepEqual([String(restored.data), restored.count], [expected, count]);
     },
   })),
   {
     title: 'a stored job with a malformed payload and an impossible date is served as JSON',
-    play: async () => {
-      const app = new JobsApp();
-      const add = addingJob('not json');
+    run: async () => {
+      const app = new InMemoryGateway();
+      const add = addJobOperation('not json');
       assert(add.op === 'jobs.add');
       app.log.do({
         ...add,
@@ -49,11 +49,11 @@ export const storedDataCases: readonly Case[] = [
   },
   {
     title: 'a migrated key of 1,025 bytes fits a lookup, a page boundary and a watch event',
-    play: () =>
+    run: () =>
       assert.doesNotThrow(() => {
-        const key = utf8BytesOf(`\u0001\0${'z'.repeat(1023)}`);
+        const key = encodeUtf8(`\u0001\0${'z'.repeat(1023)}`);
         encodeQuery('keys.range', keyRange({ start: key, end: endOfStoredKey(key), limit: 1 }));
-        encodeAnswer('keys.range', {
+        encodeQueryResult('keys.range', {
           items: [],
           next: key,
           isMore: true,

@@ -5,35 +5,35 @@ import test from 'ava';
 import type { Entry, LogIndex, NodeId, Term } from '../../src/consensus/state/types.ts';
 import { type Command, encodeCommand } from '../../src/machines/runtime/command.ts';
 import { applyEntry, createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
-import { TextRecords } from '../../src/server/mirrors/text-mirror.ts';
-import { addTo, alone, only, putKey } from '../fixtures/commands.ts';
+import { TextMirror } from '../../src/server/mirrors/text-mirror.ts';
+import { incrementKey, putKey, transactCommand, txn } from '../fixtures/commands.ts';
 
 const add = (sequence: number, key: string): Command =>
-  alone({ session: 1, sequence, ackedBelow: 0 }, only(addTo(key)));
-const setText = alone({ session: 1, sequence: 2, ackedBelow: 0 }, only(putKey('t', 'x')));
+  transactCommand({ session: 1, sequence, ackedBelow: 0 }, txn(incrementKey(key)));
+const setText = transactCommand({ session: 1, sequence: 2, ackedBelow: 0 }, txn(putKey('t', 'x')));
 
 /** Three requests batched in one entry. */
 const shared: Command = {
   type: 'transact',
   session: 1,
   ackedBelow: 0,
-  items: [addTo('n'), addTo('t'), putKey('u', 'x')].map((operation, place) => ({
-    sequence: 4 + place,
+  items: [incrementKey('n'), incrementKey('t'), putKey('u', 'x')].map((operation, offset) => ({
+    sequence: 4 + offset,
     idempotency: undefined,
-    transaction: only(operation),
+    transaction: txn(operation),
   })),
 };
 
 test('logs.txt marks duplicate requests, rejected requests and requests that share an entry', t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   t.teardown(() => rmSync(root, { recursive: true }));
-  const records = new TextRecords({
+  const mirror = new TextMirror({
     self: 'n0' as NodeId,
     root,
-    standing: () => ({ term: 1 as Term, commitIndex: 0 as LogIndex, vote: undefined }),
+    readMetadata: () => ({ term: 1 as Term, commitIndex: 0 as LogIndex, vote: undefined }),
     lineCount: 0,
     isNew: true,
-    onKept: () => t.fail('there is no old log to preserve'),
+    onPreserved: () => t.fail('there is no old log to preserve'),
     onFailure: error => t.fail(error.message),
   });
   const state = createReplicatedState();
@@ -45,12 +45,12 @@ test('logs.txt marks duplicate requests, rejected requests and requests that sha
     encodeCommand(add(3, 't')),
     encodeCommand(shared),
   ];
-  for (const [place, payload] of payloads.entries()) {
-    const stamp = { index: place + 1, term: 1, wallMs: 1 };
+  for (const [offset, payload] of payloads.entries()) {
+    const stamp = { index: offset + 1, term: 1, wallMs: 1 };
     const entry = { ...stamp, kind: 'command', payload } as unknown as Entry;
-    records.applied(entry, applyEntry(state, entry), false);
+    mirror.applied(entry, applyEntry(state, entry), false);
   }
-  records.close();
+  mirror.close();
   const lines = readFileSync(join(root, 'logs_node_0', 'logs.txt'), 'utf8').split('\n');
   t.deepEqual(lines, [
     'SESSION 1',
@@ -68,19 +68,19 @@ test('logs.txt marks duplicate requests, rejected requests and requests that sha
 test('closing the text mirror reports a write failure once and does not throw', t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   const failures: string[] = [];
-  const records = new TextRecords({
+  const mirror = new TextMirror({
     self: 'n0' as NodeId,
     root,
-    standing: () => ({ term: 1 as Term, commitIndex: 0 as LogIndex, vote: undefined }),
+    readMetadata: () => ({ term: 1 as Term, commitIndex: 0 as LogIndex, vote: undefined }),
     lineCount: 0,
     isNew: true,
-    onKept: () => t.fail('there is no old log to preserve'),
+    onPreserved: () => t.fail('there is no old log to preserve'),
     onFailure: ({ message }) => failures.push(message),
   });
-  records.skippedTo(7, 1);
+  mirror.skippedTo(7, 1);
   rmSync(root, { recursive: true });
-  records.close();
-  records.close();
+  mirror.close();
+  mirror.close();
   t.is(failures.length, 1);
   t.regex(failures[0] ?? '', /ENOENT/);
 });
@@ -90,13 +90,13 @@ test('servers whose IDs have the same digits get separate text mirror directorie
   t.teardown(() => rmSync(root, { recursive: true }));
   const servers = ['rome1', 'oslo1', 'n2'];
   for (const self of servers) {
-    const records = new TextRecords({
+    const mirror = new TextMirror({
       ...{ self: self as NodeId, root, servers, lineCount: 0, isNew: true },
-      standing: () => ({ term: 1 as Term, commitIndex: 0 as LogIndex, vote: undefined }),
-      onKept: () => t.fail('there is no old log to preserve'),
+      readMetadata: () => ({ term: 1 as Term, commitIndex: 0 as LogIndex, vote: undefined }),
+      onPreserved: () => t.fail('there is no old log to preserve'),
       onFailure: error => t.fail(error.message),
     });
-    records.close();
+    mirror.close();
   }
   t.deepEqual(readdirSync(root).sort(), ['logs_node_1', 'logs_node_2', 'logs_node_oslo1']);
 });

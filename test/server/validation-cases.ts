@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
-import { utf8BytesOf } from '../../src/common/codec/byte-string.ts';
+import { encodeUtf8 } from '../../src/common/codec/byte-string.ts';
 import { encodeRequest, encodeTransact } from '../../src/machines/runtime/command.ts';
 import type { Operation } from '../../src/machines/runtime/registry.ts';
 import { InvalidTransactions, readTransactions } from '../../src/server/rpc/validate-commands.ts';
 import type { Case } from '../fixtures/cases.ts';
-import { append, only, putKey } from '../fixtures/commands.ts';
-import { unitOf } from '../fixtures/fleet.ts';
+import { append, putKey, txn } from '../fixtures/commands.ts';
+import { createProcessUnit } from '../fixtures/fleet.ts';
 
-const template = { queue: 'q', type: 't', group: '', payload: utf8BytesOf('"ü"') };
+const template = { queue: 'q', type: 't', group: '', payload: encodeUtf8('"ü"') };
 const job = (fields: object) => ({
   op: 'jobs.add',
   jobs: [{ ...template, delayMs: 0, startsAtMs: 0, ...fields }],
@@ -38,7 +38,7 @@ const deploy = (fields: object) => ({
   name: 'shop',
   source: '',
   by: '',
-  units: [unitOf('web', fields)],
+  units: [createProcessUnit('web', fields)],
 });
 const service = (fields: object, driver = 'process') =>
   deploy({
@@ -109,7 +109,7 @@ const valid = [
 const request = (operation: object, branch = 'success'): Buffer =>
   encodeRequest({
     idempotency: undefined,
-    transaction: { ...only(), [branch]: [operation as Operation] },
+    transaction: { ...txn(), [branch]: [operation as Operation] },
   });
 const command = (...requests: Buffer[]): Buffer =>
   encodeTransact(
@@ -131,7 +131,7 @@ function refusalOf(...commands: Buffer[]) {
 export const validationCases: readonly Case[] = [
   ...invalid.map(([operation, text]) => ({
     title: `admission rejects only the invalid transactions, in either branch: ${text}`,
-    play: () => {
+    run: () => {
       const refusal = refusalOf(
         command(good, request(operation)),
         command(good, request(operation, 'failure')),
@@ -144,11 +144,11 @@ export const validationCases: readonly Case[] = [
   })),
   {
     title: 'admission accepts valid operations at the limits',
-    play: () => assert.equal(refusalOf(command(...valid.map(one => request(one)))), undefined),
+    run: () => assert.equal(refusalOf(command(...valid.map(one => request(one)))), undefined),
   },
   {
     title: 'admission rejects only the transaction that cannot be decoded',
-    play: () => {
+    run: () => {
       const unknownOperation = Buffer.of(0, 0, 1, 127, 0);
       assert.deepEqual(
         refusalOf(command(good), command(good, unknownOperation, good))?.transactions,

@@ -13,23 +13,23 @@ const names = ['a', 'b', 'c', 'd'] as const;
 const ttlMs = 120;
 
 /** A minimal sequential store, used to generate linearizable histories. */
-class PlayedStore {
+class SequentialStore {
   revision = 0;
   readonly keys = new Map<string, Record>();
   readonly leases = new Map<number, { endsAtMs: number }>();
   /** All rows at each revision. */
-  readonly past: StoreRow[][] = [];
+  readonly rowsByRevision: StoreRow[][] = [];
   #token = 0;
 
   /** Expires all due leases and keys in a single revision. */
   expire(nowMs: number): void {
-    const over = [...this.leases].filter(([, { endsAtMs }]) => endsAtMs <= nowMs);
-    for (const [lease] of over) this.leases.delete(lease);
-    const gone = [...this.keys].filter(([, { lease, endsAtMs = Number.POSITIVE_INFINITY }]) =>
+    const expired = [...this.leases].filter(([, { endsAtMs }]) => endsAtMs <= nowMs);
+    for (const [lease] of expired) this.leases.delete(lease);
+    const deleted = [...this.keys].filter(([, { lease, endsAtMs = Number.POSITIVE_INFINITY }]) =>
       lease === 0 ? endsAtMs <= nowMs : !this.leases.has(lease),
     );
-    for (const [key] of gone) this.keys.delete(key);
-    if (gone.length > 0) this.#changed();
+    for (const [key] of deleted) this.keys.delete(key);
+    if (deleted.length > 0) this.#changed();
   }
 
   grant(nowMs: number): number {
@@ -40,8 +40,8 @@ class PlayedStore {
 
   put(puts: readonly Extract<StoreStep, { type: 'put' }>[], nowMs: number): boolean {
     if (puts.some(({ lease }) => lease !== undefined && !this.leases.has(lease))) return false;
-    for (const { key, value, lease = 0, ttlMs: own } of puts) {
-      const endsAtMs = own === undefined ? undefined : nowMs + own;
+    for (const { key, value, lease = 0, ttlMs: privateTtl } of puts) {
+      const endsAtMs = privateTtl === undefined ? undefined : nowMs + privateTtl;
       this.keys.set(key, { value, revision: this.revision + 1, lease, endsAtMs });
     }
     this.#changed();
@@ -57,9 +57,9 @@ class PlayedStore {
 
   revoke(lease: number): number {
     if (!this.leases.delete(lease)) return 0;
-    const gone = [...this.keys].filter(([, record]) => record.lease === lease);
-    for (const [key] of gone) this.keys.delete(key);
-    if (gone.length > 0) this.#changed();
+    const deleted = [...this.keys].filter(([, record]) => record.lease === lease);
+    for (const [key] of deleted) this.keys.delete(key);
+    if (deleted.length > 0) this.#changed();
     return 1;
   }
 
@@ -74,30 +74,30 @@ class PlayedStore {
 
   #changed(): void {
     this.revision += 1;
-    this.past[this.revision] = this.rows(everything);
+    this.rowsByRevision[this.revision] = this.rows(allKeys);
   }
 }
 
-export const everything: StoreRange = { start: 'a', end: 'z' };
+export const allKeys: StoreRange = { start: 'a', end: 'z' };
 
 /**
  * Generates a linearizable history, in which each operation takes effect between call and return.
  */
-export function playedHistory(seed: number, length: number): Timed<StoreOperation>[] {
+export function generateStoreHistory(seed: number, length: number): Timed<StoreOperation>[] {
   const random = new Random(mix(seed, 92));
-  const store = new PlayedStore();
+  const store = new SequentialStore();
   const history: Timed<StoreOperation>[] = [];
   const known: number[] = [];
-  for (let place = 0; place < length; place += 1) {
-    const happensAt = 10 * place + 5;
+  for (let index = 0; index < length; index += 1) {
+    const happensAt = 10 * index + 5;
     // Leases may expire late, so run expiry before only some of the operations.
     if (random.chance(0.5)) store.expire(happensAt);
     const calledAt = happensAt - random.below(30) - 1;
     const returnedAt = random.chance(0.05) ? undefined : happensAt + 1 + random.below(30);
     const isLost = returnedAt === undefined && random.chance(0.5);
     const operation = isLost
-      ? neverMade(`never-${place}`)
-      : play(store, random, { known, happensAt, value: `v${place}` });
+      ? lostWrite(`never-${index}`)
+      : runOperation(store, random, { known, happensAt, value: `v${index}` });
     if (returnedAt !== undefined) {
       history.push({ calledAt, returnedAt, operation });
       if (operation.type === 'grant') known.push(operation.lease);
@@ -108,79 +108,85 @@ export function playedHistory(seed: number, length: number): Timed<StoreOperatio
   return history;
 }
 
-const neverMade = (value: string): StoreOperation => ({
+const lostWrite = (value: string): StoreOperation => ({
   type: 'transaction',
   when: [],
   steps: [{ type: 'put', key: 'a', value }],
   told: undefined,
 });
 
-type Occasion = {
+type OperationContext = {
   readonly lease: number | undefined;
   readonly bounds: StoreRange;
   readonly happensAt: number;
   readonly value: string;
 };
 
-function play(
-  store: PlayedStore,
+function runOperation(
+  store: SequentialStore,
   random: Random,
   { known, happensAt, value }: { known: readonly number[]; happensAt: number; value: string },
 ): StoreOperation {
   const chance = random.next();
   const lease = known[known.length - 1 - random.below(4)];
   const start = random.pick(names);
-  const bounds = random.pick([everything, everything, { start, end: `${start}\0` }]);
-  const occasion = { lease, bounds, happensAt, value };
+  const bounds = random.pick([allKeys, allKeys, { start, end: `${start}\0` }]);
+  const context = { lease, bounds, happensAt, value };
   if (chance < 0.1) return { type: 'grant', ttlMs, lease: store.grant(happensAt) };
-  if (chance < 0.3 && lease !== undefined) return held(store, random, { ...occasion, lease });
-  if (chance < 0.57) return written(store, random, occasion);
+  if (chance < 0.3 && lease !== undefined)
+    return runLeaseOperation(store, random, { ...context, lease });
+  if (chance < 0.57) return runWrite(store, random, context);
   if (chance < 0.7 && store.revision > 0) {
     const revision = 1 + random.below(store.revision);
-    const rows = store.past[revision] ?? [];
-    return { type: 'range', ...everything, isPast: true, revision, count: rows.length, rows };
+    const rows = store.rowsByRevision[revision] ?? [];
+    return { type: 'range', ...allKeys, isPast: true, revision, count: rows.length, rows };
   }
   const rows = store.rows(bounds);
   const { revision } = store;
   return { type: 'range', ...bounds, isPast: false, revision, count: rows.length, rows };
 }
 
-function held(
-  store: PlayedStore,
+function runLeaseOperation(
+  store: SequentialStore,
   random: Random,
-  { lease, happensAt }: Occasion & { readonly lease: number },
+  { lease, happensAt }: OperationContext & { readonly lease: number },
 ): StoreOperation {
-  const there = store.leases.get(lease);
+  const existing = store.leases.get(lease);
   if (random.chance(0.25)) {
-    const aliveMs = there && Math.max(0, there.endsAtMs - happensAt);
+    const aliveMs = existing && Math.max(0, existing.endsAtMs - happensAt);
     return { type: 'timeToLive', lease, aliveMs };
   }
   if (random.chance(0.1))
-    return answered([{ type: 'revoke', lease }], undefined, [store.revoke(lease)]);
-  if (there !== undefined) there.endsAtMs = happensAt + ttlMs;
-  return { type: 'keepAlive', lease, aliveMs: there && ttlMs };
+    return toCompleted([{ type: 'revoke', lease }], undefined, [store.revoke(lease)]);
+  if (existing !== undefined) existing.endsAtMs = happensAt + ttlMs;
+  return { type: 'keepAlive', lease, aliveMs: existing && ttlMs };
 }
 
-function written(
-  store: PlayedStore,
+function runWrite(
+  store: SequentialStore,
   random: Random,
-  { lease, happensAt, value, bounds }: Occasion,
+  { lease, happensAt, value, bounds }: OperationContext,
 ): StoreOperation {
   if (random.chance(0.2)) {
     const deleted = store.delete(bounds);
-    return answered([{ type: 'delete', ...bounds }], store.revision, [deleted]);
+    return toCompleted([{ type: 'delete', ...bounds }], store.revision, [deleted]);
   }
   const first = random.below(names.length);
   const keys = [...names, ...names].slice(first, first + 1 + random.below(3));
   const shared = { lease, ttlMs: undefined };
-  const own = { lease: undefined, ttlMs };
-  const hold = random.pick([{ lease: undefined, ttlMs: undefined }, shared, shared, own]);
-  const puts = keys.map(key => ({ type: 'put', key, value, ...hold }) as const);
-  if (store.put(puts, happensAt)) return answered(puts, store.revision, []);
+  const privateTtl = { lease: undefined, ttlMs };
+  const leaseOptions = random.pick([
+    { lease: undefined, ttlMs: undefined },
+    shared,
+    shared,
+    privateTtl,
+  ]);
+  const puts = keys.map(key => ({ type: 'put', key, value, ...leaseOptions }) as const);
+  if (store.put(puts, happensAt)) return toCompleted(puts, store.revision, []);
   return { type: 'transaction', when: [], steps: puts, told: { type: 'aborted' } };
 }
 
-const answered = (
+const toCompleted = (
   steps: readonly StoreStep[],
   revision: number | undefined,
   found: readonly (number | undefined)[],

@@ -1,7 +1,7 @@
 import test from 'ava';
-import { optionsFor } from '../../src/simulation/options-for-seed.ts';
+import { optionsForSeed } from '../../src/simulation/options-for-seed.ts';
 import { runSeed } from '../../src/simulation/run-seed.ts';
-import { runSeeds, seedsFrom } from '../../src/simulation/run-seeds.ts';
+import { runSeeds, seedRange } from '../../src/simulation/run-seeds.ts';
 import { createTotals } from '../../src/simulation/totals.ts';
 
 const seedCount = 2000;
@@ -13,13 +13,13 @@ const serviceSeedCount = 60;
 function seedsWithServices(): readonly number[] {
   const seeds: number[] = [];
   for (let seed = seedCount + 1; seeds.length < serviceSeedCount; seed += 1) {
-    if (optionsFor(seed).workload.hasServices) seeds.push(seed);
+    if (optionsForSeed(seed).workload.hasServices) seeds.push(seed);
   }
   return seeds;
 }
 
 /** Seeds that exposed a bug in the protocol or in the simulator. */
-const onceFailed = [
+const regressionSeeds = [
   1212, // With message reordering, the replication stream was reopened for every message.
   1245, // Same bug as seed 1212, after a restart.
   1718, // A bootstrap server that returned with a new disk was rejected.
@@ -56,7 +56,7 @@ const onceFailed = [
 ];
 
 /** Coverage counters that must each reach 10, to show that the seeds exercise these situations. */
-const mustHaveMet = [
+const requiredCoverage = [
   'bounded read',
   'local read',
   'watch event delivered',
@@ -150,7 +150,7 @@ test.serial('safety and liveness hold for 2,000 simulation seeds with injected f
   const startedAt = performance.now();
   const failed: string[] = [];
   await runSeeds(
-    [...seedsFrom({ from: 1, count: seedCount }), ...seedsWithServices()],
+    [...seedRange({ from: 1, count: seedCount }), ...seedsWithServices()],
     (seed, outcome) => {
       if (outcome.type === 'passed') totals.add(outcome.report);
       else failed.push(`${outcome.violation}; replay: npm run simulate -- --seed ${seed}`);
@@ -166,13 +166,13 @@ test.serial('safety and liveness hold for 2,000 simulation seeds with injected f
       `${totals.keyOperations} key operations checked, ` +
       `${totals.sent} messages sent, ${totals.lost} lost`,
   );
-  for (const [name, count] of totals.marks.sorted()) t.log(`${count} ${name}`);
+  for (const [name, count] of totals.coverage.sorted()) t.log(`${count} ${name}`);
   t.true(totals.events >= 10_000_000, `${totals.events} events`);
-  for (const name of mustHaveMet)
-    t.true(totals.marks.count(name) >= 10, `coverage counter "${name}" is below 10`);
+  for (const name of requiredCoverage)
+    t.true(totals.coverage.count(name) >= 10, `coverage counter "${name}" is below 10`);
 });
 
-for (const seed of onceFailed) {
+for (const seed of regressionSeeds) {
   test.serial(`regression seed ${seed} passes`, async t => {
     t.is((await runSeed(seed)).type, 'passed');
   });

@@ -1,9 +1,9 @@
 import test from 'ava';
 import { runSeed } from '../../src/simulation/run-seed.ts';
-import { seedsFrom } from '../../src/simulation/run-seeds.ts';
+import { seedRange } from '../../src/simulation/run-seeds.ts';
 
 test.serial('the first 40 simulation seeds violate no invariant', async t => {
-  for (const seed of seedsFrom({ from: 1, count: 40 })) {
+  for (const seed of seedRange({ from: 1, count: 40 })) {
     t.is((await runSeed(seed)).type, 'passed', `replay: npm run simulate -- --seed ${seed}`);
   }
 });

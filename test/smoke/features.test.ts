@@ -1,29 +1,29 @@
 import { join } from 'node:path';
 import test from 'ava';
 import { Queue, Worker } from '../../src/sdk/jobs/index.ts';
-import { commandsAt } from '../fixtures/commands-at.ts';
-import { Fleet, unitOf } from '../fixtures/fleet.ts';
-import { Owner } from '../fixtures/owner.ts';
+import { createCliRunner } from '../fixtures/commands-at.ts';
+import { createProcessUnit, ServiceCluster } from '../fixtures/fleet.ts';
+import { TeardownScope } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
 /* One short test per feature, in order, against three server processes and a gateway. */
 
-const owner = new Owner();
-let fleet: Fleet;
+const scope = new TeardownScope();
+let fleet: ServiceCluster;
 let cluster: TestCluster;
 
 test.before(async () => {
-  fleet = await Fleet.start(owner);
+  fleet = await ServiceCluster.start(scope);
   cluster = fleet.cluster;
 });
-test.after.always(() => owner.end());
+test.after.always(() => scope.end());
 
 const post = (path: string, body: object) => cluster.send('POST', path, JSON.stringify(body));
 
 test.serial('/put_all replicates a batch to every server', async t => {
   t.like(await cluster.put([{ a: 1 }, { b: 2 }]), { status: 200, body: { first: 1, last: 2 } });
-  for (const entries of await cluster.entriesOfAll()) {
+  for (const entries of await cluster.entriesPerServer()) {
     t.like(entries, [{ data: { a: 1 } }, { data: { b: 2 } }]);
   }
 });
@@ -66,27 +66,27 @@ test.serial('a worker completes a job', async t => {
 });
 
 test.serial('a deployed service serves requests until it is removed', async t => {
-  await fleet.deploy('shop', unitOf('web'));
-  const [instance] = await fleet.areWell(1);
+  await fleet.deploy('shop', createProcessUnit('web'));
+  const [instance] = await fleet.waitForHealthy(1);
   t.is((await fetch(`http://${instance?.addresses[0]?.address}`)).status, 200);
-  await fleet.say({ op: 'services.remove', name: 'shop', by: 'test' });
+  await fleet.transact({ op: 'services.remove', name: 'shop', by: 'test' });
   await until('the service stops', () => fleet.processes().length === 0);
 });
 
 test.serial('a backup restores into a new cluster', async t => {
   const file = join(cluster.folder, 'cluster.backup');
-  t.like(await commandsAt(() => cluster).run('backup', file), { code: 0 });
+  t.like(await createCliRunner(() => cluster).run('backup', file), { code: 0 });
   const restored = await TestCluster.create(t, { count: 1 });
-  t.like(await commandsAt(() => restored).run('restore', file), { code: 0 });
+  t.like(await createCliRunner(() => restored).run('restore', file), { code: 0 });
   restored.startServer('n0');
-  restored.startClient();
+  restored.startGateway();
   await restored.leader();
   t.is((await restored.send('GET', '/v1/kv/greeting')).body, 'hello');
 });
 
 test.serial('editing the configuration file adds a server', async t => {
   await cluster.resize([...cluster.ids, 'n3']);
-  t.is((await cluster.entriesOfAll()).at(-1)?.length, 2);
+  t.is((await cluster.entriesPerServer()).at(-1)?.length, 2);
 });
 
 test.serial('writes continue without loss after the leader is killed', async t => {

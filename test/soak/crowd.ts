@@ -6,7 +6,7 @@ import { parentPort, workerData } from 'node:worker_threads';
  * bottleneck.
  */
 
-export type Order = {
+export type LoadOptions = {
   readonly port: number;
   readonly bodyBytes: number;
   readonly seconds: number;
@@ -17,40 +17,40 @@ export type Order = {
   /** Maximum number of connections. Each has at most one request in flight. */
   readonly clientsMax: number;
 };
-export type Tally = {
+export type LoadStats = {
   readonly seconds: number;
   readonly sent: number;
   /** Requests skipped because all clients were busy. */
   readonly unsent: number;
   /** Response counts by HTTP status and error code. */
-  readonly answers: Readonly<Record<string, number>>;
+  readonly responses: Readonly<Record<string, number>>;
   /** Latency histograms with one bucket per millisecond. */
-  readonly tookMs: Readonly<Record<Kind, Uint32Array>>;
+  readonly latenciesMs: Readonly<Record<ResponseKind, Uint32Array>>;
 };
 /** A client's first request is counted separately because it includes the time to connect. */
-export type Kind = 'accepted' | 'accepted, new connection' | 'failed';
+export type ResponseKind = 'accepted' | 'accepted, new connection' | 'failed';
 
-const longestMs = 120_000;
+const histogramMaxMs = 120_000;
 /** A request without a response after this time counts as failed. */
-const patienceMs = 60_000;
-const turnMs = 2;
+const timeoutMs = 60_000;
+const tickMs = 2;
 
 class Client {
   readonly #socket: Socket;
-  readonly #done: (client: Client, answer: string, tookMs: number) => void;
-  #heard: Buffer = Buffer.alloc(0);
+  readonly #done: (client: Client, outcome: string, latencyMs: number) => void;
+  #received: Buffer = Buffer.alloc(0);
   sentAtMs: number | undefined;
-  isOver = false;
-  answers = 0;
+  isClosed = false;
+  responseCount = 0;
 
-  constructor(port: number, done: (client: Client, answer: string, tookMs: number) => void) {
+  constructor(port: number, done: (client: Client, outcome: string, latencyMs: number) => void) {
     this.#done = done;
     this.#socket = connect({ port, host: '127.0.0.1', noDelay: true });
-    this.#socket.on('data', chunk => this.#hear(chunk));
+    this.#socket.on('data', chunk => this.#onData(chunk));
     this.#socket.on('error', () => undefined);
     this.#socket.on('close', () => {
-      this.isOver = true;
-      this.#answered('connection closed');
+      this.isClosed = true;
+      this.#finishRequest('connection closed');
     });
   }
 
@@ -59,34 +59,34 @@ class Client {
     this.#socket.write(request);
   }
 
-  leave(): void {
+  close(): void {
     this.#socket.destroy();
   }
 
-  #hear(chunk: Buffer): void {
-    this.#heard = this.#heard.length === 0 ? chunk : Buffer.concat([this.#heard, chunk]);
-    const headBytes = this.#heard.indexOf('\r\n\r\n') + 4;
+  #onData(chunk: Buffer): void {
+    this.#received = this.#received.length === 0 ? chunk : Buffer.concat([this.#received, chunk]);
+    const headBytes = this.#received.indexOf('\r\n\r\n') + 4;
     if (headBytes < 4) return;
-    const head = this.#heard.toString('latin1', 0, headBytes);
+    const head = this.#received.toString('latin1', 0, headBytes);
     const bodyBytes = Number(/\ncontent-length: (\d+)/i.exec(head)?.[1] ?? 0);
-    if (this.#heard.length < headBytes + bodyBytes) return;
+    if (this.#received.length < headBytes + bodyBytes) return;
     const status = head.slice(9, 12);
-    const body = status === '200' ? '' : this.#heard.toString('latin1', headBytes);
-    this.#heard = Buffer.alloc(0);
+    const body = status === '200' ? '' : this.#received.toString('latin1', headBytes);
+    this.#received = Buffer.alloc(0);
     const code = /"code":"(\w+)"/.exec(body)?.[1];
-    this.#answered(code === undefined ? status : `${status} ${code}`);
+    this.#finishRequest(code === undefined ? status : `${status} ${code}`);
   }
 
-  #answered(answer: string): void {
+  #finishRequest(outcome: string): void {
     if (this.sentAtMs === undefined) return;
-    const tookMs = performance.now() - this.sentAtMs;
+    const latencyMs = performance.now() - this.sentAtMs;
     this.sentAtMs = undefined;
-    this.answers += 1;
-    this.#done(this, answer, tookMs);
+    this.responseCount += 1;
+    this.#done(this, outcome, latencyMs);
   }
 }
 
-function requestOf({ port, bodyBytes }: Order): Buffer {
+function buildRequest({ port, bodyBytes }: LoadOptions): Buffer {
   const body = JSON.stringify([{ text: 'x'.repeat(bodyBytes) }]);
   const head = [
     'POST /put_all HTTP/1.1',
@@ -97,33 +97,33 @@ function requestOf({ port, bodyBytes }: Order): Buffer {
   return Buffer.from(`${head.join('\r\n')}\r\n\r\n${body}`);
 }
 
-function run(order: Order, tell: (tally: Tally) => void): void {
-  const { port, seconds, rate, clientsMax } = order;
-  const request = requestOf(order);
-  const answers: Record<string, number> = {};
-  const times: Tally['tookMs'] = {
-    accepted: new Uint32Array(longestMs),
-    'accepted, new connection': new Uint32Array(longestMs),
-    failed: new Uint32Array(longestMs),
+function run(options: LoadOptions, onFinished: (stats: LoadStats) => void): void {
+  const { port, seconds, rate, clientsMax } = options;
+  const request = buildRequest(options);
+  const responses: Record<string, number> = {};
+  const histograms: LoadStats['latenciesMs'] = {
+    accepted: new Uint32Array(histogramMaxMs),
+    'accepted, new connection': new Uint32Array(histogramMaxMs),
+    failed: new Uint32Array(histogramMaxMs),
   };
   const clients = new Set<Client>();
   const idle: Client[] = [];
   const startedAtMs = performance.now();
   const isOver = (): boolean => performance.now() - startedAtMs > 1000 * seconds;
   let [sent, unsent] = [0, 0];
-  const done = (client: Client, answer: string, tookMs: number): void => {
-    answers[answer] = (answers[answer] ?? 0) + 1;
-    const place = Math.min(longestMs - 1, Math.ceil(tookMs));
-    const kind = client.answers === 1 ? 'accepted, new connection' : 'accepted';
-    const among = times[answer === '200' ? kind : 'failed'];
-    among[place] = (among[place] ?? 0) + 1;
-    if (client.isOver) clients.delete(client);
+  const done = (client: Client, outcome: string, latencyMs: number): void => {
+    responses[outcome] = (responses[outcome] ?? 0) + 1;
+    const bucket = Math.min(histogramMaxMs - 1, Math.ceil(latencyMs));
+    const kind = client.responseCount === 1 ? 'accepted, new connection' : 'accepted';
+    const histogram = histograms[outcome === '200' ? kind : 'failed'];
+    histogram[bucket] = (histogram[bucket] ?? 0) + 1;
+    if (client.isClosed) clients.delete(client);
     else idle.push(client);
     if (rate === undefined && !isOver()) send();
   };
   const send = (): void => {
     let client = idle.pop();
-    while (client?.isOver === true) client = idle.pop();
+    while (client?.isClosed === true) client = idle.pop();
     if (client === undefined && clients.size < clientsMax) {
       client = new Client(port, done);
       clients.add(client);
@@ -134,27 +134,27 @@ function run(order: Order, tell: (tally: Tally) => void): void {
       client.send(request);
     }
   };
-  if (rate === undefined) for (let one = 0; one < clientsMax; one += 1) send();
+  if (rate === undefined) for (let index = 0; index < clientsMax; index += 1) send();
   const timer = setInterval(() => {
     const nowMs = performance.now();
     for (const client of clients) {
-      if (client.isOver && client.sentAtMs === undefined) clients.delete(client);
-      if (nowMs - (client.sentAtMs ?? nowMs) > patienceMs) client.leave();
+      if (client.isClosed && client.sentAtMs === undefined) clients.delete(client);
+      if (nowMs - (client.sentAtMs ?? nowMs) > timeoutMs) client.close();
     }
     const isBusy = [...clients].some(({ sentAtMs }) => sentAtMs !== undefined);
     if (!isOver() || isBusy) return;
     clearInterval(timer);
     clearInterval(pace);
-    for (const client of clients) client.leave();
-    tell({ seconds, sent, unsent, answers, tookMs: times });
+    for (const client of clients) client.close();
+    onFinished({ seconds, sent, unsent, responses, latenciesMs: histograms });
   }, 100);
   const pace = setInterval(() => {
     const dueMs = Math.min(1000 * seconds, performance.now() - startedAtMs);
     for (const due = ((rate ?? 0) * dueMs) / 1000; sent + unsent < due; ) send();
-  }, turnMs);
+  }, tickMs);
 }
 
 if (parentPort !== null) {
   const port = parentPort;
-  run(workerData as Order, tally => port.postMessage(tally));
+  run(workerData as LoadOptions, stats => port.postMessage(stats));
 }

@@ -1,5 +1,5 @@
 import { runJobTrial } from '../fixtures/job-trial.ts';
-import { Owner } from '../fixtures/owner.ts';
+import { TeardownScope } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
 /*
@@ -7,12 +7,12 @@ import { TestCluster } from '../fixtures/test-cluster.ts';
  */
 
 const [jobs = 25_000, workers = 30, kills = 5] = process.argv.slice(2).map(Number);
-const owner = new Owner();
+const scope = new TeardownScope();
 try {
-  const cluster = await TestCluster.start(owner, { timing: 'wan' });
-  const report = await runJobTrial(owner, cluster, { jobs, workers, kills });
+  const cluster = await TestCluster.start(scope, { timing: 'wan' });
+  const report = await runJobTrial(scope, cluster, { jobs, workers, kills });
   console.log(JSON.stringify(report));
   process.exitCode = report.problems.length === 0 ? 0 : 1;
 } finally {
-  await owner.end();
+  await scope.end();
 }

@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { ClusterClient } from '../../src/client/cluster-client.ts';
 import { median } from '../bench/measured.ts';
-import { memoryOf } from '../bench/processes.ts';
-import { append, only } from '../fixtures/commands.ts';
-import { Owner } from '../fixtures/owner.ts';
+import { processMemoryMiB } from '../bench/processes.ts';
+import { append, txn } from '../fixtures/commands.ts';
+import { TeardownScope } from '../fixtures/owner.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
 /*
@@ -18,25 +18,25 @@ const warmUpBatches = Number(process.argv[4] ?? 110_000);
 const warmUpClients = 250;
 const sampleMs = Math.min(20_000, (minutes * 60_000) / 30);
 const batchMs = 20;
-const underWayMax = 64;
+const inFlightMax = 64;
 const growthMax = 1.1;
-const keys = 1000;
+const keyCount = 1000;
 
 const text = 'x'.repeat(200);
 let count = 0;
 let failures = 0;
-let underWay = 0;
+let inFlight = 0;
 
 /** Sends one request: 40 % journal appends, 40 % key writes (some with a TTL) and 20 % reads. */
-async function operate(cluster: TestCluster): Promise<number> {
+async function sendRequest(cluster: TestCluster): Promise<number> {
   count += 1;
-  const place = count % 5;
-  const key = `/v1/kv/key${(count * 7919) % keys}`;
-  if (place < 2) {
-    const headers = place === 0 && count % 50 === 0 ? { 'idempotency-key': randomUUID() } : {};
+  const slot = count % 5;
+  const key = `/v1/kv/key${(count * 7919) % keyCount}`;
+  if (slot < 2) {
+    const headers = slot === 0 && count % 50 === 0 ? { 'idempotency-key': randomUUID() } : {};
     return (await cluster.put([{ count, text }], headers)).status;
   }
-  if (place === 4) return (await cluster.send('GET', key)).status;
+  if (slot === 4) return (await cluster.send('GET', key)).status;
   const path = count % 10 === 3 ? `${key}?ttl=30` : key;
   return (await cluster.send('PUT', path, text, { 'content-type': 'text/plain' })).status;
 }
@@ -50,10 +50,10 @@ async function warmUp(cluster: TestCluster): Promise<void> {
     connectsAtOnce: true,
   });
   const json = JSON.stringify([{ text }]);
-  let left = warmUpBatches;
+  let remaining = warmUpBatches;
   const put = async (): Promise<void> => {
-    for (; left > 0; left -= 1) {
-      await client.transact(only(append(randomUUID(), 1, json)), { timeoutMs: 30_000 });
+    for (; remaining > 0; remaining -= 1) {
+      await client.transact(txn(append(randomUUID(), 1, json)), { timeoutMs: 30_000 });
     }
   };
   await Promise.all(Array.from({ length: warmUpClients }, put));
@@ -61,12 +61,12 @@ async function warmUp(cluster: TestCluster): Promise<void> {
 }
 
 /** Sends requests at a fixed rate, skipping those that would exceed the in-flight limit. */
-function load(cluster: TestCluster): NodeJS.Timeout {
+function startLoad(cluster: TestCluster): NodeJS.Timeout {
   return setInterval(() => {
     const due = (operationsPerSecond * batchMs) / 1000;
-    for (let one = 0; one < due && underWay < underWayMax; one += 1) {
-      underWay += 1;
-      operate(cluster)
+    for (let sent = 0; sent < due && inFlight < inFlightMax; sent += 1) {
+      inFlight += 1;
+      sendRequest(cluster)
         .then(status => {
           if (status >= 500) failures += 1;
         })
@@ -74,28 +74,28 @@ function load(cluster: TestCluster): NodeJS.Timeout {
           failures += 1;
         })
         .finally(() => {
-          underWay -= 1;
+          inFlight -= 1;
         });
     }
   }, batchMs);
 }
 
-const owner = new Owner();
-const cluster = await TestCluster.start(owner, { timing: 'default' });
+const scope = new TeardownScope();
+const cluster = await TestCluster.start(scope, { timing: 'default' });
 const processes = [...cluster.ids, 'client'];
 const samples = new Map(processes.map(id => [id, [] as number[]]));
 await warmUp(cluster);
-const running = load(cluster);
+const running = startLoad(cluster);
 const startedAt = performance.now();
 while (performance.now() - startedAt < minutes * 60_000) {
   await new Promise(resolve => setTimeout(resolve, sampleMs));
-  for (const id of processes) samples.get(id)?.push(memoryOf(cluster, id));
+  for (const id of processes) samples.get(id)?.push(processMemoryMiB(cluster, id));
   const seconds = Math.round((performance.now() - startedAt) / 1000);
   const sizes = processes.map(id => `${id} ${samples.get(id)?.at(-1)?.toFixed(0)}`).join(', ');
   process.stdout.write(`${seconds} s, ${count} operations, ${failures} failed; MiB: ${sizes}\n`);
 }
 clearInterval(running);
-await owner.end();
+await scope.end();
 
 for (const [id, sizes] of samples) {
   // Use medians, because resident memory fluctuates with garbage collection.

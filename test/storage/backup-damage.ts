@@ -1,6 +1,6 @@
 import type { LogIndex, Term } from '../../src/common/types.ts';
-import type { BackupPart } from '../../src/formats/backup-items.ts';
-import { DamagedFile } from '../../src/storage/fs/frames.ts';
+import type { BackupItem } from '../../src/formats/backup-items.ts';
+import { CorruptFileError } from '../../src/storage/fs/frames.ts';
 import {
   type BackupHeader,
   readBackup,
@@ -13,12 +13,12 @@ import { SimulatedDisk } from './simulated-disk.ts';
  * bit-flipped at every byte, has each frame removed, duplicated and swapped, and has data appended.
  */
 
-const record = (value: object, keys = 0): BackupPart => ({
+const record = (value: object, keys = 0): BackupItem => ({
   type: 'record',
   keys,
   bytes: Buffer.from(JSON.stringify(value)),
 });
-const batch = (firstSeq: number): BackupPart => ({
+const batch = (firstSeq: number): BackupItem => ({
   type: 'batch',
   batch: {
     index: 2 * firstSeq,
@@ -30,7 +30,7 @@ const batch = (firstSeq: number): BackupPart => ({
   },
 });
 
-export const sampleParts: readonly BackupPart[] = [
+export const sampleItems: readonly BackupItem[] = [
   record({ t: 'keys', items: [1, 2] }, 2),
   record({ t: 'locks', items: [] }),
   batch(5),
@@ -54,19 +54,19 @@ export async function sampleBackup(path: string, header = sampleHeader): Promise
     path,
     header,
     (async function* () {
-      yield* sampleParts;
+      yield* sampleItems;
     })(),
   );
   return disk;
 }
 
 /** Returns the first corruption that goes undetected, if any. */
-export async function checkBackupDamage(): Promise<string | undefined> {
+export async function checkBackupCorruption(): Promise<string | undefined> {
   const path = '/backup/file';
-  const whole = (await sampleBackup(path)).content(path);
-  for (const [what, content] of damaged(whole)) {
-    const found = await read(new SimulatedDisk(new Map([[path, content]])), path);
-    if (found !== undefined) return `${what}: ${found}`;
+  const intact = (await sampleBackup(path)).content(path);
+  for (const [description, content] of corruptions(intact)) {
+    const violation = await read(new SimulatedDisk(new Map([[path, content]])), path);
+    if (violation !== undefined) return `${description}: ${violation}`;
   }
   return undefined;
 }
@@ -76,43 +76,46 @@ async function read(disk: SimulatedDisk, path: string): Promise<string | undefin
     for await (const _ of readBackup(disk, path));
     return 'the read succeeded';
   } catch (error) {
-    return error instanceof DamagedFile ? undefined : `unexpected error: ${error}`;
+    return error instanceof CorruptFileError ? undefined : `unexpected error: ${error}`;
   }
 }
 
-function* damaged(whole: Buffer): Generator<readonly [string, Buffer]> {
-  for (let place = 0; place < whole.length; place += 1) {
-    yield [`truncated at byte ${place}`, whole.subarray(0, place)];
-    const flipped = Buffer.from(whole);
-    flipped[place] = (flipped[place] ?? 0) ^ (1 << (place % 8));
-    yield [`a bit of byte ${place} flipped`, flipped];
-    const zeroed = Buffer.from(whole);
-    zeroed.fill(0, place, Math.min(place + 64, whole.length));
-    if (!zeroed.equals(whole)) yield [`zeros from byte ${place} on`, zeroed];
+function* corruptions(intact: Buffer): Generator<readonly [string, Buffer]> {
+  for (let index = 0; index < intact.length; index += 1) {
+    yield [`truncated at byte ${index}`, intact.subarray(0, index)];
+    const flipped = Buffer.from(intact);
+    flipped[index] = (flipped[index] ?? 0) ^ (1 << (index % 8));
+    yield [`a bit of byte ${index} flipped`, flipped];
+    const zeroed = Buffer.from(intact);
+    zeroed.fill(0, index, Math.min(index + 64, intact.length));
+    if (!zeroed.equals(intact)) yield [`zeros from byte ${index} on`, zeroed];
   }
-  yield ['a second backup appended', Buffer.concat([whole, whole])];
-  yield ['one byte appended', Buffer.concat([whole, Buffer.from([0])])];
-  yield ['the trailer appended again', Buffer.concat([whole, framesIn(whole).at(-1) ?? whole])];
-  const magic = whole.subarray(0, 8);
-  const frames = framesIn(whole);
-  for (const [place, frame] of frames.entries()) {
+  yield ['a second backup appended', Buffer.concat([intact, intact])];
+  yield ['one byte appended', Buffer.concat([intact, Buffer.from([0])])];
+  yield [
+    'the trailer appended again',
+    Buffer.concat([intact, splitFrames(intact).at(-1) ?? intact]),
+  ];
+  const magic = intact.subarray(0, 8);
+  const frames = splitFrames(intact);
+  for (const [index, frame] of frames.entries()) {
     const joined = (list: readonly Buffer[]): Buffer => Buffer.concat([magic, ...list]);
-    yield [`without frame ${place}`, joined(frames.toSpliced(place, 1))];
-    yield [`frame ${place} twice`, joined(frames.toSpliced(place, 0, frame))];
-    const next = frames[place + 1];
+    yield [`without frame ${index}`, joined(frames.toSpliced(index, 1))];
+    yield [`frame ${index} twice`, joined(frames.toSpliced(index, 0, frame))];
+    const next = frames[index + 1];
     if (next !== undefined)
       yield [
-        `frame ${place} swapped with the next`,
-        joined(frames.toSpliced(place, 2, next, frame)),
+        `frame ${index} swapped with the next`,
+        joined(frames.toSpliced(index, 2, next, frame)),
       ];
   }
 }
 
-function framesIn(whole: Buffer): Buffer[] {
+function splitFrames(intact: Buffer): Buffer[] {
   const frames: Buffer[] = [];
-  for (let offset = 8; offset < whole.length; ) {
-    const end = offset + 8 + whole.readUInt32LE(offset);
-    frames.push(whole.subarray(offset, end));
+  for (let offset = 8; offset < intact.length; ) {
+    const end = offset + 8 + intact.readUInt32LE(offset);
+    frames.push(intact.subarray(offset, end));
     offset = end;
   }
   return frames;

@@ -9,7 +9,7 @@ export async function filledDisk(count = entryCount, isClosed = true): Promise<S
   const { log } = await openLog(disk);
   for (let index = 1; index <= count; index += 1) {
     log.append([entry(index, 1)], 0);
-    for (let turn = 0; turn < 20; turn += 1) await new Promise(resolve => setImmediate(resolve));
+    for (let tick = 0; tick < 20; tick += 1) await new Promise(resolve => setImmediate(resolve));
   }
   const killed = disk.afterKill();
   await log.close();
@@ -17,28 +17,36 @@ export async function filledDisk(count = entryCount, isClosed = true): Promise<S
 }
 
 /** One corrupted version of a file. Undefined content means that the file is deleted. */
-type Damage = { readonly what: string; readonly content: Buffer | undefined };
+type Corruption = { readonly description: string; readonly content: Buffer | undefined };
 
 /** Generates bit flips, zeroed ranges, truncations and a deletion of the file. */
-export function damagesOf(sound: Buffer, flipStep = 5, cutStep = 8): Damage[] {
-  const used = sound.findLastIndex(byte => byte !== 0) + 1;
-  const damages: Damage[] = [{ what: 'deletion', content: undefined }];
-  for (let place = 0; place < used; place += flipStep) {
-    const content = Buffer.from(sound);
-    content[place] = (content[place] ?? 0) ^ 0x10;
-    damages.push({ what: `bit at ${place}`, content });
+export function generateCorruptions(intact: Buffer, flipStep = 5, cutStep = 8): Corruption[] {
+  const used = intact.findLastIndex(byte => byte !== 0) + 1;
+  const corruptions: Corruption[] = [{ description: 'deletion', content: undefined }];
+  for (let offset = 0; offset < used; offset += flipStep) {
+    const content = Buffer.from(intact);
+    content[offset] = (content[offset] ?? 0) ^ 0x10;
+    corruptions.push({ description: `bit at ${offset}`, content });
   }
   for (const sizeBytes of [96, 512, 4096]) {
-    for (let place = 0; place < used; place += sizeBytes) {
-      const content = Buffer.from(sound).fill(0, place, Math.min(place + sizeBytes, sound.length));
-      if (!content.equals(sound)) damages.push({ what: `${sizeBytes} zeros at ${place}`, content });
+    for (let offset = 0; offset < used; offset += sizeBytes) {
+      const content = Buffer.from(intact).fill(
+        0,
+        offset,
+        Math.min(offset + sizeBytes, intact.length),
+      );
+      if (!content.equals(intact))
+        corruptions.push({ description: `${sizeBytes} zeros at ${offset}`, content });
     }
   }
   // Log records are 8-byte aligned, so the default step also hits every record boundary.
-  for (let place = 0; place < used; place += cutStep) {
-    damages.push({ what: `truncation at ${place}`, content: sound.subarray(0, place) });
+  for (let offset = 0; offset < used; offset += cutStep) {
+    corruptions.push({
+      description: `truncation at ${offset}`,
+      content: intact.subarray(0, offset),
+    });
   }
-  return damages;
+  return corruptions;
 }
 
 /**
@@ -48,13 +56,13 @@ export function damagesOf(sound: Buffer, flipStep = 5, cutStep = 8): Damage[] {
 export async function checkBitFlips(): Promise<string[]> {
   const disk = await filledDisk();
   const violations: string[] = [];
-  for (const path of disk.paths().filter(one => one.endsWith('.wal'))) {
-    for (const { what, content } of damagesOf(disk.content(path))) {
+  for (const path of disk.paths().filter(name => name.endsWith('.wal'))) {
+    for (const { description, content } of generateCorruptions(disk.content(path))) {
       const broken = disk.afterKill();
       if (content === undefined) broken.remove(path);
       else broken.overwrite(path, content);
-      const text = await judge(broken);
-      if (text !== undefined) violations.push(`${what} of ${path}: ${text}`);
+      const violation = await verifyRecovery(broken);
+      if (violation !== undefined) violations.push(`${description} of ${path}: ${violation}`);
     }
   }
   return [...violations, ...(await checkNewestFile()), ...(await checkMisnamedFiles())];
@@ -65,15 +73,16 @@ export async function checkBitFlips(): Promise<string[]> {
  */
 async function checkNewestFile(): Promise<string[]> {
   const killed = await filledDisk(entryCount, false);
-  const path = killed.paths().findLast(one => one.endsWith('.wal')) ?? '';
+  const path = killed.paths().findLast(name => name.endsWith('.wal')) ?? '';
   const headless = killed.content(path).fill(0, 0, 96);
   const violations: string[] = [];
   for (const content of [undefined, headless, headless.subarray(0, 50)]) {
     const broken = killed.afterKill();
     if (content === undefined) broken.remove(path);
     else broken.overwrite(path, content);
-    const text = await judge(broken);
-    if (text !== undefined) violations.push(`${content?.length ?? 'no'} bytes of ${path}: ${text}`);
+    const violation = await verifyRecovery(broken);
+    if (violation !== undefined)
+      violations.push(`${content?.length ?? 'no'} bytes of ${path}: ${violation}`);
   }
   return violations;
 }
@@ -81,12 +90,12 @@ async function checkNewestFile(): Promise<string[]> {
 /** A segment overwritten with another from the same directory must be reported as corrupt. */
 async function checkMisnamedFiles(): Promise<string[]> {
   const disk = await filledDisk();
-  const paths = disk.paths().filter(one => one.endsWith('.wal'));
+  const paths = disk.paths().filter(name => name.endsWith('.wal'));
   const violations: string[] = [];
   for (const path of paths) {
     const broken = disk.afterKill();
-    broken.overwrite(path, disk.content(paths.find(one => one !== path) ?? ''));
-    const text = await openLog(broken, undefined, 1_000_000).then(
+    broken.overwrite(path, disk.content(paths.find(name => name !== path) ?? ''));
+    const violation = await openLog(broken, undefined, 1_000_000).then(
       async ({ log, shortfall }) => {
         await log.close();
         return shortfall?.file === path
@@ -95,34 +104,34 @@ async function checkMisnamedFiles(): Promise<string[]> {
       },
       (error: Error) => error.message,
     );
-    if (text !== undefined) violations.push(`another segment copied to ${path}: ${text}`);
+    if (violation !== undefined) violations.push(`another segment copied to ${path}: ${violation}`);
   }
   return violations;
 }
 
-const refusal = /another data directory|format version/;
+const expectedError = /another data directory|format version/;
 
-async function judge(disk: SimulatedDisk): Promise<string | undefined> {
+async function verifyRecovery(disk: SimulatedDisk): Promise<string | undefined> {
   try {
     const { recovered, shortfall, log } = await openLog(disk, undefined, 1_000_000);
     await log.close();
     const { lastIndex, tail } = recovered;
-    const isWhole = lastIndex === entryCount;
-    if (!isWhole && shortfall === undefined)
+    const isComplete = lastIndex === entryCount;
+    if (!isComplete && shortfall === undefined)
       return `silent loss: only ${lastIndex} of ${entryCount} entries`;
-    const isSound = tail.every(({ index, payload }) =>
+    const isValid = tail.every(({ index, payload }) =>
       Buffer.from(payload).equals(entry(index, 1).payload),
     );
-    if (!isSound || tail.length !== lastIndex) return 'found a wrong payload or a gap';
+    if (!isValid || tail.length !== lastIndex) return 'found a wrong payload or a gap';
     if (shortfall !== undefined && !openMetadata(disk).isRecovering)
       return 'the loss was not persisted';
     // A second start must find a valid log and none of the quarantined files.
-    const again = await openLog(disk, undefined, 1_000_000);
-    await again.log.close();
-    const isSame = again.recovered.lastIndex === lastIndex && again.shortfall === undefined;
+    const reopened = await openLog(disk, undefined, 1_000_000);
+    await reopened.log.close();
+    const isSame = reopened.recovered.lastIndex === lastIndex && reopened.shortfall === undefined;
     return isSame ? undefined : 'a second start recovered a different log';
   } catch (error) {
     const { message } = error as Error;
-    return refusal.test(message) ? undefined : message;
+    return expectedError.test(message) ? undefined : message;
   }
 }

@@ -1,6 +1,6 @@
 import type { Entry, LogIndex, Term, WallMs } from '../../src/consensus/state/types.ts';
 import { Random } from '../../src/simulation/core/random.ts';
-import type { SnapshotMark } from '../../src/storage/log/log-base.ts';
+import type { SnapshotInfo } from '../../src/storage/log/log-base.ts';
 import { WriteAheadLog } from '../../src/storage/log/write-ahead-log.ts';
 import { DurableJsonAdapter, Metadata } from '../../src/storage/metadata/metadata.ts';
 import { newDocument } from '../../src/storage/metadata/metadata-document.ts';
@@ -19,7 +19,7 @@ type Log = { readonly baseIndex: number; readonly entries: readonly Entry[] };
 type History = {
   readonly steps: Step[];
   /** The newest durable snapshot. */
-  snapshot: SnapshotMark | undefined;
+  snapshot: SnapshotInfo | undefined;
   /** Number of steps that the log has reported as durable. */
   durableSteps: number;
   readonly failures: string[];
@@ -29,7 +29,7 @@ const directory = '/data';
 const directoryId = 'directory-1';
 const segmentMaxBytes = 700;
 /** Maximum number of lost entries that are replaced with entries of the same size. */
-const alikeMax = 3;
+const replacementsMax = 3;
 
 export const entry = (index: number, term: number, size = 40): Entry => ({
   index: index as LogIndex,
@@ -46,13 +46,13 @@ export const openLog = (
     typeof WriteAheadLog.open
   >[0]['listener'],
   tailMaxBytes = 200,
-  snapshot?: SnapshotMark,
+  snapshot?: SnapshotInfo,
 ) =>
   WriteAheadLog.open({
     directory,
     directoryId,
     fileSystem: disk,
-    floorStore: openMetadata(disk),
+    watermarkStore: openMetadata(disk),
     listener,
     segmentMaxBytes,
     tailMaxBytes,
@@ -72,8 +72,8 @@ async function workload(disk: SimulatedDisk, history: History): Promise<void> {
   const marks: { generation: number; index: number; steps: number }[] = [];
   const { log } = await openLog(disk, {
     persisted: (generation, index) => {
-      const mark = marks.findLast(one => one.generation === generation && one.index <= index);
-      history.durableSteps = Math.max(history.durableSteps, mark?.steps ?? 0);
+      const match = marks.findLast(item => item.generation === generation && item.index <= index);
+      history.durableSteps = Math.max(history.durableSteps, match?.steps ?? 0);
     },
     failed: error => {
       if (!isPowerLoss(error)) history.failures.push(error.message);
@@ -81,15 +81,15 @@ async function workload(disk: SimulatedDisk, history: History): Promise<void> {
   });
   let generation = 0;
   let term = 1;
-  const note = (): void => {
+  const recordStep = (): void => {
     marks.push({ generation, index: log.lastIndex, steps: history.steps.length });
   };
   const append = (count: number, size?: number): void => {
     const first = log.lastIndex + 1;
-    const entries = Array.from({ length: count }, (_, place) => entry(first + place, term, size));
-    for (const one of entries) {
-      history.steps.push({ type: 'append', entry: one });
-      marks.push({ generation, index: one.index, steps: history.steps.length });
+    const entries = Array.from({ length: count }, (_, offset) => entry(first + offset, term, size));
+    for (const item of entries) {
+      history.steps.push({ type: 'append', entry: item });
+      marks.push({ generation, index: item.index, steps: history.steps.length });
     }
     log.append(entries, generation);
   };
@@ -98,15 +98,15 @@ async function workload(disk: SimulatedDisk, history: History): Promise<void> {
     term += 1;
     history.steps.push({ type: 'truncate', fromIndex });
     log.truncate(fromIndex as LogIndex, generation);
-    note();
+    recordStep();
   };
   const reset = (index: number): void => {
     generation += 1;
     term += 1;
     history.steps.push({ type: 'reset', baseIndex: index });
-    history.snapshot = mark(term, index, true);
+    history.snapshot = snapshotAt(term, index, true);
     log.reset(history.snapshot.position, generation);
-    note();
+    recordStep();
   };
   /** Compacts while a truncation or reset is in flight, as a finishing snapshot can. */
   const compactMeanwhile = (index: number): void => {
@@ -151,13 +151,13 @@ async function workload(disk: SimulatedDisk, history: History): Promise<void> {
   append(3, 200);
   await settle();
   if (disk.isOff) return;
-  history.snapshot = mark(term, 37, false);
+  history.snapshot = snapshotAt(term, 37, false);
   await log.compact(36 as LogIndex);
   append(2);
   await log.close().catch(() => undefined);
 }
 
-const mark = (term: number, index: number, isFetched: boolean): SnapshotMark => ({
+const snapshotAt = (term: number, index: number, isFetched: boolean): SnapshotInfo => ({
   position: { term: term as Term, index: index as LogIndex },
   isFetched,
 });
@@ -168,7 +168,7 @@ const isPowerLoss = (error: Error): boolean =>
 
 /** Runs the event loop until all work that does not wait for a timer is done. */
 async function settle(): Promise<void> {
-  for (let turn = 0; turn < 20; turn += 1) await new Promise(resolve => setImmediate(resolve));
+  for (let tick = 0; tick < 20; tick += 1) await new Promise(resolve => setImmediate(resolve));
 }
 
 /** Computes the expected log after `count` steps. */
@@ -191,15 +191,17 @@ const isSame = (a: Entry, b: Entry | undefined): boolean =>
   a.wallMs === b.wallMs &&
   Buffer.from(a.payload).equals(b.payload);
 
-const lastOf = ({ baseIndex, entries }: Log): number => baseIndex + entries.length;
+const getLastIndex = ({ baseIndex, entries }: Log): number => baseIndex + entries.length;
 
 /** Compares two logs, ignoring a prefix that only one of them has compacted. */
-function areSame(one: Log, other: Log): boolean {
-  const baseIndex = Math.max(one.baseIndex, other.baseIndex);
-  const rest = (log: Log): readonly Entry[] => log.entries.slice(baseIndex - log.baseIndex);
-  const [mine, theirs] = [rest(one), rest(other)];
+function areSame(log: Log, other: Log): boolean {
+  const baseIndex = Math.max(log.baseIndex, other.baseIndex);
+  const rest = (source: Log): readonly Entry[] =>
+    source.entries.slice(baseIndex - source.baseIndex);
+  const [left, right] = [rest(log), rest(other)];
   return (
-    lastOf(one) === lastOf(other) && mine.every((value, place) => isSame(value, theirs[place]))
+    getLastIndex(log) === getLastIndex(other) &&
+    left.every((value, offset) => isSame(value, right[offset]))
   );
 }
 
@@ -211,8 +213,8 @@ function isAllowed(recovered: Log, { steps, durableSteps }: History): boolean {
     if (next?.type !== 'truncate') continue;
     // A truncation across segments removes the newest first, so it may be partly done.
     const { baseIndex, entries } = logAfter(steps, count);
-    const part = { baseIndex, entries: entries.slice(0, lastOf(recovered) - baseIndex) };
-    if (areSame(recovered, part) && lastOf(recovered) >= next.fromIndex - 1) return true;
+    const part = { baseIndex, entries: entries.slice(0, getLastIndex(recovered) - baseIndex) };
+    if (areSame(recovered, part) && getLastIndex(recovered) >= next.fromIndex - 1) return true;
   }
   return false;
 }
@@ -224,15 +226,15 @@ export type CrashReport = { readonly points: number; readonly violations: string
  * disk states, and checks that the recovered log is valid. Stops after `violationsMax` violations.
  */
 export async function tryAllCrashPoints(
-  survivals: number,
+  outcomes: number,
   violationsMax = Number.POSITIVE_INFINITY,
 ): Promise<CrashReport> {
-  const whole = new SimulatedDisk();
+  const baseline = new SimulatedDisk();
   const violations: string[] = [];
   const done: History = { steps: [], snapshot: undefined, durableSteps: 0, failures: [] };
-  await workload(whole, done);
+  await workload(baseline, done);
   violations.push(...done.failures);
-  const points = whole.operationCount;
+  const points = baseline.operationCount;
   for (let point = 1; point <= points && violations.length < violationsMax; point += 1) {
     const disk = new SimulatedDisk();
     disk.failsAfter = point;
@@ -240,20 +242,22 @@ export async function tryAllCrashPoints(
     await workload(disk, history).catch((error: unknown) => {
       if (!(error instanceof PowerLoss)) throw error;
     });
-    violations.push(...history.failures.map(text => `at ${point}: ${text}`));
-    for (let survival = 0; survival < survivals; survival += 1) {
-      const boot = disk.afterPowerLoss(new Random(point, survival));
-      const text = await judge(boot, history);
-      if (text !== undefined) violations.push(`power loss at ${point}, ${survival}: ${text}`);
+    violations.push(...history.failures.map(violation => `at ${point}: ${violation}`));
+    for (let outcome = 0; outcome < outcomes; outcome += 1) {
+      const rebooted = disk.afterPowerLoss(new Random(point, outcome));
+      const violation = await verifyRecovery(rebooted, history);
+      if (violation !== undefined)
+        violations.push(`power loss at ${point}, ${outcome}: ${violation}`);
     }
-    const text =
-      (await judgeTwice(disk, history, point)) ?? (await judge(disk.afterKill(), history));
-    if (text !== undefined) violations.push(`kill at ${point}: ${text}`);
+    const violation =
+      (await verifyDoubleCrash(disk, history, point)) ??
+      (await verifyRecovery(disk.afterKill(), history));
+    if (violation !== undefined) violations.push(`kill at ${point}: ${violation}`);
   }
   return { points, violations };
 }
 
-async function judge(disk: SimulatedDisk, history: History): Promise<string | undefined> {
+async function verifyRecovery(disk: SimulatedDisk, history: History): Promise<string | undefined> {
   try {
     const { snapshot } = history;
     const untouched = disk.afterKill();
@@ -264,17 +268,17 @@ async function judge(disk: SimulatedDisk, history: History): Promise<string | un
     }
     // After further appends, a restart must find exactly the recovered and the new entries. No part
     // of the torn write may reappear.
-    const added = [1, 2].map(place => entry(lastOf(first) + place, 100, 20));
+    const added = [1, 2].map(offset => entry(getLastIndex(first) + offset, 100, 20));
     const { log } = await openLog(disk, undefined, 200, snapshot);
     log.append(added, 0);
     await log.close();
-    const again = [{ added, found: await recover(disk, snapshot) }];
-    for (const alike of beginningsOfLost(first, history)) {
-      const found = await appendAndKill(untouched.afterKill(), snapshot, alike);
-      again.push({ added: alike, found });
+    const restarts = [{ added, found: await recover(disk, snapshot) }];
+    for (const replacements of buildReplacements(first, history)) {
+      const found = await appendAndKill(untouched.afterKill(), snapshot, replacements);
+      restarts.push({ added: replacements, found });
     }
-    const isFound = again.every(one =>
-      areSame({ ...first, entries: [...first.entries, ...one.added] }, one.found),
+    const isFound = restarts.every(item =>
+      areSame({ ...first, entries: [...first.entries, ...item.added] }, item.found),
     );
     return isFound ? undefined : 'a second start recovered a different log';
   } catch (error) {
@@ -286,21 +290,21 @@ async function judge(disk: SimulatedDisk, history: History): Promise<string | un
  * Builds replacements with the same sizes as the lost entries. They end exactly where an intact
  * record of the torn write, with the next index, may still be on disk.
  */
-function beginningsOfLost(found: Log, { steps, durableSteps }: History): Entry[][] {
+function buildReplacements(found: Log, { steps, durableSteps }: History): Entry[][] {
   let count = durableSteps;
   while (count < steps.length && !areSame(found, logAfter(steps, count))) count += 1;
-  const alike: Entry[] = [];
-  for (const step of steps.slice(count, count + alikeMax)) {
+  const replacements: Entry[] = [];
+  for (const step of steps.slice(count, count + replacementsMax)) {
     if (step.type !== 'append') break;
-    alike.push(entry(step.entry.index, 100, step.entry.payload.length));
+    replacements.push(entry(step.entry.index, 100, step.entry.payload.length));
   }
-  return alike.map((_, place) => alike.slice(0, place + 1));
+  return replacements.map((_, offset) => replacements.slice(0, offset + 1));
 }
 
 /** Appends and recovers after a kill. A clean close would overwrite what follows with a mark. */
 async function appendAndKill(
   disk: SimulatedDisk,
-  snapshot: SnapshotMark | undefined,
+  snapshot: SnapshotInfo | undefined,
   added: readonly Entry[],
 ): Promise<Log> {
   const lastIndex = added.at(-1)?.index ?? 0;
@@ -315,7 +319,7 @@ async function appendAndKill(
 }
 
 /** Checks that a log recovered after a kill also survives a subsequent power loss. */
-async function judgeTwice(
+async function verifyDoubleCrash(
   disk: SimulatedDisk,
   { snapshot }: History,
   point: number,
@@ -330,13 +334,13 @@ async function judgeTwice(
   }
 }
 
-async function recover(disk: SimulatedDisk, snapshot: SnapshotMark | undefined): Promise<Log> {
+async function recover(disk: SimulatedDisk, snapshot: SnapshotInfo | undefined): Promise<Log> {
   const opened = await openLog(disk, undefined, 1_000_000, snapshot);
   const { log, recovered, repaired, shortfall } = opened;
   await log.close();
   // A crash loses no durable data, so any report of corruption is a false positive.
-  const why = shortfall?.why ?? repaired?.why;
-  if (why !== undefined) throw new Error(`recovery wrongly reported corruption: ${why}`);
+  const reason = shortfall?.why ?? repaired?.why;
+  if (reason !== undefined) throw new Error(`recovery wrongly reported corruption: ${reason}`);
   // Ignore the base entry, which may also be present in a segment.
   const { base, tail } = recovered;
   return { baseIndex: base.index, entries: tail.filter(({ index }) => index > base.index) };

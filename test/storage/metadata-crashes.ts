@@ -15,7 +15,7 @@ import { PowerLoss, SimulatedDisk } from './simulated-disk.ts';
 const path = '/data/metadata.json';
 
 /** The expected metadata fields after a write. */
-type Facts = Pick<
+type Fields = Pick<
   Metadata,
   | 'incarnation'
   | 'term'
@@ -29,11 +29,11 @@ type Facts = Pick<
 > & { readonly logFloor: Metadata['logFloor'] };
 /** A write, and the change that it is expected to make. */
 type Write = {
-  readonly change: (before: Facts) => Partial<Facts>;
+  readonly change: (before: Fields) => Partial<Fields>;
   readonly run: (metadata: Metadata) => void;
 };
 
-const nothing: Facts = {
+const initial: Fields = {
   incarnation: 0,
   term: 0 as Term,
   vote: undefined,
@@ -55,13 +55,13 @@ const vote = (term: number, candidate?: string): Write => {
   return { change: () => patch, run: metadata => metadata.persistVote(patch.term, patch.vote) };
 };
 const configure = (version: number, ...ids: readonly string[]): Write => {
-  const members = ids.map((id, place) => ({
+  const members = ids.map((id, index) => ({
     id: id as NodeId,
     address: `${id}:1`,
-    hasMoved: place === 1,
-    directoryId: place === 2 ? undefined : (`directory-${id}` as DirectoryId),
-    isVoter: place !== 2,
-    isLeaving: place === 0,
+    hasMoved: index === 1,
+    directoryId: index === 2 ? undefined : (`directory-${id}` as DirectoryId),
+    isVoter: index !== 2,
+    isLeaving: index === 0,
   }));
   const clusterId = version === 1 ? undefined : ('cluster' as ClusterId);
   const config: Config = { clusterId, id: { term: 1 as Term, version }, members };
@@ -98,40 +98,40 @@ const writes: readonly Write[] = [
 ];
 
 /** Computes the expected fields after the first `count` writes. */
-function factsAfter(count: number): Facts {
-  let facts = nothing;
-  for (const { change } of writes.slice(0, count)) facts = { ...facts, ...change(facts) };
-  return facts;
+function fieldsAfter(count: number): Fields {
+  let fields = initial;
+  for (const { change } of writes.slice(0, count)) fields = { ...fields, ...change(fields) };
+  return fields;
 }
 
 const owner = { clusterName: 'test', nodeId: 'n0', directoryId: 'directory-1' };
 const open = (disk: SimulatedDisk): Metadata =>
   new Metadata(new DurableJsonAdapter(path, disk), newDocument(owner));
 
-const isAsAfter = (metadata: Metadata, count: number): boolean =>
-  Object.entries(factsAfter(count)).every(([key, value]) =>
-    isDeepStrictEqual(metadata[key as keyof Facts], value),
+const matchesStateAfter = (metadata: Metadata, count: number): boolean =>
+  Object.entries(fieldsAfter(count)).every(([key, value]) =>
+    isDeepStrictEqual(metadata[key as keyof Fields], value),
   );
 
 /**
  * Runs every kind of write with a power loss at every disk operation. Completed writes must
  * survive, and all other fields must be unchanged.
  */
-export function checkMetadataCrashes(survivals: number): string[] {
-  const whole = new SimulatedDisk();
-  writeAll(whole);
+export function checkMetadataCrashes(outcomes: number): string[] {
+  const baseline = new SimulatedDisk();
+  writeAll(baseline);
   const violations: string[] = [];
-  for (let point = 1; point <= whole.operationCount; point += 1) {
+  for (let point = 1; point <= baseline.operationCount; point += 1) {
     const disk = new SimulatedDisk();
     disk.failsAfter = point;
     const done = writeAll(disk);
-    for (let survival = 0; survival < survivals; survival += 1) {
-      const text = judge(disk.afterPowerLoss(new Random(point, survival)), done);
-      if (text !== undefined) violations.push(`at ${point}, ${survival}: ${text}`);
+    for (let outcome = 0; outcome < outcomes; outcome += 1) {
+      const violation = verifyMetadata(disk.afterPowerLoss(new Random(point, outcome)), done);
+      if (violation !== undefined) violations.push(`at ${point}, ${outcome}: ${violation}`);
     }
   }
-  const text = judge(whole.afterKill(), writes.length);
-  return text === undefined ? violations : [...violations, text];
+  const violation = verifyMetadata(baseline.afterKill(), writes.length);
+  return violation === undefined ? violations : [...violations, violation];
 }
 
 /** Writes until the power fails and returns the number of completed writes. */
@@ -149,12 +149,12 @@ function writeAll(disk: SimulatedDisk): number {
   return done;
 }
 
-function judge(disk: SimulatedDisk, done: number): string | undefined {
+function verifyMetadata(disk: SimulatedDisk, done: number): string | undefined {
   try {
     const metadata = open(disk);
     // The write in flight may or may not have completed.
-    const isThere = isAsAfter(metadata, done) || isAsAfter(metadata, done + 1);
-    return isThere
+    const isValid = matchesStateAfter(metadata, done) || matchesStateAfter(metadata, done + 1);
+    return isValid
       ? undefined
       : `unexpected content after ${done} writes: ${disk.readTextIfPresent(path)}`;
   } catch (error) {
@@ -166,16 +166,16 @@ function judge(disk: SimulatedDisk, done: number): string | undefined {
 export function checkMetadataFlips(): string[] {
   const disk = new SimulatedDisk();
   writeAll(disk);
-  const sound = disk.content(path);
+  const intact = disk.content(path);
   const violations: string[] = [];
-  for (let place = 0; place < sound.length; place += 1) {
+  for (let index = 0; index < intact.length; index += 1) {
     for (const bit of [0x01, 0x10]) {
-      const broken = Buffer.from(sound);
-      broken[place] = (broken[place] ?? 0) ^ bit;
+      const broken = Buffer.from(intact);
+      broken[index] = (broken[index] ?? 0) ^ bit;
       disk.overwrite(path, broken);
       try {
-        if (!isAsAfter(open(disk), writes.length))
-          violations.push(`a flip in byte ${place} was not detected`);
+        if (!matchesStateAfter(open(disk), writes.length))
+          violations.push(`a flip in byte ${index} was not detected`);
       } catch (error) {
         const { message } = error as Error;
         if (!/is corrupt .*restore the original file|format version/.test(message))

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { nodeFileSystem } from '../../src/storage/fs/file-system.ts';
-import { Pace, paced } from '../../src/storage/fs/read-throttle.ts';
+import { ReadThrottle, withReadThrottle } from '../../src/storage/fs/read-throttle.ts';
 import { checkRunningLog } from './running-log.ts';
 
 test('scrubbing an open log finds bit flips, but ignores truncation and trailing bytes', async t => {
@@ -9,11 +9,11 @@ test('scrubbing an open log finds bit flips, but ignores truncation and trailing
 
 test('throttled reads do not exceed the rate limit', async t => {
   let waitedMs = 0;
-  const pace = new Pace(100_000, ms => {
+  const throttle = new ReadThrottle(100_000, ms => {
     waitedMs += ms;
     return Promise.resolve();
   });
-  const file = await paced(nodeFileSystem, pace).openToRead('package-lock.json');
+  const file = await withReadThrottle(nodeFileSystem, throttle).openToRead('package-lock.json');
   const sizeBytes = await file.sizeBytes();
   for (let offset = 0; offset < sizeBytes; offset += 5000) {
     await file.read(Buffer.alloc(5000), offset);

@@ -9,9 +9,9 @@ type Inode = {
   cached: Buffer;
   unsynced: Change[];
   /** Set after a failed sync: the affected data is only in the cache, but is considered clean. */
-  hasLost?: boolean;
+  hasFailedSync?: boolean;
 };
-type Naming =
+type NameChange =
   | { readonly type: 'link'; readonly path: string; readonly inode: Inode }
   | { readonly type: 'unlink'; readonly path: string }
   | {
@@ -26,16 +26,16 @@ export class PowerLoss extends Error {}
 
 const sectorBytes = 512;
 
-function change(content: Buffer, one: Change): Buffer {
-  if (one.type === 'truncate') {
-    const result = Buffer.alloc(one.sizeBytes);
+function applyChange(content: Buffer, change: Change): Buffer {
+  if (change.type === 'truncate') {
+    const result = Buffer.alloc(change.sizeBytes);
     content.copy(result);
     return result;
   }
-  const end = one.offset + one.bytes.length;
+  const end = change.offset + change.bytes.length;
   const result = Buffer.alloc(Math.max(content.length, end));
   content.copy(result);
-  one.bytes.copy(result, one.offset);
+  change.bytes.copy(result, change.offset);
   return result;
 }
 
@@ -55,7 +55,7 @@ export class SimulatedDisk implements FileSystem {
   errorCode = 'ENOSPC';
   readonly #names: Map<string, Inode>;
   readonly #durableNames: Map<string, Inode>;
-  #unsyncedNames: Naming[] = [];
+  #unsyncedNames: NameChange[] = [];
 
   constructor(files: ReadonlyMap<string, Buffer> = new Map()) {
     const inodes = [...files].map(([path, content]): [string, Inode] => [
@@ -77,8 +77,8 @@ export class SimulatedDisk implements FileSystem {
     // A journaling file system persists directory changes in order, but others may not.
     const isInOrder = random.chance(0.5);
     const survivingCount = random.below(this.#unsyncedNames.length + 1);
-    for (const [place, naming] of this.#unsyncedNames.entries()) {
-      if (isInOrder ? place < survivingCount : random.chance(0.5)) apply(names, naming);
+    for (const [index, nameChange] of this.#unsyncedNames.entries()) {
+      if (isInOrder ? index < survivingCount : random.chance(0.5)) apply(names, nameChange);
     }
     const files = [...names].map(
       ([path, inode]) => [path, contentAfterPowerLoss(inode, random)] as const,
@@ -90,15 +90,17 @@ export class SimulatedDisk implements FileSystem {
   afterKill(): SimulatedDisk {
     const disk = new SimulatedDisk();
     const copies = new Map<Inode, Inode>();
-    const copyOf = (inode: Inode): Inode => {
+    const cloneInode = (inode: Inode): Inode => {
       const copy = copies.get(inode) ?? { ...inode, unsynced: [...inode.unsynced] };
       copies.set(inode, copy);
       return copy;
     };
-    for (const [path, inode] of this.#names) disk.#names.set(path, copyOf(inode));
-    for (const [path, inode] of this.#durableNames) disk.#durableNames.set(path, copyOf(inode));
-    disk.#unsyncedNames = this.#unsyncedNames.map(naming =>
-      naming.type === 'unlink' ? naming : { ...naming, inode: copyOf(naming.inode) },
+    for (const [path, inode] of this.#names) disk.#names.set(path, cloneInode(inode));
+    for (const [path, inode] of this.#durableNames) disk.#durableNames.set(path, cloneInode(inode));
+    disk.#unsyncedNames = this.#unsyncedNames.map(nameChange =>
+      nameChange.type === 'unlink'
+        ? nameChange
+        : { ...nameChange, inode: cloneInode(nameChange.inode) },
     );
     return disk;
   }
@@ -116,13 +118,13 @@ export class SimulatedDisk implements FileSystem {
   }
 
   openToRead(path: string): Promise<LogFile> {
-    return this.#names.has(path) ? this.openLogFile(path) : Promise.reject(missing(path));
+    return this.#names.has(path) ? this.openLogFile(path) : Promise.reject(notFound(path));
   }
 
   openLogFile(path: string): Promise<LogFile> {
     if (!this.#names.has(path)) {
       this.#operate();
-      this.#name({ type: 'link', path, inode: newInode() });
+      this.#changeName({ type: 'link', path, inode: newInode() });
     }
     const inode = this.#inode(path);
     let isOpen = true;
@@ -132,12 +134,12 @@ export class SimulatedDisk implements FileSystem {
         this.#operate(inode, { type: 'write', offset, bytes: Buffer.from(buffer) });
       },
       writeThrough: async (buffer, offset) => {
-        const one: Change = { type: 'write', offset, bytes: Buffer.from(buffer) };
-        this.#operate(inode, one);
+        const change: Change = { type: 'write', offset, bytes: Buffer.from(buffer) };
+        this.#operate(inode, change);
         // O_DSYNC makes only the bytes of this write durable.
-        const others = inode.unsynced.filter(other => other !== one);
+        const others = inode.unsynced.filter(other => other !== change);
         this.#flush(inode, others);
-        Object.assign(inode, { synced: change(inode.synced, one), unsynced: others });
+        Object.assign(inode, { synced: applyChange(inode.synced, change), unsynced: others });
       },
       read: async (buffer, offset) => {
         if (!isOpen) throw new Error('file closed');
@@ -173,19 +175,19 @@ export class SimulatedDisk implements FileSystem {
     rename: async (from, to) => this.rename(from, to),
     remove: async path => this.remove(path),
     removeDirectory: async path => {
-      for (const one of this.paths()) if (one.startsWith(`${path}/`)) this.remove(one);
+      for (const file of this.paths()) if (file.startsWith(`${path}/`)) this.remove(file);
     },
     copy: async (from, to) => {
       this.#operate();
       const inode = newInode();
-      this.#name({ type: 'link', path: to, inode });
+      this.#changeName({ type: 'link', path: to, inode });
       this.#operate(inode, { type: 'write', offset: 0, bytes: this.content(from) });
       this.#operate();
       sync(inode);
     },
   };
 
-  spaceOf(): { readonly freeBytes: number; readonly totalBytes: number } {
+  getSpace(): { readonly freeBytes: number; readonly totalBytes: number } {
     return { freeBytes: 1e12, totalBytes: 1e12 };
   }
 
@@ -196,14 +198,14 @@ export class SimulatedDisk implements FileSystem {
 
   syncDirectory(): void {
     this.#operate();
-    for (const naming of this.#unsyncedNames) apply(this.#durableNames, naming);
+    for (const nameChange of this.#unsyncedNames) apply(this.#durableNames, nameChange);
     this.#unsyncedNames = [];
   }
 
   writeAndSync(path: string, text: string): void {
     this.#operate();
     const inode = newInode();
-    this.#name({ type: 'link', path, inode });
+    this.#changeName({ type: 'link', path, inode });
     this.#operate(inode, { type: 'write', offset: 0, bytes: Buffer.from(text) });
     this.#operate();
     sync(inode);
@@ -212,13 +214,13 @@ export class SimulatedDisk implements FileSystem {
   rename(from: string, to: string): void {
     this.#operate();
     const inode = this.#inode(from);
-    this.#name({ type: 'rename', from, path: to, inode });
+    this.#changeName({ type: 'rename', from, path: to, inode });
   }
 
   remove(path: string): void {
     if (!this.#names.has(path)) return;
     this.#operate();
-    this.#name({ type: 'unlink', path });
+    this.#changeName({ type: 'unlink', path });
   }
 
   /** A failed flush discards all unsynced changes except `spared`. */
@@ -226,19 +228,19 @@ export class SimulatedDisk implements FileSystem {
     try {
       this.#operate();
     } catch (error) {
-      if (!(error instanceof PowerLoss)) Object.assign(inode, { unsynced: spared, hasLost: true });
+      if (!(error instanceof PowerLoss)) Object.assign(inode, { unsynced: spared, hasFailedSync: true });
       throw error;
     }
   }
 
   /** Counts an operation and injects any fault. The power may fail before or during the change. */
-  #operate(inode?: Inode, one?: Change): void {
-    const isOver = this.isOff;
-    if (!isOver) this.operationCount += 1;
-    if (inode !== undefined && one !== undefined && this.operationCount <= this.failsAfter) {
-      if (!isOver) {
-        inode.cached = change(inode.cached, one);
-        inode.unsynced.push(one);
+  #operate(inode?: Inode, change?: Change): void {
+    const wasOff = this.isOff;
+    if (!wasOff) this.operationCount += 1;
+    if (inode !== undefined && change !== undefined && this.operationCount <= this.failsAfter) {
+      if (!wasOff) {
+        inode.cached = applyChange(inode.cached, change);
+        inode.unsynced.push(change);
       }
     }
     if (this.isOff) throw new PowerLoss();
@@ -247,19 +249,19 @@ export class SimulatedDisk implements FileSystem {
     }
   }
 
-  #name(naming: Naming): void {
-    apply(this.#names, naming);
-    this.#unsyncedNames.push(naming);
+  #changeName(nameChange: NameChange): void {
+    apply(this.#names, nameChange);
+    this.#unsyncedNames.push(nameChange);
   }
 
   #inode(path: string): Inode {
     const inode = this.#names.get(path);
-    if (inode === undefined) throw missing(path);
+    if (inode === undefined) throw notFound(path);
     return inode;
   }
 }
 
-const missing = (path: string): Error =>
+const notFound = (path: string): Error =>
   Object.assign(new Error(`no such file: ${path}`), { code: 'ENOENT' });
 
 const newInode = (): Inode => ({
@@ -269,29 +271,31 @@ const newInode = (): Inode => ({
 });
 
 function sync(inode: Inode): void {
-  inode.synced = inode.hasLost ? inode.unsynced.reduce(change, inode.synced) : inode.cached;
+  inode.synced = inode.hasFailedSync
+    ? inode.unsynced.reduce(applyChange, inode.synced)
+    : inode.cached;
   inode.unsynced = [];
 }
 
-function apply(names: Map<string, Inode>, naming: Naming): void {
-  if (naming.type === 'rename') names.delete(naming.from);
-  if (naming.type === 'unlink') names.delete(naming.path);
-  else names.set(naming.path, naming.inode);
+function apply(names: Map<string, Inode>, nameChange: NameChange): void {
+  if (nameChange.type === 'rename') names.delete(nameChange.from);
+  if (nameChange.type === 'unlink') names.delete(nameChange.path);
+  else names.set(nameChange.path, nameChange.inode);
 }
 
 /** Randomly drops, keeps or tears each unsynced write. */
 function contentAfterPowerLoss({ synced, unsynced }: Inode, random: Random): Buffer {
   let content = synced;
-  for (const one of unsynced) {
-    const fate = random.below(3);
-    if (fate === 0) continue;
-    if (fate === 1 || one.type === 'truncate') content = change(content, one);
-    else content = change(content, torn(one, random));
+  for (const change of unsynced) {
+    const outcome = random.below(3);
+    if (outcome === 0) continue;
+    if (outcome === 1 || change.type === 'truncate') content = applyChange(content, change);
+    else content = applyChange(content, tearWrite(change, random));
   }
   return content;
 }
 
-function torn({ offset, bytes }: Extract<Change, { type: 'write' }>, random: Random): Change {
+function tearWrite({ offset, bytes }: Extract<Change, { type: 'write' }>, random: Random): Change {
   const sectors = Math.ceil(bytes.length / sectorBytes);
   const from = random.below(sectors + 1) * sectorBytes;
   const end = random.chance(0.5) ? bytes.length : Math.min(bytes.length, from + sectorBytes);

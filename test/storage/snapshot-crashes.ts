@@ -1,7 +1,7 @@
 import type { ClusterId, LogIndex, Term } from '../../src/common/types.ts';
 import { Random } from '../../src/simulation/core/random.ts';
 import {
-  keepFetched,
+  installFetched,
   readSnapshot,
   snapshotPaths,
   writeSnapshot,
@@ -15,54 +15,55 @@ export const header = (index: number) => ({
   position: { term: 3 as Term, index: index as LogIndex },
   commandLevel: 1,
 });
-export const recordsOf = (index: number): Uint8Array[] =>
-  Array.from({ length: 5 }, (_, place) => Buffer.from(`${index} ${'é\u00ff—'.repeat(place)}`));
+export const sampleRecords = (index: number): Uint8Array[] =>
+  Array.from({ length: 5 }, (_, offset) => Buffer.from(`${index} ${'é\u00ff—'.repeat(offset)}`));
 
 /** Verifies the newest snapshot and returns its index, or 0 if there is none. */
-export async function newest(disk: SimulatedDisk): Promise<number> {
+export async function verifyNewest(disk: SimulatedDisk): Promise<number> {
   const [path] = snapshotPaths(disk, directory);
   if (path === undefined) return 0;
-  const all: Uint8Array[] = [];
-  const { position } = await readSnapshot(disk, path, record => all.push(record));
-  const isSame = Buffer.concat(all).equals(Buffer.concat(recordsOf(position.index)));
+  const records: Uint8Array[] = [];
+  const { position } = await readSnapshot(disk, path, record => records.push(record));
+  const isSame = Buffer.concat(records).equals(Buffer.concat(sampleRecords(position.index)));
   if (!isSame) throw new Error('the snapshot has unexpected records');
   return position.index;
 }
 
 /** Writes two local snapshots, then installs one fetched from another server. */
-async function workload(disk: SimulatedDisk, made: number[]): Promise<void> {
+async function workload(disk: SimulatedDisk, completed: number[]): Promise<void> {
   for (const index of [7, 20]) {
-    await writeSnapshot(disk, directory, header(index), recordsOf(index));
-    made.push(index);
+    await writeSnapshot(disk, directory, header(index), sampleRecords(index));
+    completed.push(index);
   }
-  const elsewhere = new SimulatedDisk();
-  const saved = await writeSnapshot(elsewhere, directory, header(30), recordsOf(30));
+  const peerDisk = new SimulatedDisk();
+  const saved = await writeSnapshot(peerDisk, directory, header(30), sampleRecords(30));
   const part = `${directory}/snapshot.part`;
   const file = await disk.openLogFile(part);
-  await file.write(elsewhere.content(saved?.path ?? ''), 0);
-  await keepFetched(disk, directory, part, header(30).position);
-  made.push(30);
+  await file.write(peerDisk.content(saved?.path ?? ''), 0);
+  await installFetched(disk, directory, part, header(30).position);
+  completed.push(30);
 }
 
 /**
  * After a power loss at any operation, the last completed snapshot or a newer one must be intact.
  */
-export async function checkSnapshotCrashes(survivals: number): Promise<string[]> {
-  const whole = new SimulatedDisk();
-  await workload(whole, []);
+export async function checkSnapshotCrashes(outcomes: number): Promise<string[]> {
+  const baseline = new SimulatedDisk();
+  await workload(baseline, []);
   const violations: string[] = [];
-  for (let point = 1; point <= whole.operationCount; point += 1) {
+  for (let point = 1; point <= baseline.operationCount; point += 1) {
     const disk = new SimulatedDisk();
     disk.failsAfter = point;
-    const made = [0];
-    await workload(disk, made).catch((error: unknown) => {
+    const completed = [0];
+    await workload(disk, completed).catch((error: unknown) => {
       if (!(error instanceof PowerLoss)) throw error;
     });
-    for (let survival = 0; survival < survivals; survival += 1) {
-      const boot = disk.afterPowerLoss(new Random(point, survival));
-      const found = await newest(boot).catch((error: Error) => error.message);
-      const isThere = typeof found === 'number' && found >= Math.max(...made);
-      if (!isThere) violations.push(`at ${point}, ${survival}: ${found} after ${made.join(' ')}`);
+    for (let outcome = 0; outcome < outcomes; outcome += 1) {
+      const rebooted = disk.afterPowerLoss(new Random(point, outcome));
+      const result = await verifyNewest(rebooted).catch((error: Error) => error.message);
+      const isValid = typeof result === 'number' && result >= Math.max(...completed);
+      if (!isValid)
+        violations.push(`at ${point}, ${outcome}: ${result} after ${completed.join(' ')}`);
     }
   }
   return violations;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { Random } from '../../src/simulation/core/random.ts';
-import { FailedSync } from '../../src/storage/fs/file-system.ts';
+import { FsyncError } from '../../src/storage/fs/file-system.ts';
 import {
   createSegment,
   type Segment,
@@ -12,7 +12,10 @@ import { SimulatedDisk } from './simulated-disk.ts';
 
 const records = Buffer.alloc(100, 1);
 
-async function begun(): Promise<{ readonly disk: SimulatedDisk; readonly segment: Segment }> {
+async function createFixture(): Promise<{
+  readonly disk: SimulatedDisk;
+  readonly segment: Segment;
+}> {
   const disk = new SimulatedDisk();
   const options = { firstIndex: 1, directoryId: 'directory-1', fillBytes: 1000 };
   return { disk, segment: await createSegment(disk, '/data', options) };
@@ -29,8 +32,8 @@ function assertAllSurvives(disk: SimulatedDisk, { path }: Segment): void {
 export const writeThroughCases: readonly Case[] = [
   {
     title: 'records that fit in preallocated space are durable without an fdatasync',
-    play: async () => {
-      const { disk, segment } = await begun();
+    run: async () => {
+      const { disk, segment } = await createFixture();
       segment.file.datasync = () => assert.fail('unexpected fdatasync');
       await writeDurably(segment, records);
       assertAllSurvives(disk, segment);
@@ -38,8 +41,8 @@ export const writeThroughCases: readonly Case[] = [
   },
   {
     title: 'an unsynced mark becomes durable with the records that follow it',
-    play: async () => {
-      const { disk, segment } = await begun();
+    run: async () => {
+      const { disk, segment } = await createFixture();
       await writeMark(segment, 0);
       await writeDurably(segment, records);
       assertAllSurvives(disk, segment);
@@ -47,8 +50,8 @@ export const writeThroughCases: readonly Case[] = [
   },
   {
     title: 'a mark is skipped on a full disk, and the next records use its offset',
-    play: async () => {
-      const { disk, segment } = await begun();
+    run: async () => {
+      const { disk, segment } = await createFixture();
       const { endOffset } = segment;
       disk.errorAt = disk.operationCount + 1;
       await writeMark(segment, 0);
@@ -57,21 +60,21 @@ export const writeThroughCases: readonly Case[] = [
       assertAllSurvives(disk, segment);
     },
   },
-  ...(['write', 'flush'] as const).map((half, place) => ({
-    title: `records are rewritten, not just synced, if the ${half} runs out of space`,
-    play: async () => {
-      const { disk, segment } = await begun();
-      disk.errorAt = disk.operationCount + 1 + place;
+  ...(['write', 'flush'] as const).map((phase, index) => ({
+    title: `records are rewritten, not just synced, if the ${phase} runs out of space`,
+    run: async () => {
+      const { disk, segment } = await createFixture();
+      disk.errorAt = disk.operationCount + 1 + index;
       await writeDurably(segment, records);
       assertAllSurvives(disk, segment);
     },
   })),
   {
     title: 'an I/O error during write-through is treated as a failed fsync',
-    play: async () => {
-      const { disk, segment } = await begun();
+    run: async () => {
+      const { disk, segment } = await createFixture();
       Object.assign(disk, { errorAt: disk.operationCount + 2, errorCode: 'EIO' });
-      await assert.rejects(writeDurably(segment, records), FailedSync);
+      await assert.rejects(writeDurably(segment, records), FsyncError);
     },
   },
 ];

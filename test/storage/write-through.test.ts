@@ -14,11 +14,11 @@ import test from 'ava';
 import { nodeFileSystem } from '../../src/storage/fs/file-system.ts';
 import { writeThroughCases } from './write-through-cases.ts';
 
-for (const { title, play } of writeThroughCases)
-  test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of writeThroughCases)
+  test(title, t => t.notThrowsAsync(async () => run()));
 
 /** Returns, for each open descriptor of the file, whether it has O_DSYNC. Linux only. */
-const syncFlagsOf = (path: string): boolean[] =>
+const readDsyncFlags = (path: string): boolean[] =>
   readdirSync('/proc/self/fd').flatMap(descriptor => {
     try {
       if (readlinkSync(`/proc/self/fd/${descriptor}`) !== path) return [];
@@ -41,7 +41,7 @@ test('writeThrough works after a rename, and close releases both descriptors', a
   renameSync(first, moved);
   await file.writeThrough(Buffer.from('ab'), 2);
   t.is(readFileSync(moved, 'utf8'), '..ab..');
-  if (isLinux) t.deepEqual(new Set(syncFlagsOf(moved)), new Set([false, true]));
+  if (isLinux) t.deepEqual(new Set(readDsyncFlags(moved)), new Set([false, true]));
   await file.close();
-  if (isLinux) t.deepEqual(syncFlagsOf(moved), []);
+  if (isLinux) t.deepEqual(readDsyncFlags(moved), []);
 });

@@ -11,7 +11,11 @@ import type {
   Role,
 } from '../../src/consensus/state/types.ts';
 import { ServerToServer } from '../../src/transport/grpc/proto-definitions.ts';
-import { Assembly, pieceMaxBytes, wholeMaxBytes } from '../../src/transport/wire/chunks.ts';
+import {
+  ChunkAssembler,
+  chunkMaxBytes,
+  reassembledMaxBytes,
+} from '../../src/transport/wire/chunks.ts';
 import { readFact, writeFact } from '../../src/transport/wire/fact.ts';
 import { readEnvelope, writeEnvelope } from '../../src/transport/wire/gossip.ts';
 import { readMemberChange } from '../../src/transport/wire/members.ts';
@@ -22,8 +26,8 @@ import {
   writeHeartbeatReply,
   writePullReply,
 } from '../../src/transport/wire/messages.ts';
-import { at, entriesOf, fact } from '../consensus/fixtures.ts';
-import { bodies, wholeEnvelope, withEachNumber } from '../consensus/whose-message.ts';
+import { at, fact, makeEntries } from '../consensus/fixtures.ts';
+import { bodies, fullEnvelope, withEachNumber } from '../consensus/whose-message.ts';
 
 /* Round-trip tests through the real protobuf encoder and decoder. */
 
@@ -41,7 +45,7 @@ const includeDirs = ['proto', 'test/transport'];
 const options = { longs: Number, enums: String, defaults: true, oneofs: true, includeDirs };
 const { Say } = loadSync('fact-codec.proto', options)['gossipraft.FactCodec'] as ServiceDefinition;
 /** The protobuf library's codec for facts, as a reference for ours. */
-const byLibrary = {
+const libraryCodec = {
   write: (fact: object): Buffer => Say?.requestSerialize(fact) as Buffer,
   read: (bytes: Buffer): object => Say?.requestDeserialize(bytes) as object,
 };
@@ -52,36 +56,36 @@ const roleNames = {
   candidate: 'ROLE_CANDIDATE',
   leader: 'ROLE_LEADER',
 };
-const inLibraryWords = ({ role, note, ...fields }: Fact): object => ({
+const toLibraryFact = ({ role, note, ...fields }: Fact): object => ({
   ...Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)),
   role: roleNames[role],
   ...(note === undefined ? {} : { note: Buffer.from(note, 'latin1') }),
 });
 
-const whole = fc.integer({ min: 0, max: countMax });
+const anyCount = fc.integer({ min: 0, max: countMax });
 const name = fc.string({ minLength: 1, maxLength: 20 });
-const position = fc.record({ term: whole, index: whole });
+const position = fc.record({ term: anyCount, index: anyCount });
 const roles: Role[] = ['fresh', 'follower', 'preCandidate', 'candidate', 'leader'];
 const leases = fc.double({ min: 0, max: leaseMaxMs, noNaN: true });
 const anyFact = fc.record({
   owner: name,
   directoryId: name,
-  incarnation: whole,
-  sequence: whole,
-  term: whole,
+  incarnation: anyCount,
+  sequence: anyCount,
+  term: anyCount,
   role: fc.constantFrom(...roles),
   leader: fc.option(name, { nil: undefined }),
   vote: fc.option(name, { nil: undefined }),
   support: fc.option(name, { nil: undefined }),
-  seen: fc.record({ term: whole, round: whole }),
+  seen: fc.record({ term: anyCount, round: anyCount }),
   seenAgeMs: fc.double({ min: 0, max: 1e9, noNaN: true }),
   durable: position,
   last: position,
   commit: position,
-  applied: whole,
-  firstIndex: whole,
-  logGeneration: whole,
-  configId: fc.record({ term: whole, version: whole }),
+  applied: anyCount,
+  firstIndex: anyCount,
+  logGeneration: anyCount,
+  configId: fc.record({ term: anyCount, version: anyCount }),
   source: fc.option(name, { nil: undefined }),
   depth: fc.nat(100),
   pullerCount: fc.nat(100),
@@ -98,7 +102,7 @@ const anyFact = fc.record({
   transferee: fc.option(name, { nil: undefined }),
   isTransferee: fc.boolean(),
   sponsor: fc.option(name, { nil: undefined }),
-  commandLevel: whole,
+  commandLevel: anyCount,
   note: fc.option(fc.string({ unit: 'binary-ascii', minLength: 1 }), { nil: undefined }),
   membersHash: fc.option(name, { nil: undefined }),
 }) as unknown as fc.Arbitrary<Fact>;
@@ -108,17 +112,20 @@ const anyEnvelope = fc.record({
   from: name,
   fromDirectoryId: name,
   to: name,
-  term: whole,
+  term: anyCount,
   facts: fc.array(
     fc.record({ fact: anyFact, ageMs: fc.double({ min: 0, max: 1e9, noNaN: true }) }),
   ),
-  digest: fc.option(fc.array(fc.record({ owner: name, incarnation: whole, sequence: whole })), {
-    nil: undefined,
-  }),
+  digest: fc.option(
+    fc.array(fc.record({ owner: name, incarnation: anyCount, sequence: anyCount })),
+    {
+      nil: undefined,
+    },
+  ),
   config: fc.option(
     fc.record({
       clusterId: fc.option(name, { nil: undefined }),
-      id: fc.record({ term: whole, version: whole }),
+      id: fc.record({ term: anyCount, version: anyCount }),
       members: fc.array(
         fc.record({
           id: name,
@@ -134,16 +141,16 @@ const anyEnvelope = fc.record({
   ),
 }) as unknown as fc.Arbitrary<Envelope>;
 const entry = fc.record({
-  index: whole,
-  term: whole,
-  wallMs: whole,
+  index: anyCount,
+  term: anyCount,
+  wallMs: anyCount,
   kind: fc.constantFrom('noop', 'command'),
   payload: fc.uint8Array(),
 });
 const anyReply = fc.oneof(
   fc.record({
     type: fc.constant('pullBatch'),
-    pullId: whole,
+    pullId: anyCount,
     prev: position,
     entries: fc.array(entry),
     sourceLast: position,
@@ -151,9 +158,9 @@ const anyReply = fc.oneof(
   }),
   fc.record({
     type: fc.constant('pullRefused'),
-    pullId: whole,
+    pullId: anyCount,
     prev: position,
-    logGeneration: whole,
+    logGeneration: anyCount,
     reason: fc.constantFrom('diverged', 'tooOld', 'notServing', 'truncated'),
     sourceLast: position,
     hint: position,
@@ -182,9 +189,9 @@ test('envelopes round-trip, 64-bit numbers exactly', t => {
 test('the fact codec is compatible with the protobuf library in both directions', t => {
   fc.assert(
     fc.property(anyFact, fact => {
-      const bytes = byLibrary.write(inLibraryWords(fact));
+      const bytes = libraryCodec.write(toLibraryFact(fact));
       t.deepEqual(readFact(bytes), fact);
-      t.deepEqual(byLibrary.read(writeFact(fact)), byLibrary.read(bytes));
+      t.deepEqual(libraryCodec.read(writeFact(fact)), libraryCodec.read(bytes));
     }),
     { numRuns: 200 },
   );
@@ -204,30 +211,30 @@ test('a relayed fact keeps unknown fields from newer versions', t => {
   }
 });
 
-const assembly = () => new Assembly({ usedBytes: 0, maxBytes: wholeMaxBytes });
+const createAssembler = () => new ChunkAssembler({ usedBytes: 0, maxBytes: reassembledMaxBytes });
 /** Encodes and decodes a pull reply, and returns the messages that the puller would receive. */
-const heard = (reply: Extract<MessageBody, { type: 'pullBatch' | 'pullRefused' }>) => {
-  const parts = assembly();
+const roundTrip = (reply: Extract<MessageBody, { type: 'pullBatch' | 'pullRefused' }>) => {
+  const assembler = createAssembler();
   return [...writePullReply(reply)].map(part =>
-    readPullReply(overWire('PullEntries', 'response', part) as never, parts),
+    readPullReply(overWire('PullEntries', 'response', part) as never, assembler),
   );
 };
 
 test('pull replies round-trip', t => {
   fc.assert(
     fc.property(anyReply, reply => {
-      t.deepEqual(plain(heard(reply)), plain([reply]));
+      t.deepEqual(plain(roundTrip(reply)), plain([reply]));
     }),
     { numRuns: 200 },
   );
 });
 
 test('entries of any size are split into bounded messages and reassembled in order', t => {
-  const sizes = fc.array(fc.oneof(fc.nat(2000), fc.nat(4 * pieceMaxBytes)), { maxLength: 8 });
+  const sizes = fc.array(fc.oneof(fc.nat(2000), fc.nat(4 * chunkMaxBytes)), { maxLength: 8 });
   fc.assert(
     fc.property(sizes, fc.nat(255), (payloadSizes, fill) => {
       const entries = payloadSizes.map((size, place) => ({
-        ...(entriesOf([1], place + 8)[0] as Entry),
+        ...(makeEntries([1], place + 8)[0] as Entry),
         payload: Buffer.alloc(size, fill + place).fill(place, size >> 1),
       }));
       const batch: PullBatch = {
@@ -240,9 +247,9 @@ test('entries of any size are split into bounded messages and reassembled in ord
       };
       for (const { batch: part } of writePullReply(batch)) {
         const bytes = part?.entries?.reduce((sum, { payload }) => sum + (payload?.length ?? 0), 0);
-        t.true((bytes ?? 0) <= pieceMaxBytes);
+        t.true((bytes ?? 0) <= chunkMaxBytes);
       }
-      const messages = heard(batch) as PullBatch[];
+      const messages = roundTrip(batch) as PullBatch[];
       const received = messages.flatMap(message => message.entries);
       t.is(received.length, entries.length);
       for (const [place, { payload, ...rest }] of entries.entries()) {
@@ -251,9 +258,9 @@ test('entries of any size are split into bounded messages and reassembled in ord
         t.true(payload.equals(other));
       }
       let index = 7;
-      for (const { prev, entries: some, ...rest } of messages) {
+      for (const { prev, entries: batchEntries, ...rest } of messages) {
         t.is(Number(prev.index), index);
-        index += some.length;
+        index += batchEntries.length;
         t.deepEqual(rest, { type: 'pullBatch', pullId: 3, sourceLast: at(1, 100), path: [] });
       }
     }),
@@ -263,7 +270,7 @@ test('entries of any size are split into bounded messages and reassembled in ord
 
 test('decoding rejects unsafe integers, unknown roles and missing fields', t => {
   const readWith = (fields: object) => () =>
-    readFact(byLibrary.write({ ...inLibraryWords(fact('n1')), ...fields }));
+    readFact(libraryCodec.write({ ...toLibraryFact(fact('n1')), ...fields }));
   t.throws(readWith({ term: 2 ** 53 - 1 }), { message: /fact\.term is 9007199254740991/ });
   t.throws(readWith({ last: { term: 2 ** 60, index: 1 } }), { message: /fact: varint/ });
   t.throws(readWith({ role: 'ROLE_UNSPECIFIED' }), { message: /fact\.role/ });
@@ -276,11 +283,13 @@ test('decoding rejects unsafe integers, unknown roles and missing fields', t => 
   t.throws(readWith({ note: Buffer.alloc(4097) }), { message: /fact\.note/ });
   const request = { pullId: 1, prev: null, logGeneration: 0, consumedBytes: 0, windowBytes: 0 };
   t.throws(() => readPullEntries(request as never), { message: /prev is missing/ });
-  t.throws(() => readPullReply({ envelope: null } as never, assembly()), { message: /neither/ });
+  t.throws(() => readPullReply({ envelope: null } as never, createAssembler()), {
+    message: /neither/,
+  });
 });
 
 test('decoding rejects NaN, negative and oversized values in every numeric field', t => {
-  const envelope = writeEnvelope(wholeEnvelope());
+  const envelope = writeEnvelope(fullEnvelope());
   const readers: (readonly [string, unknown, (wire: never) => unknown])[] = [
     ['envelope', overWire('Heartbeat', 'request', { envelope }).envelope, readEnvelope],
   ];
@@ -294,15 +303,15 @@ test('decoding rejects NaN, negative and oversized values in every numeric field
     } else if (body.type === 'pullBatch' || body.type === 'pullRefused') {
       const [written = {}] = writePullReply(body);
       const wire = overWire('PullEntries', 'response', written);
-      readers.push([body.type, wire, read => readPullReply(read, assembly())]);
+      readers.push([body.type, wire, read => readPullReply(read, createAssembler())]);
     }
   }
   t.is(readers.length, 5);
   for (const [name, wire, read] of readers) {
     t.notThrows(() => read(wire as never), name);
-    for (const by of [Number.NaN, -1, 2 ** 53 - 1, 2 ** 53, Number.POSITIVE_INFINITY]) {
-      for (const changed of withEachNumber(wire, by)) {
-        t.throws(() => read(changed as never), { message: /is / }, `${name} with ${by}`);
+    for (const replacement of [Number.NaN, -1, 2 ** 53 - 1, 2 ** 53, Number.POSITIVE_INFINITY]) {
+      for (const changed of withEachNumber(wire, replacement)) {
+        t.throws(() => read(changed as never), { message: /is / }, `${name} with ${replacement}`);
       }
     }
   }
@@ -314,11 +323,11 @@ test('decoding rejects unknown enum values', t => {
   const place = { pullId: 1, prev: position, sourceLast: position };
   for (const unknown of ['UNKNOWN', 99, 0, undefined]) {
     const batch = { ...place, entries: [{ ...entry, kind: unknown }], path: [] };
-    t.throws(() => readPullReply({ reply: 'batch', batch } as never, assembly()), {
+    t.throws(() => readPullReply({ reply: 'batch', batch } as never, createAssembler()), {
       message: /entry\.kind/,
     });
     const refused = { ...place, logGeneration: 1, hint: position, reason: unknown };
-    t.throws(() => readPullReply({ reply: 'refused', refused } as never, assembly()), {
+    t.throws(() => readPullReply({ reply: 'refused', refused } as never, createAssembler()), {
       message: /reason/,
     });
     const change = { id: 'n1', change: unknown, remove: true, replaceDirectoryId: 'd' };

@@ -1,4 +1,4 @@
 import test from 'ava';
 import { factCases } from './fact-cases.ts';
 
-for (const { title, play } of factCases) test(title, t => t.notThrows(play));
+for (const { title, run } of factCases) test(title, t => t.notThrows(run));

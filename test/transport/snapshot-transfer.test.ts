@@ -13,7 +13,7 @@ import {
   type ReplicatedState,
 } from '../../src/machines/runtime/replicated-state.ts';
 import { captureState } from '../../src/machines/runtime/snapshot-records.ts';
-import { processTimers } from '../../src/server/lifecycle/environment.ts';
+import { systemTimers } from '../../src/server/lifecycle/environment.ts';
 import { SnapshotFetcher } from '../../src/server/snapshot/snapshot-fetcher.ts';
 import { SnapshotSource } from '../../src/server/snapshot/snapshot-source.ts';
 import { JournalArchive } from '../../src/storage/archive/journal-archive.ts';
@@ -23,7 +23,11 @@ import { snapshotPaths, writeSnapshot } from '../../src/storage/snapshot/snapsho
 import type { ServerToServerHandlers } from '../../src/transport/generated/gossipraft/ServerToServer.ts';
 import { startGrpcServer } from '../../src/transport/grpc/grpc-server.ts';
 import { ServerToServer } from '../../src/transport/grpc/proto-definitions.ts';
-import { Assembly, pieceMaxBytes, wholeMaxBytes } from '../../src/transport/wire/chunks.ts';
+import {
+  ChunkAssembler,
+  chunkMaxBytes,
+  reassembledMaxBytes,
+} from '../../src/transport/wire/chunks.ts';
 import { readEnvelope } from '../../src/transport/wire/gossip.ts';
 import {
   readTransferHeader,
@@ -31,9 +35,9 @@ import {
   readTransferredBatch,
   writeTransferredBatch,
 } from '../../src/transport/wire/snapshot.ts';
-import { present } from '../../src/transport/wire/validate.ts';
-import { clusterId, fact, messageOf } from '../consensus/fixtures.ts';
-import { alone, only, putKey } from '../fixtures/commands.ts';
+import { requirePresent } from '../../src/transport/wire/validate.ts';
+import { clusterId, fact, makeMessage } from '../consensus/fixtures.ts';
+import { putKey, transactCommand, txn } from '../fixtures/commands.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { until } from '../fixtures/until.ts';
 
@@ -58,9 +62,9 @@ function stateWith(keys: number): ReplicatedState {
   const entry = { term: 1, wallMs: 1, kind: 'command' as const };
   applyEntry(state, { ...entry, index: 1, payload: open });
   for (let index = 2; index <= keys + 1; index += 1) {
-    const command = alone(
+    const command = transactCommand(
       { session: 1, sequence: index },
-      only(putKey(`key ${index}`, 'v'.repeat(1000))),
+      txn(putKey(`key ${index}`, 'v'.repeat(1000))),
     );
     applyEntry(state, { ...entry, index, payload: encodeCommand(command) });
   }
@@ -96,29 +100,29 @@ test('an interrupted snapshot transfer resumes at its offset and then copies the
   const serving = new SnapshotSource({
     isMember: ({ id }) => id === 'n0',
     directory: source,
-    sources: { state, log, archive, timers: processTimers },
+    sources: { state, log, archive, timers: systemTimers },
   });
   let calls = 0;
   const FetchSnapshot: ServerToServerHandlers['FetchSnapshot'] = call => {
     calls += 1;
     if (calls === 1) breakAfter(call, 2_000_000);
-    serving.serve(call, readEnvelope(present(call.request.envelope, 'envelope')));
+    serving.serve(call, readEnvelope(requirePresent(call.request.envelope, 'envelope')));
   };
   const services = [{ definition: ServerToServer.service, implementation: { FetchSnapshot } }];
   const server = await startGrpcServer({ host: 'localhost', port }, services);
   t.teardown(() => server.close());
 
-  const said: string[] = [];
+  const messages: string[] = [];
   const received = await JournalArchive.open(nodeFileSystem, target);
   const fetcher = new SnapshotFetcher({
     envelope: source => ({
-      ...messageOf({ type: 'requestVote' }, [fact('n0')]).envelope,
+      ...makeMessage({ type: 'requestVote' }, [fact('n0')]).envelope,
       to: source,
     }),
     directory: target,
     archive: received,
     addressOf: id => ({ id, host: 'localhost', port }),
-    say: text => said.push(text),
+    log: text => messages.push(text),
   });
   t.is(await fetcher.fetch('n1' as NodeId), undefined);
   const before = statSync(join(target, 'snapshot.part')).size;
@@ -126,7 +130,7 @@ test('an interrupted snapshot transfer resumes at its offset and then copies the
 
   const fetched = await fetcher.fetch('n1' as NodeId);
   t.deepEqual(fetched?.position, position);
-  t.true(said.some(text => text === `resuming the snapshot download at byte ${before}`));
+  t.true(messages.some(text => text === `resuming the snapshot download at byte ${before}`));
   const keys = fetched?.state.states[keysSlot.name] as KeysState | undefined;
   t.is(keys?.keys.size, 20_000);
   t.is(received.lastSeq, 2);
@@ -161,33 +165,33 @@ test('a corrupt snapshot or one from another cluster is rejected along with its 
   t.teardown(() => rmSync(root, { recursive: true, force: true }));
   const [source, target] = [join(root, 'source'), join(root, 'target')];
   for (const folder of [source, target]) mkdirSync(folder);
-  const fileOf = async (of: ClusterId) => {
+  const createSnapshotFile = async (of: ClusterId) => {
     const position = { term: 1, index: 9 } as Position;
     const header = { clusterName: 'test', clusterId: of, position, commandLevel: 1 };
     const saved = await writeSnapshot(nodeFileSystem, source, header, captureState(stateWith(8)));
     return readFileSync(saved?.path ?? '');
   };
-  const sound = await fileOf(clusterId);
-  const damaged = Buffer.from(sound);
-  damaged[200] = (damaged[200] ?? 0) ^ 1;
-  let sent = damaged;
+  const intact = await createSnapshotFile(clusterId);
+  const corrupt = Buffer.from(intact);
+  corrupt[200] = (corrupt[200] ?? 0) ^ 1;
+  let sent = corrupt;
   const served = await serveFile(t, () => sent);
   const { port } = served;
   const received = await JournalArchive.open(nodeFileSystem, target);
-  const said: string[] = [];
+  const messages: string[] = [];
   const fetcher = new SnapshotFetcher({
-    envelope: to => ({ ...messageOf({ type: 'requestVote' }, [fact('n0')]).envelope, to }),
+    envelope: to => ({ ...makeMessage({ type: 'requestVote' }, [fact('n0')]).envelope, to }),
     directory: target,
     archive: received,
     addressOf: id => ({ id, host: 'localhost', port }),
-    say: text => said.push(text),
+    log: text => messages.push(text),
   });
   t.is(await fetcher.fetch('n1' as NodeId), undefined);
-  sent = await fileOf('another' as ClusterId);
+  sent = await createSnapshotFile('another' as ClusterId);
   t.is(await fetcher.fetch('n1' as NodeId), undefined);
-  t.regex(said.join(), /is corrupt.*the snapshot belongs to cluster another/);
+  t.regex(messages.join(), /is corrupt.*the snapshot belongs to cluster another/);
   t.deepEqual([received.lastSeq, received.throughIndex], [0, 0]);
-  sent = sound;
+  sent = intact;
   t.is((await fetcher.fetch('n1' as NodeId))?.position.index, 9 as LogIndex);
   t.is(received.lastSeq, 1);
   await until('all snapshot streams are closed', () => served.openCount === 0);
@@ -201,23 +205,23 @@ test('a snapshot request from a non-member is rejected', async t => {
     sources: undefined as never,
   });
   const FetchSnapshot: ServerToServerHandlers['FetchSnapshot'] = call =>
-    serving.serve(call, readEnvelope(present(call.request.envelope, 'envelope')));
+    serving.serve(call, readEnvelope(requirePresent(call.request.envelope, 'envelope')));
   const services = [{ definition: ServerToServer.service, implementation: { FetchSnapshot } }];
   const server = await startGrpcServer({ host: 'localhost', port }, services);
   t.teardown(() => server.close());
-  const said: string[] = [];
+  const messages: string[] = [];
   const fetcher = new SnapshotFetcher({
     envelope: source => ({
-      ...messageOf({ type: 'requestVote' }, [fact('n9')]).envelope,
+      ...makeMessage({ type: 'requestVote' }, [fact('n9')]).envelope,
       to: source,
     }),
     directory: tmpdir(),
     archive: { lastSeq: 0 } as never,
     addressOf: id => ({ id, host: 'localhost', port }),
-    say: text => said.push(text),
+    log: text => messages.push(text),
   });
   t.is(await fetcher.fetch('n1' as NodeId), undefined);
-  t.regex(said.join(), /n9 is not a member/);
+  t.regex(messages.join(), /n9 is not a member/);
 });
 
 const position = { term: 1, index: 2 };
@@ -232,8 +236,8 @@ test('a snapshot transfer rejects an unrequested offset and invalid numbers', t 
   t.throws(() => header(0, 2 ** 53), { message: /size_bytes/ });
   const batch = { index: 5, term: 1, wallMs: 7, firstSeq: 3, count: 2, data: Buffer.from('[1,2]') };
   const read = (fields: object) => {
-    const assembly = new Assembly({ usedBytes: 0, maxBytes: wholeMaxBytes });
-    return readTransferredBatch({ batch: { ...batch, ...fields }, piece: null }, assembly);
+    const assembler = new ChunkAssembler({ usedBytes: 0, maxBytes: reassembledMaxBytes });
+    return readTransferredBatch({ batch: { ...batch, ...fields }, piece: null }, assembler);
   };
   t.deepEqual(read({}), batch);
   for (const field of ['index', 'term', 'wallMs', 'firstSeq', 'count']) {
@@ -245,33 +249,33 @@ test('a snapshot transfer rejects an unrequested offset and invalid numbers', t 
 });
 
 test('a large journal batch is chunked if the receiver supports chunks', t => {
-  const data = Buffer.alloc(2.5 * pieceMaxBytes, 'x');
+  const data = Buffer.alloc(2.5 * chunkMaxBytes, 'x');
   const batch = { index: 5, term: 1, wallMs: 7, firstSeq: 3, count: 2, data };
-  const parts = [...writeTransferredBatch(batch, { takesParts: true })];
-  t.is(parts.length, 3);
+  const chunks = [...writeTransferredBatch(batch, { takesParts: true })];
+  t.is(chunks.length, 3);
   t.is(
     [...writeTransferredBatch(batch, { takesParts: false })].length,
     1,
     'older servers get one message',
   );
-  const assembly = new Assembly({ usedBytes: 0, maxBytes: wholeMaxBytes });
-  const read = parts.map(part => readTransferredBatch(part as never, assembly));
+  const assembler = new ChunkAssembler({ usedBytes: 0, maxBytes: reassembledMaxBytes });
+  const read = chunks.map(part => readTransferredBatch(part as never, assembler));
   t.deepEqual(read, [undefined, undefined, batch]);
 });
 
 test('a snapshot request with invalid numbers is rejected', t => {
   const numbers = { offset: 40, afterSeq: 3, throughSeq: 0 };
-  const asked = { envelope: null, position, ...numbers, takesParts: true };
-  t.deepEqual(readTransferRequest(asked), {
+  const request = { envelope: null, position, ...numbers, takesParts: true };
+  t.deepEqual(readTransferRequest(request), {
     known: position,
     ...numbers,
     takesParts: true,
   });
-  t.is(readTransferRequest({ ...asked, position: null }).known, undefined);
+  t.is(readTransferRequest({ ...request, position: null }).known, undefined);
   for (const field of ['offset', 'afterSeq', 'throughSeq']) {
     for (const value of [-1, 0.5, Number.NaN, 2 ** 53]) {
-      t.throws(() => readTransferRequest({ ...asked, [field]: value }), undefined, field);
+      t.throws(() => readTransferRequest({ ...request, [field]: value }), undefined, field);
     }
   }
-  t.throws(() => readTransferRequest({ ...asked, position: { term: 1, index: -1 } }));
+  t.throws(() => readTransferRequest({ ...request, position: { term: 1, index: -1 } }));
 });

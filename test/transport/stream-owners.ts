@@ -2,22 +2,22 @@ import { EventEmitter } from 'node:events';
 import type { Message } from '../../src/consensus/state/types.ts';
 import { InboundStreams } from '../../src/transport/peer/inbound-streams.ts';
 import { writeEnvelope } from '../../src/transport/wire/gossip.ts';
-import { type Demand, unmetOf } from '../consensus/demand.ts';
-import { clusterId, directoryOf, fact, messageOf, nodeId } from '../consensus/fixtures.ts';
+import { findFailedScenarios, type Scenario } from '../consensus/demand.ts';
+import { clusterId, directoryIdFor, fact, makeMessage, nodeId } from '../consensus/fixtures.ts';
 
 /*
  * Scenarios for the ownership of inbound streams. Used by the unit tests and the mutation runner.
  */
 
 /** Creates the inbound streams of n0 in a cluster of n0, n1 and n2. */
-export function streamsOf0() {
+export function createInboundStreams() {
   const received: Message[] = [];
   const inbound = new InboundStreams(
     {
       cluster: () => ({ clusterId, clusterName: 'test' }),
       self: nodeId('n0'),
       isMember: ({ id, directoryId }) =>
-        ['n0', 'n1', 'n2'].includes(id) && directoryId === directoryOf(id),
+        ['n0', 'n1', 'n2'].includes(id) && directoryId === directoryIdFor(id),
     },
     {
       received: message => received.push(message),
@@ -52,34 +52,34 @@ class FakeCall extends EventEmitter {
   }
 }
 
-export const wireOf = (owner: string, directory = owner) => {
-  const own = fact(owner, { directoryId: directoryOf(directory) });
+export const makeWireEnvelope = (owner: string, directory = owner) => {
+  const own = fact(owner, { directoryId: directoryIdFor(directory) });
   // The decoder represents an absent configuration as null.
-  const envelope = messageOf({ type: 'requestVote' }, [own]).envelope;
+  const envelope = makeMessage({ type: 'requestVote' }, [own]).envelope;
   return { ...writeEnvelope(envelope), config: null };
 };
 
 /** Returns a helper that opens a heartbeat stream to n0 and sends a first message as `owner`. */
-function openers() {
-  const { handlers, received } = streamsOf0();
+function setUpStreams() {
+  const { handlers, received } = createInboundStreams();
   const open = (owner: string, directory = owner): FakeCall => {
     const call = new FakeCall();
     handlers.Heartbeat(call as never);
-    call.emit('data', { envelope: wireOf(owner, directory), probeMs: 1 });
+    call.emit('data', { envelope: makeWireEnvelope(owner, directory), probeMs: 1 });
     return call;
   };
   return { open, received };
 }
 
-export const streamOwners: readonly Demand[] = [
+export const streamOwnerScenarios: readonly Scenario[] = [
   {
     title: 'a server with a member’s ID but another data directory cannot take over its stream',
     holds: () => {
-      const { open, received } = openers();
+      const { open, received } = setUpStreams();
       const first = open('n1');
-      const stranger = open('n1', 'elsewhere');
+      const impostor = open('n1', 'elsewhere');
       const isRefused = /n1 is already connected with another data directory/.test(
-        stranger.problem ?? '',
+        impostor.problem ?? '',
       );
       // The message must be dropped, or the member would get a reply with a time from another
       // clock.
@@ -89,7 +89,7 @@ export const streamOwners: readonly Demand[] = [
   {
     title: 'a new stream from the same server replaces the old one',
     holds: () => {
-      const { open } = openers();
+      const { open } = setUpStreams();
       const first = open('n1');
       return open('n1').problem === undefined && first.isEnded;
     },
@@ -97,9 +97,9 @@ export const streamOwners: readonly Demand[] = [
   {
     title: 'a stream is rejected if its sender ID changes',
     holds: () => {
-      const { open, received } = openers();
+      const { open, received } = setUpStreams();
       const stream = open('stranger1');
-      stream.emit('data', { envelope: wireOf('stranger2'), probeMs: 1 });
+      stream.emit('data', { envelope: makeWireEnvelope('stranger2'), probeMs: 1 });
       const isRefused = /belongs to stranger1, not to stranger2/.test(stream.problem ?? '');
       return isRefused && received.length === 1;
     },
@@ -107,7 +107,7 @@ export const streamOwners: readonly Demand[] = [
   {
     title: 'a disconnected member’s ID can be reused, and the member can still reconnect',
     holds: () => {
-      const { open } = openers();
+      const { open } = setUpStreams();
       open('n1').emit('end');
       return open('n1', 'elsewhere').problem === undefined && open('n1').problem === undefined;
     },
@@ -115,21 +115,21 @@ export const streamOwners: readonly Demand[] = [
   {
     title: 'a vote reply goes to the pending call, not to cancelled ones',
     holds: () => {
-      const { inbound, handlers } = streamsOf0();
+      const { inbound, handlers } = createInboundStreams();
       const answered: string[] = [];
-      const ask = (name: string): EventEmitter => {
+      const requestVote = (name: string): EventEmitter => {
         const call = Object.assign(new EventEmitter(), {
           getPeer: () => 'somewhere',
-          request: { envelope: wireOf('n1') },
+          request: { envelope: makeWireEnvelope('n1') },
         });
         handlers.RequestVote(call as never, error => {
           if (error === null) answered.push(name);
         });
         return call;
       };
-      for (const name of ['first', 'second']) ask(name).emit('cancelled');
-      ask('third');
-      const { envelope } = messageOf({ type: 'requestVote' }, [fact('n1')]);
+      for (const name of ['first', 'second']) requestVote(name).emit('cancelled');
+      requestVote('third');
+      const { envelope } = makeMessage({ type: 'requestVote' }, [fact('n1')]);
       const reply = { ...envelope, to: nodeId('n1') };
       inbound.reply({ envelope: reply, body: { type: 'requestVoteReply' } });
       return answered.join() === 'third';
@@ -137,4 +137,4 @@ export const streamOwners: readonly Demand[] = [
   },
 ];
 
-export const checkStreamOwners = (): string[] => unmetOf(streamOwners);
+export const checkStreamOwners = (): string[] => findFailedScenarios(streamOwnerScenarios);

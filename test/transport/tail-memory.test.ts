@@ -7,9 +7,9 @@ import type { ClientToServerHandlers } from '../../src/transport/generated/gossi
 import type { ServerToServerHandlers } from '../../src/transport/generated/gossipraft/ServerToServer.ts';
 import { startGrpcServer } from '../../src/transport/grpc/grpc-server.ts';
 import { ClientToServer, ServerToServer } from '../../src/transport/grpc/proto-definitions.ts';
-import { Assembly, wholeMaxBytes } from '../../src/transport/wire/chunks.ts';
+import { ChunkAssembler, reassembledMaxBytes } from '../../src/transport/wire/chunks.ts';
 import { readPullReply, writePullReply } from '../../src/transport/wire/messages.ts';
-import { at, entriesOf, moment, replica } from '../consensus/fixtures.ts';
+import { at, makeEntries, monotonicMs, replica } from '../consensus/fixtures.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { until } from '../fixtures/until.ts';
 
@@ -17,13 +17,13 @@ import { until } from '../fixtures/until.ts';
 
 const host = '127.0.0.1';
 const messageCount = 1000;
-const payloadOf = (bytes: number): Buffer => Buffer.alloc(bytes, 'x');
+const makePayload = (bytes: number): Buffer => Buffer.alloc(bytes, 'x');
 
 const appendTo = (server: Replica, entries: readonly Entry[]): void =>
-  append(server, { now: moment(0), effects: [], outbox: [] }, entries);
+  append(server, { now: monotonicMs(0), effects: [], outbox: [] }, entries);
 
 /** Returns the total size of the buffers that the log tail retains. */
-function heldBytes({ log }: Replica): number {
+function retainedBytes({ log }: Replica): number {
   const buffers = new Set(log.tail.map(entry => entry.payload.buffer));
   return [...buffers].reduce((sum, { byteLength }) => sum + byteLength, 0);
 }
@@ -33,13 +33,13 @@ test('client commands in the leader’s log do not retain oversized network buff
   const PutEntries: ClientToServerHandlers['PutEntries'] = call => {
     call.on('data', ({ commands, requestId }: { commands: Buffer[]; requestId: number }) => {
       const first = server.log.lastIndex + 1;
-      const entries = entriesOf(
+      const entries = makeEntries(
         commands.map(() => 1),
         first,
       );
       appendTo(
         server,
-        entries.map((entry, place) => ({ ...entry, payload: commands[place] ?? payloadOf(0) })),
+        entries.map((entry, index) => ({ ...entry, payload: commands[index] ?? makePayload(0) })),
       );
       call.write({ requestId, accepted: at(1, first) });
     });
@@ -56,26 +56,26 @@ test('client commands in the leader’s log do not retain oversized network buff
   stream.on('error', () => undefined);
   // Send the requests sequentially, as a single client would.
   const write = (requestId: number): void => {
-    const commands = requestId % 2 === 0 ? [payloadOf(300)] : [payloadOf(40), payloadOf(900)];
+    const commands = requestId % 2 === 0 ? [makePayload(300)] : [makePayload(40), makePayload(900)];
     if (requestId <= messageCount) stream.write({ clusterName: 'test', requestId, commands });
   };
   stream.on('data', ({ requestId }) => write(requestId + 1));
   write(1);
   await until('all entries are appended', () => server.log.lastIndex === 1.5 * messageCount);
-  t.true(heldBytes(server) <= 1.25 * server.log.tailBytes);
+  t.true(retainedBytes(server) <= 1.25 * server.log.tailBytes);
 });
 
 test('pulled entries in a follower’s log do not retain oversized network buffers', async t => {
   const server = replica({ term: 1 });
   const PullEntries: ServerToServerHandlers['PullEntries'] = call => {
     for (let index = 1; index <= messageCount; index += 1) {
-      const [entry] = entriesOf([1], index);
+      const [entry] = makeEntries([1], index);
       if (entry === undefined) return;
       const batch: PullBatch = {
         type: 'pullBatch',
         pullId: 1,
         prev: at(1, index - 1),
-        entries: [{ ...entry, payload: payloadOf(300) }],
+        entries: [{ ...entry, payload: makePayload(300) }],
         sourceLast: at(1, index),
         path: [],
       };
@@ -91,11 +91,11 @@ test('pulled entries in a follower’s log do not retain oversized network buffe
   const client = new ServerToServer(`${host}:${port}`, credentials.createInsecure());
   t.teardown(() => client.close());
   const stream = client.pullEntries();
-  const assembly = new Assembly({ usedBytes: 0, maxBytes: wholeMaxBytes });
+  const assembler = new ChunkAssembler({ usedBytes: 0, maxBytes: reassembledMaxBytes });
   stream.on('data', reply => {
-    const body = readPullReply(reply, assembly);
+    const body = readPullReply(reply, assembler);
     if (body.type === 'pullBatch') appendTo(server, body.entries);
   });
   await until('all entries are appended', () => server.log.lastIndex === messageCount);
-  t.true(heldBytes(server) <= 1.25 * server.log.tailBytes);
+  t.true(retainedBytes(server) <= 1.25 * server.log.tailBytes);
 });

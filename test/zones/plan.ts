@@ -1,10 +1,10 @@
 import type { HttpLoad } from '../bench/http-load.ts';
-import type { Line } from './way.ts';
+import type { LinkSpec } from './way.ts';
 
 export const zones = ['a', 'b', 'c'] as const;
-export const perZone = 3;
+export const serversPerZone = 3;
 /** Cross-zone links have a one-way delay of 30 ms and a bandwidth of 50 Mbit/s. */
-export const line: Line = { delayMs: 30, bytesPerMs: 6250 };
+export const linkSpec: LinkSpec = { delayMs: 30, bytesPerMs: 6250 };
 export const objectBytes = 4096;
 
 export const loads = {
@@ -16,7 +16,7 @@ export const loads = {
 } as const satisfies Readonly<Record<string, HttpLoad>>;
 
 /** Results of one load. Byte counts are cross-zone traffic per put. */
-export type Figures = {
+export type ZoneMetrics = {
   readonly rate: number;
   readonly p50: number;
   readonly p99: number;

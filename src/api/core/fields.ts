@@ -3,12 +3,12 @@ import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
 
 /* Schemas for parameters and headers. Parsing is strict, so that typos are rejected. */
 
-const wholeNumberPattern = /^(?:0|-?[1-9]\d{0,15})$/;
+const integerPattern = /^(?:0|-?[1-9]\d{0,15})$/;
 const secondsPattern = /^(?:0|[1-9]\d*)(?:\.\d+)?$/;
 const msPerSecond = 1000;
 
 /** Creates a string schema that fails with "expected …" when `parse` returns undefined. */
-const read = <Value>(parse: (text: string) => Value | undefined, expectation: string) =>
+const stringSchema = <Value>(parse: (text: string) => Value | undefined, expectation: string) =>
   z.string().transform((text, context) => {
     const value = parse(text);
     if (value !== undefined) return value;
@@ -17,32 +17,37 @@ const read = <Value>(parse: (text: string) => Value | undefined, expectation: st
   });
 
 /** An integer in canonical decimal form. Rejects `+5`, ` 5`, `5e3`, `05` and `5.0`. */
-export const wholeNumber = ({ min, max }: { readonly min: number; readonly max: number }) =>
-  read(text => {
-    if (!wholeNumberPattern.test(text)) return undefined;
+export const integerParam = ({ min, max }: { readonly min: number; readonly max: number }) =>
+  stringSchema(text => {
+    if (!integerPattern.test(text)) return undefined;
     const number = Number(text);
     return Number.isSafeInteger(number) && number >= min && number <= max ? number : undefined;
   }, `an integer from ${min} to ${max}, in digits`);
 
 /** The page size of a list request. */
-export const pageLimit = () => wholeNumber({ min: 1, max: 1000 }).default(100);
+export const pageLimit = () => integerParam({ min: 1, max: 1000 }).default(100);
 
 const flags: Readonly<Record<string, boolean>> = { true: true, false: false, 1: true, 0: false };
 export const flag = () =>
-  read(text => (Object.hasOwn(flags, text) ? flags[text] : undefined), 'true or false (or 1 or 0)');
+  stringSchema(
+    text => (Object.hasOwn(flags, text) ? flags[text] : undefined),
+    'true or false (or 1 or 0)',
+  );
 
 /** Parses a duration in seconds, which may be fractional, to milliseconds. */
 export const seconds = () =>
-  read(
+  stringSchema(
     text => {
       const ttlMs = Math.round(msPerSecond * Number(text));
-      const isFine = secondsPattern.test(text) && ttlMs >= 1 && ttlMs <= ttlMaxMs;
-      return isFine ? ttlMs : undefined;
+      const isValid = secondsPattern.test(text) && ttlMs >= 1 && ttlMs <= ttlMaxMs;
+      return isValid ? ttlMs : undefined;
     },
     `seconds above 0, such as 30 or 0.5, and at most ${ttlMaxMs / msPerSecond}`,
   );
 
-export const textOf = <Value>(parse: (text: string) => Value | undefined, expectation: string) =>
-  read(parse, expectation);
+export const customParam = <Value>(
+  parse: (text: string) => Value | undefined,
+  expectation: string,
+) => stringSchema(parse, expectation);
 
-export const hasHalfCharacter = (text: string): boolean => !text.isWellFormed();
+export const hasLoneSurrogate = (text: string): boolean => !text.isWellFormed();

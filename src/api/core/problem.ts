@@ -91,7 +91,7 @@ export type Problem = {
 };
 
 /** Returns the `oldest_revision` field for an error about compacted history. */
-export const oldestLeft = ({ oldest }: Pick<ClusterError, 'oldest'>): object =>
+export const oldestRevisionField = ({ oldest }: Pick<ClusterError, 'oldest'>): object =>
   oldest === undefined ? {} : { oldest_revision: oldest };
 
 const titles = {
@@ -100,7 +100,7 @@ const titles = {
   internal: { status: 500, title: 'Internal error' },
 } as const;
 
-export function problemOf(fields: {
+export function createProblem(fields: {
   readonly code: ProblemCode;
   readonly detail: string;
   readonly outcome: Outcome;

@@ -1,21 +1,21 @@
-import { type ByteString, textOf } from '../../common/codec/byte-string.ts';
+import { type ByteString, decodeUtf8 } from '../../common/codec/byte-string.ts';
 import { readStoredJson } from '../../common/codec/stored-json.ts';
 import { dateMaxMs } from '../../machines/contract/input-rules.ts';
 import type { NewJob } from '../../machines/jobs/add.ts';
-import { type Attempt, idOf } from '../../machines/jobs/job.ts';
-import type { Answer, ClaimedJob, QueryAnswer } from '../../machines/runtime/registry.ts';
-import { rulesBody } from './retry-policy.ts';
+import { type Attempt, getJobId } from '../../machines/jobs/job.ts';
+import type { ClaimedJob, OperationResult, QueryResult } from '../../machines/runtime/registry.ts';
+import { toRetryPolicyBody } from './retry-policy.ts';
 
 /* Response bodies for jobs. Payloads, progress and results keep their original JSON bytes. */
 
-type ListedJob = QueryAnswer<'jobs.list'>['jobs'][number];
-type WholeJob = NonNullable<QueryAnswer<'jobs.get'>['found']>;
+type ListedJob = QueryResult<'jobs.list'>['jobs'][number];
+type JobDetails = NonNullable<QueryResult<'jobs.get'>['found']>;
 
 /** Capped at year 9999: releases up to 0.3.0 stored times that `Date` cannot represent. */
-export const dateOf = (ms: number): string => new Date(Math.min(ms, dateMaxMs)).toISOString();
+export const formatDate = (ms: number): string => new Date(Math.min(ms, dateMaxMs)).toISOString();
 
-export const listedJob = (job: ListedJob) => ({
-  id: idOf(job),
+export const toJobSummary = (job: ListedJob) => ({
+  id: getJobId(job),
   queue: job.queue,
   type: job.type,
   group: job.group === '' ? null : job.group,
@@ -24,59 +24,61 @@ export const listedJob = (job: ListedJob) => ({
   attempt: job.attempt,
   max_attempts: job.maxAttempts,
   worker: job.worker ?? null,
-  added_at: dateOf(job.addedAtMs),
-  changed_at: dateOf(job.changedAtMs),
-  starts_at: job.startsAtMs === undefined ? null : dateOf(job.startsAtMs),
+  added_at: formatDate(job.addedAtMs),
+  changed_at: formatDate(job.changedAtMs),
+  starts_at: job.startsAtMs === undefined ? null : formatDate(job.startsAtMs),
   due_in_ms: job.dueInMs ?? null,
   payload_bytes: job.payloadBytes,
 });
 
-const wholeJob = ({ rules, run, after, ...job }: WholeJob) => ({
-  ...listedJob(job),
-  ...rulesBody(rules),
+const toJobDetails = ({ rules, run, after, ...job }: JobDetails) => ({
+  ...toJobSummary(job),
+  ...toRetryPolicyBody(rules),
   lease_ms: run.claim?.leaseMs ?? rules.leaseMs,
-  after: after.map(parentBody),
+  after: after.map(toParentBody),
   token: run.claim === undefined ? null : run.token,
-  attempts: run.attempts.map(attemptBody),
+  attempts: run.attempts.map(toAttemptBody),
 });
 
 /** Serializes all details of a job to JSON. */
-export const wholeJobText = (job: WholeJob): string =>
-  withWritten(wholeJob(job), {
+export const serializeJob = (job: JobDetails): string =>
+  stringifyWithRaw(toJobDetails(job), {
     payload: job.payload,
     progress: job.run.progress,
     result: job.run.result,
   });
 
 /** The JSON body of `GET /v1/jobs/{id}`. */
-export type JobBody = ReturnType<typeof wholeJob> & {
+export type JobBody = ReturnType<typeof toJobDetails> & {
   readonly payload: unknown;
   readonly progress?: unknown;
   readonly result?: unknown;
 };
 
-const parentBody = ({ id, state }: WholeJob['after'][number]) => ({ id, state: state ?? null });
+const toParentBody = ({ id, state }: JobDetails['after'][number]) => ({ id, state: state ?? null });
 
-type Parents = NonNullable<QueryAnswer<'jobs.parents'>['found']>;
+type Parents = NonNullable<QueryResult<'jobs.parents'>['found']>;
 
 /** Serializes the states and results of a job's parents to JSON. */
-export function parentsText({ parents, next }: Parents): string {
-  const texts = parents.map(parent => withWritten(parentBody(parent), { result: parent.result }));
+export function serializeParents({ parents, next }: Parents): string {
+  const texts = parents.map(parent =>
+    stringifyWithRaw(toParentBody(parent), { result: parent.result }),
+  );
   return `{"jobs":[${texts.join(',')}],"next":${next ?? null}}`;
 }
 
-const attemptBody = ({ token, worker, startedAtMs, endedAtMs, end, error }: Attempt) => ({
+const toAttemptBody = ({ token, worker, startedAtMs, endedAtMs, end, error }: Attempt) => ({
   token,
   worker,
-  started_at: dateOf(startedAtMs),
-  ended_at: dateOf(endedAtMs),
+  started_at: formatDate(startedAtMs),
+  ended_at: formatDate(endedAtMs),
   end,
-  error: error === undefined ? null : textOf(error),
+  error: error === undefined ? null : decodeUtf8(error),
 });
 
 /** Returns the fields sent to a worker, except the raw payload and progress. */
-export const claimedJob = (job: ClaimedJob) => ({
-  id: idOf(job),
+export const toClaimedJob = (job: ClaimedJob) => ({
+  id: getJobId(job),
   token: job.run.token,
   queue: job.queue,
   type: job.type,
@@ -86,35 +88,35 @@ export const claimedJob = (job: ClaimedJob) => ({
   max_attempts: job.maxAttempts,
   lease_ms: job.run.claim?.leaseMs ?? job.rules.leaseMs,
   timeout_ms: job.rules.timeoutMs ?? null,
-  added_at: dateOf(job.addedAtMs),
+  added_at: formatDate(job.addedAtMs),
 });
 
-export const claimedJobText = (job: ClaimedJob): string =>
-  withWritten(claimedJob(job), { payload: job.payload, progress: job.run.progress });
+export const serializeClaimedJob = (job: ClaimedJob): string =>
+  stringifyWithRaw(toClaimedJob(job), { payload: job.payload, progress: job.run.progress });
 
 /** A job in the response of `POST /v1/jobs/claim`. */
-export type ClaimedBody = ReturnType<typeof claimedJob> & {
+export type ClaimedBody = ReturnType<typeof toClaimedJob> & {
   readonly payload: unknown;
   readonly progress?: unknown;
 };
 
 /** Returns the ID and state of each added job, in request order. */
-export const addedJobs = (
+export const toAddedJobs = (
   jobs: readonly Pick<NewJob, 'name'>[],
-  answer: Extract<Answer, { readonly op: 'jobs.add' }>,
+  answer: Extract<OperationResult, { readonly op: 'jobs.add' }>,
 ) =>
-  answer.jobs.map(({ number, state, isDuplicate }, place) => ({
-    id: idOf({ name: jobs[place]?.name, number }),
+  answer.jobs.map(({ number, state, isDuplicate }, index) => ({
+    id: getJobId({ name: jobs[index]?.name, number }),
     state,
     ...(isDuplicate ? { duplicate: true } : {}),
   }));
 
 /** Serializes `body` and appends members whose values are already JSON. */
-export function withWritten(
+export function stringifyWithRaw(
   body: object,
-  written: Readonly<Record<string, ByteString | undefined>>,
+  rawMembers: Readonly<Record<string, ByteString | undefined>>,
 ): string {
-  const members = Object.entries(written).flatMap(([name, json]) =>
+  const members = Object.entries(rawMembers).flatMap(([name, json]) =>
     json === undefined ? [] : [`,"${name}":${readStoredJson(json)}`],
   );
   return `${JSON.stringify(body).slice(0, -1)}${members.join('')}}`;

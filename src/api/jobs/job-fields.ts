@@ -1,37 +1,46 @@
 import { z } from 'zod';
-import { whole } from '../../common/errors/validation-message.ts';
-import { dateMaxMs, problemOfName, problemOfText } from '../../machines/contract/input-rules.ts';
-import { errorMaxBytes, nameMaxBytes, ownIdMaxBytes, spanMaxMs } from '../../machines/jobs/job.ts';
-import type { JobPlace } from '../../machines/jobs/queue-index.ts';
+import { boundedInteger } from '../../common/errors/validation-message.ts';
+import {
+  dateMaxMs,
+  findNameProblem,
+  findStringProblem,
+} from '../../machines/contract/input-rules.ts';
+import {
+  customIdMaxBytes,
+  durationMaxMs,
+  errorMaxBytes,
+  nameMaxBytes,
+} from '../../machines/jobs/job.ts';
+import type { JobCursor } from '../../machines/jobs/queue-index.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/worker-operations.ts';
-import { textOf } from '../core/fields.ts';
+import { customParam } from '../core/fields.ts';
 
 /* Schemas for job fields in request bodies and parameters. */
 
 const datePattern = /^\d{4}-\d\d-\d\dT\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:\d\d)$/;
 
-const textThat =
-  (problemOf: (text: string, maxBytes: number) => string | undefined) => (maxBytes: number) =>
+const validatedString =
+  (validate: (text: string, maxBytes: number) => string | undefined) => (maxBytes: number) =>
     z.string({ error: 'expected a name' }).superRefine((text, context) => {
-      const message = problemOf(text, maxBytes);
+      const message = validate(text, maxBytes);
       if (message !== undefined) context.addIssue({ code: 'custom', message });
     });
-export const nameUpTo = textThat(problemOfName);
+export const boundedName = validatedString(findNameProblem);
 
-export const queueName = nameUpTo(nameMaxBytes);
-export const jobType = nameUpTo(nameMaxBytes);
-export const workerName = textThat(problemOfText)(2 * nameMaxBytes);
+export const queueName = boundedName(nameMaxBytes);
+export const jobType = boundedName(nameMaxBytes);
+export const workerName = validatedString(findStringProblem)(2 * nameMaxBytes);
 /** The ID of an existing job. Lenient, because the job may have been added through another API. */
-export const jobId = textThat(problemOfText)(ownIdMaxBytes);
+export const jobId = validatedString(findStringProblem)(customIdMaxBytes);
 
-export const wholeFrom = (min: number, max: number) => whole('an integer', min, max);
-export const milliseconds = (min: number, max = spanMaxMs) =>
-  whole('an integer number of milliseconds', min, max);
-const tokenProblem = 'expected the token with which the job was claimed';
+export const integerBetween = (min: number, max: number) => boundedInteger('an integer', min, max);
+export const milliseconds = (min: number, max = durationMaxMs) =>
+  boundedInteger('an integer number of milliseconds', min, max);
+const tokenError = 'expected the token with which the job was claimed';
 export const jobToken = z
-  .number({ error: tokenProblem })
-  .int({ error: tokenProblem })
-  .min(1, { error: tokenProblem });
+  .number({ error: tokenError })
+  .int({ error: tokenError })
+  .min(1, { error: tokenError });
 export const errorText = z
   .string({ error: 'expected an error message string' })
   .refine(text => Buffer.byteLength(text) <= errorMaxBytes, {
@@ -39,24 +48,24 @@ export const errorText = z
   });
 /** Any JSON value. The caller extracts its raw bytes from the request. */
 export const anyJson = z.unknown();
-export const claimMax = wholeFrom(1, jobsPerClaimMax);
+export const claimMax = integerBetween(1, jobsPerClaimMax);
 
-const dateProblem =
+const dateError =
   'expected a date with a time zone, such as "2030-01-31T08:00:00Z", or milliseconds since 1970';
 /** Parses a date to milliseconds since the Unix epoch. Earlier dates become 0. */
 export const date = z
-  .union([z.string(), z.number()], { error: dateProblem })
+  .union([z.string(), z.number()], { error: dateError })
   .transform((at, context) => {
     const ms = typeof at === 'number' ? at : datePattern.test(at) ? Date.parse(at) : Number.NaN;
     if (Number.isInteger(ms) && ms <= dateMaxMs) return Math.max(0, ms);
-    context.addIssue({ code: 'custom', message: dateProblem });
+    context.addIssue({ code: 'custom', message: dateError });
     return z.NEVER;
   });
 
 const cursorPattern = /^(\d{1,4})\.(\d{1,15})$/;
 
-export const jobCursorText = ({ line, place }: JobPlace): string => `${line}.${place}`;
-export const jobCursor = textOf((text): JobPlace | undefined => {
+export const formatJobCursor = ({ line, place }: JobCursor): string => `${line}.${place}`;
+export const jobCursor = customParam((text): JobCursor | undefined => {
   const [, line, place] = cursorPattern.exec(text) ?? [];
   return line === undefined ? undefined : { line: Number(line), place: Number(place) };
 }, 'the cursor returned with the previous page');

@@ -1,4 +1,4 @@
-import { isFit, type Steering } from '../../machines/jobs/admin-operations.ts';
+import { type AdminAction, isActionAllowed } from '../../machines/jobs/admin-operations.ts';
 import { type JobState, jobStates } from '../../machines/jobs/job.ts';
 import { RequestProblem } from '../core/problem.ts';
 
@@ -21,12 +21,12 @@ export const staleJobToken = (id: string, isCancelled: boolean): RequestProblem 
   );
 
 /** Lists the job states in which `action` is allowed. */
-export const fitFor = (action: Steering): string =>
-  jobStates.filter(state => isFit[action]({ state })).join(', ');
+export const formatAllowedStates = (action: AdminAction): string =>
+  jobStates.filter(state => isActionAllowed[action]({ state })).join(', ');
 
-export const wrongState = (state: JobState | undefined, action: Steering): RequestProblem =>
+export const wrongState = (state: JobState | undefined, action: AdminAction): RequestProblem =>
   new RequestProblem(
     'wrongState',
-    `the job is ${state}; "${action}" requires one of these states: ${fitFor(action)}`,
+    `the job is ${state}; "${action}" requires one of these states: ${formatAllowedStates(action)}`,
     "Check the job's state with GET /v1/jobs/{id}.",
   );

@@ -1,31 +1,39 @@
 import { z } from 'zod';
-import { type ByteString, utf8BytesOf } from '../../common/codec/byte-string.ts';
+import { type ByteString, encodeUtf8 } from '../../common/codec/byte-string.ts';
 import { isReservedId } from '../../machines/contract/input-rules.ts';
 import { jobsPerAddMax, type NewJob } from '../../machines/jobs/add.ts';
-import { ownIdMaxBytes, parentsMax, payloadMaxBytes } from '../../machines/jobs/job.ts';
-import { jobAt } from '../abort-problem.ts';
+import { customIdMaxBytes, parentsMax, payloadMaxBytes } from '../../machines/jobs/job.ts';
+import { formatJobIndex } from '../abort-problem.ts';
 import { RequestProblem } from '../core/problem.ts';
-import type { WrittenLimit } from '../core/raw-json.ts';
-import { shapedBy } from '../core/validate.ts';
-import { anyJson, date, jobId, jobType, milliseconds, nameUpTo, queueName } from './job-fields.ts';
-import { ruleFields, rulesOf } from './retry-policy.ts';
+import type { JsonSizeLimit } from '../core/raw-json.ts';
+import { validateInput } from '../core/validate.ts';
+import {
+  anyJson,
+  boundedName,
+  date,
+  jobId,
+  jobType,
+  milliseconds,
+  queueName,
+} from './job-fields.ts';
+import { retryPolicyFields, toRetryPolicy } from './retry-policy.ts';
 
 /* Validates new jobs, whether they are added directly, by a schedule or in a transaction. */
 
 /** Fields shared by new jobs and the job template of a schedule. */
-export const workFields = {
+export const jobTemplateFields = {
   queue: queueName.default('default'),
   type: jobType.default('default'),
   payload: anyJson.refine(payload => payload !== undefined, { error: 'expected any JSON value' }),
   group: queueName.optional(),
   ttlMs: milliseconds(1).optional(),
-  ...ruleFields,
+  ...retryPolicyFields,
 };
 
-const newJobShape = z
+const newJobSchema = z
   .strictObject({
-    ...workFields,
-    id: nameUpTo(ownIdMaxBytes).optional(),
+    ...jobTemplateFields,
+    id: boundedName(customIdMaxBytes).optional(),
     delayMs: milliseconds(0).optional(),
     runAt: date.optional(),
     after: z
@@ -46,50 +54,50 @@ const newJobShape = z
     path: ['ifDead'],
     error: 'but it requires "after", which is missing',
   });
-type NewJobBody = z.output<typeof newJobShape>;
+type NewJobBody = z.output<typeof newJobSchema>;
 /** A job to add. Only `payload` is required. */
-export type WrittenJob = z.input<typeof newJobShape>;
+export type JobInput = z.input<typeof newJobSchema>;
 
-export const newJobsShape = z
-  .array(newJobShape)
+export const newJobsSchema = z
+  .array(newJobSchema)
   .min(1, { error: 'which is empty: send at least one job' })
   .max(jobsPerAddMax, {
     error: `expected at most ${jobsPerAddMax} jobs: split them across several requests`,
   });
 
 /** Returns the raw bytes of a payload. Throws if they exceed the limit. */
-export type PayloadReader = (limit: WrittenLimit) => ByteString | undefined;
+export type PayloadReader = (limit: JsonSizeLimit) => ByteString | undefined;
 
 /** Validates jobs and converts them for `jobs.add`. Errors for a single job omit its index. */
-export function newJobsOf(
+export function parseNewJobs(
   values: readonly unknown[],
-  payloadAt: (place: number) => PayloadReader,
-  { isOne }: { readonly isOne: boolean },
+  payloadAt: (index: number) => PayloadReader,
+  { isSingle }: { readonly isSingle: boolean },
 ): readonly NewJob[] {
-  const bodies = shapedBy(newJobsShape, values, {
+  const bodies = validateInput(newJobsSchema, values, {
     code: 'wrongShape',
-    placeOf: path => placeOf(path, isOne),
+    describePath: path => describePath(path, isSingle),
     noun: 'field',
     hint: 'No jobs were added. Correct the request; see docs/reference/http-api.md.',
   });
-  return bodies.map((body, place) =>
-    newJobOf(body, payloadAt(place), isOne ? '' : ` of ${jobAt(String(place))}`),
+  return bodies.map((body, index) =>
+    toNewJob(body, payloadAt(index), isSingle ? '' : ` of ${formatJobIndex(String(index))}`),
   );
 }
 
 /** Describes a field path for an error message. `7.priority` is a field of the job at index 7. */
-function placeOf(path: string, isOne: boolean): string {
-  const [, place, field = ''] = /^(\d+)(?:\.(.*))?$/.exec(path) ?? [];
-  if (place === undefined) return 'the body';
-  if (isOne) return field === '' ? 'the body' : `"${field}"`;
-  return field === '' ? jobAt(place) : `"${field}" of ${jobAt(place)}`;
+function describePath(path: string, isSingle: boolean): string {
+  const [, index, field = ''] = /^(\d+)(?:\.(.*))?$/.exec(path) ?? [];
+  if (index === undefined) return 'the body';
+  if (isSingle) return field === '' ? 'the body' : `"${field}"`;
+  return field === '' ? formatJobIndex(index) : `"${field}" of ${formatJobIndex(index)}`;
 }
 
 /** Converts a validated job for `jobs.add`. `label` identifies the job in error messages. */
-export function newJobOf(body: NewJobBody, payload: PayloadReader, of = ''): NewJob {
+export function toNewJob(body: NewJobBody, payload: PayloadReader, label = ''): NewJob {
   const { id, after, ifDead = 'wait' } = body;
   if (id !== undefined && isReservedId(id)) {
-    const detail = `"id"${of} is ${JSON.stringify(id)}, which is reserved by the cluster`;
+    const detail = `"id"${label} is ${JSON.stringify(id)}, which is reserved by the cluster`;
     throw new RequestProblem(
       'reservedId',
       detail,
@@ -101,17 +109,18 @@ export function newJobOf(body: NewJobBody, payload: PayloadReader, of = ''): New
     delayMs: body.delayMs ?? 0,
     startsAtMs: body.runAt ?? 0,
     after: after && { ids: after, ifDead },
-    ...workOf(body, payload, of),
+    ...toJobTemplate(body, payload, label),
   };
 }
 
-type WorkBody = z.output<z.ZodObject<typeof workFields>>;
+type JobTemplateBody = z.output<z.ZodObject<typeof jobTemplateFields>>;
 
 /** Converts the fields shared by jobs and schedules. */
-export function workOf(body: WorkBody, readPayload: PayloadReader, of = '') {
+export function toJobTemplate(body: JobTemplateBody, readPayload: PayloadReader, label = '') {
   const { queue, type, group = '', priority, ttlMs } = body;
   // The schema has already checked that the payload is present.
   const payload =
-    readPayload({ maxBytes: payloadMaxBytes, place: `"payload"${of}` }) ?? utf8BytesOf('null');
-  return { queue, type, group, payload, priority, ttlMs, rules: rulesOf(body) };
+    readPayload({ maxBytes: payloadMaxBytes, fieldName: `"payload"${label}` }) ??
+    encodeUtf8('null');
+  return { queue, type, group, payload, priority, ttlMs, rules: toRetryPolicy(body) };
 }

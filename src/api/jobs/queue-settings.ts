@@ -1,40 +1,40 @@
 import { z } from 'zod';
-import { keepMax } from '../../machines/contract/input-rules.ts';
-import { usualKeep } from '../../machines/jobs/lifecycle.ts';
-import type { Operation, QueryAnswer } from '../../machines/runtime/registry.ts';
-import { milliseconds, wholeFrom } from './job-fields.ts';
-import { ruleFields, rulesBody, rulesOf } from './retry-policy.ts';
+import { retainedJobsMax } from '../../machines/contract/input-rules.ts';
+import { defaultRetainedCounts } from '../../machines/jobs/lifecycle.ts';
+import type { Operation, QueryResult } from '../../machines/runtime/registry.ts';
+import { integerBetween, milliseconds } from './job-fields.ts';
+import { retryPolicyFields, toRetryPolicy, toRetryPolicyBody } from './retry-policy.ts';
 
 /* Request and response bodies for queue settings. `null` resets a setting to its default. */
 
 const countMax = Number.MAX_SAFE_INTEGER;
 
 const keep = z.strictObject({
-  done: wholeFrom(0, keepMax).default(usualKeep.done),
-  dead: wholeFrom(0, keepMax).default(usualKeep.dead),
-  cancelled: wholeFrom(0, keepMax).default(usualKeep.cancelled),
-  expired: wholeFrom(0, keepMax).default(usualKeep.expired),
+  done: integerBetween(0, retainedJobsMax).default(defaultRetainedCounts.done),
+  dead: integerBetween(0, retainedJobsMax).default(defaultRetainedCounts.dead),
+  cancelled: integerBetween(0, retainedJobsMax).default(defaultRetainedCounts.cancelled),
+  expired: integerBetween(0, retainedJobsMax).default(defaultRetainedCounts.expired),
 });
 
-export const settingsShape = z
+export const queueSettingsSchema = z
   .strictObject({
     paused: z.boolean({ error: 'expected true or false' }).nullish(),
-    concurrency: wholeFrom(1, countMax).nullish(),
-    groupConcurrency: wholeFrom(1, countMax).nullish(),
-    rate: z.strictObject({ count: wholeFrom(1, countMax), perMs: milliseconds(1) }).nullish(),
-    maxJobs: wholeFrom(1, countMax).nullish(),
+    concurrency: integerBetween(1, countMax).nullish(),
+    groupConcurrency: integerBetween(1, countMax).nullish(),
+    rate: z.strictObject({ count: integerBetween(1, countMax), perMs: milliseconds(1) }).nullish(),
+    maxJobs: integerBetween(1, countMax).nullish(),
     keep: keep.nullish(),
     keepMs: milliseconds(1).nullish(),
-    defaults: z.strictObject(ruleFields).nullish(),
+    defaults: z.strictObject(retryPolicyFields).nullish(),
   })
   .refine(body => Object.keys(body).length > 0, { error: 'expected at least one setting' });
-type Settings = z.output<typeof settingsShape>;
+type Settings = z.output<typeof queueSettingsSchema>;
 /** Queue settings to change. `null` resets a setting; omitted settings are unchanged. */
-export type WrittenSettings = z.input<typeof settingsShape>;
+export type QueueSettingsInput = z.input<typeof queueSettingsSchema>;
 type Configure = Extract<Operation, { readonly op: 'jobs.configure' }>;
 
 /** Maps each API setting to its fields in the `jobs.configure` operation. */
-const names = {
+const operationFields = {
   paused: ['isPaused'],
   concurrency: ['concurrency'],
   groupConcurrency: ['groupConcurrency'],
@@ -46,7 +46,7 @@ const names = {
 } as const satisfies Readonly<Record<keyof Settings, Configure['unset']>>;
 
 /** Builds the operation. Null settings are reset, and omitted settings are unchanged. */
-export function configureOf(queue: string, body: Settings): Configure {
+export function toConfigureOperation(queue: string, body: Settings): Configure {
   const settings = {
     isPaused: body.paused || undefined,
     concurrency: body.concurrency ?? undefined,
@@ -56,10 +56,12 @@ export function configureOf(queue: string, body: Settings): Configure {
     keep: body.keep ?? undefined,
     keepMs: body.keepMs ?? undefined,
     priority: body.defaults?.priority,
-    rules: body.defaults ? rulesOf(body.defaults) : undefined,
+    rules: body.defaults ? toRetryPolicy(body.defaults) : undefined,
   };
-  const named = (Object.keys(names) as (keyof Settings)[]).filter(name => body[name] !== undefined);
-  const fields: Configure['unset'] = named.flatMap(name => names[name]);
+  const provided = (Object.keys(operationFields) as (keyof Settings)[]).filter(
+    name => body[name] !== undefined,
+  );
+  const fields: Configure['unset'] = provided.flatMap(name => operationFields[name]);
   return {
     op: 'jobs.configure',
     queue,
@@ -68,9 +70,9 @@ export function configureOf(queue: string, body: Settings): Configure {
   };
 }
 
-type Told = QueryAnswer<'jobs.queues'>['queues'][number];
+type QueueInfo = QueryResult<'jobs.queues'>['queues'][number];
 
-export function settingsBody(settings: Told['settings']) {
+export function toSettingsBody(settings: QueueInfo['settings']) {
   const { isPaused = false, concurrency, groupConcurrency, rate, maxJobs } = settings ?? {};
   const { keep, keepMs, priority, rules } = settings ?? {};
   return {
@@ -81,13 +83,13 @@ export function settingsBody(settings: Told['settings']) {
     max_jobs: maxJobs ?? null,
     keep: keep ?? null,
     keep_ms: keepMs ?? null,
-    defaults: { priority: priority ?? null, ...rulesBody(rules) },
+    defaults: { priority: priority ?? null, ...toRetryPolicyBody(rules) },
   };
 }
 
-export const queueBody = ({ name, counts, oldestReadyAtMs: atMs, settings }: Told) => ({
+export const toQueueBody = ({ name, counts, oldestReadyAtMs: atMs, settings }: QueueInfo) => ({
   queue: name,
   jobs: counts,
   oldest_ready_at: atMs === undefined ? null : new Date(atMs).toISOString(),
-  ...settingsBody(settings),
+  ...toSettingsBody(settings),
 });

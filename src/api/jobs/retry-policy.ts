@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { priorityMax, type RulesGiven, usualRules } from '../../machines/jobs/job.ts';
-import { milliseconds, wholeFrom } from './job-fields.ts';
+import { defaultRules, priorityMax, type RuleOverrides } from '../../machines/jobs/job.ts';
+import { integerBetween, milliseconds } from './job-fields.ts';
 
 /* Retry and timeout options, which can be set on a job, a schedule or a queue. */
 
@@ -8,8 +8,8 @@ const attemptsMax = 1000;
 
 const backoff = z
   .strictObject({
-    kind: z.enum(['exponential', 'fixed']).default(usualRules.backoff.kind),
-    ms: milliseconds(0).default(usualRules.backoff.ms),
+    kind: z.enum(['exponential', 'fixed']).default(defaultRules.backoff.kind),
+    ms: milliseconds(0).default(defaultRules.backoff.ms),
     maxMs: milliseconds(1).optional(),
   })
   .refine(({ ms, maxMs = ms }) => maxMs >= ms, {
@@ -17,41 +17,41 @@ const backoff = z
     error: 'which is less than "ms", the initial retry delay',
   });
 
-export const ruleFields = {
-  priority: wholeFrom(0, priorityMax).optional(),
-  maxAttempts: wholeFrom(1, attemptsMax).optional(),
+export const retryPolicyFields = {
+  priority: integerBetween(0, priorityMax).optional(),
+  maxAttempts: integerBetween(1, attemptsMax).optional(),
   backoff: backoff.optional(),
   leaseMs: milliseconds(1).optional(),
   timeoutMs: milliseconds(1).optional(),
 };
-type RulesBody = z.output<z.ZodObject<typeof ruleFields>>;
+type RetryPolicyBody = z.output<z.ZodObject<typeof retryPolicyFields>>;
 
 /** Returns the options that were set. The others fall back to the queue or global defaults. */
-export function rulesOf({
+export function toRetryPolicy({
   maxAttempts,
   backoff,
   leaseMs,
   timeoutMs,
-}: Omit<RulesBody, 'priority'>): RulesGiven | undefined {
+}: Omit<RetryPolicyBody, 'priority'>): RuleOverrides | undefined {
   if ([maxAttempts, backoff, leaseMs, timeoutMs].every(rule => rule === undefined))
     return undefined;
-  return { maxAttempts, backoff: backoff && backoffOf(backoff), leaseMs, timeoutMs };
+  return { maxAttempts, backoff: backoff && resolveBackoff(backoff), leaseMs, timeoutMs };
 }
 
 /** Raises the default `maxMs` if the initial delay exceeds it. */
-const backoffOf = ({ kind, ms, maxMs }: NonNullable<RulesBody['backoff']>) => ({
+const resolveBackoff = ({ kind, ms, maxMs }: NonNullable<RetryPolicyBody['backoff']>) => ({
   kind,
   ms,
-  maxMs: maxMs ?? Math.max(ms, usualRules.backoff.maxMs),
+  maxMs: maxMs ?? Math.max(ms, defaultRules.backoff.maxMs),
 });
 
 /** Builds the response fields. Null means that the queue or global default applies. */
-export const rulesBody = ({
+export const toRetryPolicyBody = ({
   maxAttempts,
   backoff,
   leaseMs,
   timeoutMs,
-}: Partial<RulesGiven> = {}) => ({
+}: Partial<RuleOverrides> = {}) => ({
   max_attempts: maxAttempts ?? null,
   backoff: backoff ? { kind: backoff.kind, ms: backoff.ms, max_ms: backoff.maxMs } : null,
   lease_ms: leaseMs ?? null,

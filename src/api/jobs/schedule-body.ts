@@ -1,35 +1,35 @@
-import { peoplesCalendar } from '../../common/platform/calendar.ts';
-import { idOfNumber } from '../../machines/jobs/job.ts';
-import type { QueryAnswer } from '../../machines/runtime/registry.ts';
-import { slotAfter } from '../../machines/schedules/occurrences.ts';
+import { cronCalendar } from '../../common/platform/calendar.ts';
+import { formatJobId } from '../../machines/jobs/job.ts';
+import type { QueryResult } from '../../machines/runtime/registry.ts';
+import { nextOccurrence } from '../../machines/schedules/occurrences.ts';
 import type { Recurrence } from '../../machines/schedules/schedule.ts';
-import { dateOf, withWritten } from './job-body.ts';
-import { rulesBody } from './retry-policy.ts';
+import { formatDate, stringifyWithRaw } from './job-body.ts';
+import { toRetryPolicyBody } from './retry-policy.ts';
 
-type Scheduled = QueryAnswer<'schedules.list'>['schedules'][number];
+type Schedule = QueryResult<'schedules.list'>['schedules'][number];
 
 /** Serializes a schedule to JSON. The payload keeps its original bytes. */
-export function scheduleText(scheduled: Scheduled): string {
-  const { id, timing, queue, type, group, priority, ttlMs, rules, missed } = scheduled;
-  const nextMs = slotAfter(timing, scheduled.throughMs, peoplesCalendar);
+export function serializeSchedule(schedule: Schedule): string {
+  const { id, timing, queue, type, group, priority, ttlMs, rules, missed } = schedule;
+  const nextMs = nextOccurrence(timing, schedule.throughMs, cronCalendar);
   const body = {
     id,
-    ...timingBody(timing),
-    next_at: nextMs === undefined ? null : dateOf(nextMs),
-    fires: scheduled.fires.toReversed().map(({ slotMs, job }) => ({
-      at: dateOf(slotMs),
-      job: job === undefined ? null : idOfNumber(job),
+    ...toTimingBody(timing),
+    next_at: nextMs === undefined ? null : formatDate(nextMs),
+    fires: schedule.fires.toReversed().map(({ slotMs, job }) => ({
+      at: formatDate(slotMs),
+      job: job === undefined ? null : formatJobId(job),
     })),
-    ...{ missed, overlap: scheduled.overlap, queue, type },
+    ...{ missed, overlap: schedule.overlap, queue, type },
     group: group === '' ? null : group,
     priority: priority ?? null,
     ttl_ms: ttlMs ?? null,
-    ...rulesBody(rules),
+    ...toRetryPolicyBody(rules),
   };
-  return withWritten(body, { payload: scheduled.payload });
+  return stringifyWithRaw(body, { payload: schedule.payload });
 }
 
-const timingBody = (timing: Recurrence) =>
+const toTimingBody = (timing: Recurrence) =>
   timing.type === 'every'
     ? { every_ms: timing.everyMs }
     : { cron: timing.pattern, timezone: timing.timezone };

@@ -1,28 +1,28 @@
 import { z } from 'zod';
-import { isTimezone, peoplesCalendar } from '../../common/platform/calendar.ts';
-import { everyMinMs } from '../../machines/contract/input-rules.ts';
+import { cronCalendar, isTimezone } from '../../common/platform/calendar.ts';
+import { scheduleIntervalMinMs } from '../../machines/contract/input-rules.ts';
 import { nameMaxBytes } from '../../machines/jobs/job.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Recurrence } from '../../machines/schedules/schedule.ts';
-import { writtenMember } from '../core/raw-json.ts';
-import { milliseconds, nameUpTo } from './job-fields.ts';
-import { workFields, workOf } from './new-jobs.ts';
+import { extractRawMember } from '../core/raw-json.ts';
+import { boundedName, milliseconds } from './job-fields.ts';
+import { jobTemplateFields, toJobTemplate } from './new-jobs.ts';
 
 /* Validates a schedule and converts it to a `schedules.put` operation. */
 
-const cronProblem = 'expected a cron pattern with a future occurrence, such as "0 8 * * MON-FRI"';
+const cronError = 'expected a cron pattern with a future occurrence, such as "0 8 * * MON-FRI"';
 
-export const scheduleShape = z
+export const scheduleSchema = z
   .strictObject({
-    cron: z.string({ error: cronProblem }).max(nameMaxBytes, { error: cronProblem }).optional(),
+    cron: z.string({ error: cronError }).max(nameMaxBytes, { error: cronError }).optional(),
     timezone: z
       .string({ error: 'expected a time zone' })
       .refine(isTimezone, { error: 'expected a time zone such as "Europe/Rome"' })
       .optional(),
-    everyMs: milliseconds(everyMinMs).optional(),
+    everyMs: milliseconds(scheduleIntervalMinMs).optional(),
     missed: z.enum(['skip', 'one', 'all']).default('one'),
     overlap: z.enum(['allow', 'skip']).default('allow'),
-    ...workFields,
+    ...jobTemplateFields,
   })
   .refine(({ cron, everyMs }) => (cron === undefined) !== (everyMs === undefined), {
     error: 'expected either "cron" or "everyMs"',
@@ -31,30 +31,30 @@ export const scheduleShape = z
     path: ['timezone'],
     error: 'but a time zone applies only to "cron", not to "everyMs"',
   })
-  .refine(({ cron, timezone }) => cron === undefined || comesAgain(cron, timezone), {
+  .refine(({ cron, timezone }) => cron === undefined || hasNextOccurrence(cron, timezone), {
     path: ['cron'],
-    error: cronProblem,
+    error: cronError,
   });
-type ScheduleBody = z.output<typeof scheduleShape>;
-const usualTimezone = 'UTC';
+type ScheduleBody = z.output<typeof scheduleSchema>;
+const defaultTimezone = 'UTC';
 
-export const scheduleName = nameUpTo(nameMaxBytes);
+export const scheduleName = boundedName(nameMaxBytes);
 
-const comesAgain = (pattern: string, timezone = usualTimezone): boolean =>
-  peoplesCalendar.next(pattern, timezone, Date.now()) !== undefined;
+const hasNextOccurrence = (pattern: string, timezone = defaultTimezone): boolean =>
+  cronCalendar.next(pattern, timezone, Date.now()) !== undefined;
 
 type PutSchedule = Extract<Operation, { readonly op: 'schedules.put' }>;
 
-export const putScheduleOf = (id: string, body: ScheduleBody, text: Uint8Array): PutSchedule => ({
+export const toPutSchedule = (id: string, body: ScheduleBody, text: Uint8Array): PutSchedule => ({
   op: 'schedules.put',
   id,
-  timing: timingOf(body),
-  ...workOf(body, limit => writtenMember(text, 'payload', limit)),
+  timing: toRecurrence(body),
+  ...toJobTemplate(body, limit => extractRawMember(text, 'payload', limit)),
   missed: body.missed,
   overlap: body.overlap,
 });
 
-const timingOf = ({ cron, everyMs, timezone = usualTimezone }: ScheduleBody): Recurrence =>
+const toRecurrence = ({ cron, everyMs, timezone = defaultTimezone }: ScheduleBody): Recurrence =>
   everyMs === undefined
     ? { type: 'cron', pattern: cron ?? '', timezone }
     : { type: 'every', everyMs };

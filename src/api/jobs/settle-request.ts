@@ -1,11 +1,11 @@
 import { z } from 'zod';
-import { type ByteString, utf8BytesOf } from '../../common/codec/byte-string.ts';
+import { type ByteString, encodeUtf8 } from '../../common/codec/byte-string.ts';
 import { progressMaxBytes, resultMaxBytes } from '../../machines/jobs/job.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { anyJson, errorText, jobId, milliseconds, jobToken as token } from './job-fields.ts';
 
 /** The request schema for each action that a worker can take on a claimed job. */
-export const workerWords = {
+export const settleSchemas = {
   complete: z.strictObject({ token, result: anyJson.optional() }),
   fail: z
     .strictObject({
@@ -21,37 +21,37 @@ export const workerWords = {
   release: z.strictObject({ token }),
   heartbeat: z.strictObject({ token, progress: anyJson.optional() }),
 };
-export type WorkerAction = keyof typeof workerWords;
+export type WorkerAction = keyof typeof settleSchemas;
 
 /** One element of a batch request to `POST /v1/jobs/settle`. */
-export const workerWord = z.discriminatedUnion('action', [
-  workerWords.complete.safeExtend({ action: z.literal('complete'), id: jobId }),
-  workerWords.fail.safeExtend({ action: z.literal('fail'), id: jobId }),
-  workerWords.release.safeExtend({ action: z.literal('release'), id: jobId }),
-  workerWords.heartbeat.safeExtend({ action: z.literal('heartbeat'), id: jobId }),
+export const settleRequestSchema = z.discriminatedUnion('action', [
+  settleSchemas.complete.safeExtend({ action: z.literal('complete'), id: jobId }),
+  settleSchemas.fail.safeExtend({ action: z.literal('fail'), id: jobId }),
+  settleSchemas.release.safeExtend({ action: z.literal('release'), id: jobId }),
+  settleSchemas.heartbeat.safeExtend({ action: z.literal('heartbeat'), id: jobId }),
 ]);
-export type Said = z.output<typeof workerWord>;
+export type SettleRequest = z.output<typeof settleRequestSchema>;
 type Settle = Extract<Operation, { readonly op: 'jobs.settle' }>;
 
 /**
  * Converts a request for the `jobs.settle` operation. `readJson` returns the raw JSON of a field
  * and throws if it is too large.
  */
-export function wordOf(
-  said: Said,
-  written: (name: 'result' | 'progress', maxBytes: number) => ByteString | undefined,
+export function toSettleInput(
+  request: SettleRequest,
+  readJson: (name: 'result' | 'progress', maxBytes: number) => ByteString | undefined,
 ): Settle['words'][number] {
-  const { id, token } = said;
-  switch (said.action) {
+  const { id, token } = request;
+  switch (request.action) {
     case 'complete':
-      return { type: 'complete', id, token, result: written('result', resultMaxBytes) };
+      return { type: 'complete', id, token, result: readJson('result', resultMaxBytes) };
     case 'fail': {
-      const { error, retry, delayMs } = said;
-      return { type: 'fail', id, token, error: utf8BytesOf(error), isFinal: !retry, delayMs };
+      const { error, retry, delayMs } = request;
+      return { type: 'fail', id, token, error: encodeUtf8(error), isFinal: !retry, delayMs };
     }
     case 'release':
       return { type: 'release', id, token };
     case 'heartbeat':
-      return { type: 'heartbeat', id, token, progress: written('progress', progressMaxBytes) };
+      return { type: 'heartbeat', id, token, progress: readJson('progress', progressMaxBytes) };
   }
 }

@@ -4,12 +4,12 @@ import { Presets, SingleBar } from 'cli-progress';
 import { openBackup } from '../../client/cluster/backup-stream.ts';
 import { ServerCalls } from '../../client/connection/server-calls.ts';
 import { ServerDirectory } from '../../client/connection/server-directory.ts';
-import { serversOf } from '../../client/create-client.ts';
+import { listSeedServers } from '../../client/create-client.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { mebibyte } from '../../common/types.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
-import { type BackupPart, BrokenBackup } from '../../formats/backup-items.ts';
+import { type BackupItem, CorruptBackupError } from '../../formats/backup-items.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { partPath, writeBackup } from '../../storage/snapshot/backup-file.ts';
 import { commandTimeoutMs } from '../support/with-client.ts';
@@ -20,12 +20,12 @@ export async function backup(file: string, options: { readonly config: string })
   if (existsSync(path)) throw new StartupError(`${path} already exists; choose another file name`);
   const configuration = loadConfiguration(resolve(options.config));
   const { clusterName } = configuration;
-  const directory = new ServerDirectory(clusterName, serversOf(configuration));
+  const directory = new ServerDirectory(clusterName, listSeedServers(configuration));
   const bar = new SingleBar(
     { format: '{bar} {value}/{total} keys and entries, {eta_formatted} left' },
     Presets.shades_classic,
   );
-  leaveNothingWhenStopped(path);
+  cleanUpOnSignal(path);
   try {
     const stream = await openBackup(new ServerCalls(directory), directory, commandTimeoutMs);
     const { position, keys, firstSeq, lastSeq } = stream.header;
@@ -47,7 +47,7 @@ export async function backup(file: string, options: { readonly config: string })
 }
 
 /** Deletes the partial backup file and exits on SIGINT or SIGTERM. */
-function leaveNothingWhenStopped(path: string): void {
+function cleanUpOnSignal(path: string): void {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     process.once(signal, () => {
       rmSync(partPath(path), { force: true });
@@ -58,9 +58,9 @@ function leaveNothingWhenStopped(path: string): void {
 }
 
 async function* withProgress(
-  parts: AsyncIterable<BackupPart>,
+  parts: AsyncIterable<BackupItem>,
   onProgress: (count: number) => void,
-): AsyncGenerator<BackupPart> {
+): AsyncGenerator<BackupItem> {
   for await (const part of parts) {
     onProgress(part.type === 'record' ? part.keys : part.batch.count);
     yield part;
@@ -69,7 +69,7 @@ async function* withProgress(
 
 function asStartupError(error: unknown, path: string): unknown {
   if (error instanceof ClusterError) return new StartupError(error.message);
-  if (error instanceof BrokenBackup) {
+  if (error instanceof CorruptBackupError) {
     return new StartupError(`the backup is incomplete: ${error.message}; no backup was made`);
   }
   const { code } = error as NodeJS.ErrnoException;

@@ -5,7 +5,7 @@ import { countMax } from '../../common/types.ts';
 import type { Config, DirectoryId } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
-import { floorBeyond, raisedState } from '../../machines/runtime/restored-state.ts';
+import { createRestoredState, restoreBaseIndex } from '../../machines/runtime/restored-state.ts';
 import { captureState } from '../../machines/runtime/snapshot-records.ts';
 import { JournalArchive } from '../../storage/archive/journal-archive.ts';
 import { lockDirectory } from '../../storage/fs/directory-lock.ts';
@@ -13,7 +13,7 @@ import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { installState, isPendingInstall } from '../../storage/fs/install-state.ts';
 import { isDatabaseFile, isStateFile } from '../../storage/fs/owned-files.ts';
 import { createDataDirectory, openDataDirectory } from '../../storage/metadata/data-directory.ts';
-import { keepFetched, writeSnapshot } from '../../storage/snapshot/snapshot-file.ts';
+import { installFetched, writeSnapshot } from '../../storage/snapshot/snapshot-file.ts';
 
 /** State of an old cluster, to be written into a data directory of a new cluster. */
 export type DirectoryContent = {
@@ -28,7 +28,7 @@ export type DirectoryContent = {
    * Returns a membership that includes this directory. If omitted, the configured servers bootstrap
    * the cluster when they start.
    */
-  readonly configOf?: (directoryId: DirectoryId) => Config;
+  readonly createConfig?: (directoryId: DirectoryId) => Config;
 };
 
 type Owner = { readonly clusterName: string; readonly nodeId: string };
@@ -37,7 +37,7 @@ type Owner = { readonly clusterName: string; readonly nodeId: string };
  * Atomically creates the data directory of a server in a new cluster. The log starts at an index
  * that the old cluster cannot reach, so no revision, fencing token or session ID is reused.
  */
-export async function makeDirectory(
+export async function restoreDirectory(
   path: string,
   owner: Owner,
   content: DirectoryContent,
@@ -60,12 +60,12 @@ export function assertNoServerState(path: string): void {
   if (!statSync(path).isDirectory()) {
     throw new StartupError(`${path} is not a directory; move it away, or pass another --data-dir`);
   }
-  const found = readdirSync(path).find(
+  const stateFile = readdirSync(path).find(
     name => isStateFile(name) || isDatabaseFile(name) || isPendingInstall(name),
   );
-  if (found === undefined) return;
+  if (stateFile === undefined) return;
   throw new StartupError(
-    `${path} already contains server data (${found}) and may be in use; pass another ` +
+    `${path} already contains server data (${stateFile}) and may be in use; pass another ` +
       `--data-dir, or remove the server's files first`,
   );
 }
@@ -79,16 +79,19 @@ export async function replaceState(
   owner: Owner,
   content: DirectoryContent,
 ): Promise<string | undefined> {
-  const position = { ...content.position, index: floorBeyond(content.position.index) as LogIndex };
+  const position = {
+    ...content.position,
+    index: restoreBaseIndex(content.position.index) as LogIndex,
+  };
   // Servers reject messages with an index above `countMax`, so the new log needs headroom.
-  if (floorBeyond(position.index) > countMax) {
+  if (restoreBaseIndex(position.index) > countMax) {
     throw new StartupError(
       'this data has been restored too many times: log indexes would overflow',
     );
   }
   try {
     return await installState(nodeFileSystem, path, staging =>
-      fill(staging, owner, content, position),
+      writeState(staging, owner, content, position),
     );
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException;
@@ -101,10 +104,10 @@ export async function replaceState(
   }
 }
 
-async function fill(
+async function writeState(
   path: string,
   owner: Owner,
-  { state, batches, origin, configOf }: DirectoryContent,
+  { state, batches, origin, createConfig }: DirectoryContent,
   position: Position,
 ): Promise<void> {
   const opened = await openDataDirectory(path, owner, nodeFileSystem);
@@ -112,14 +115,14 @@ async function fill(
     const archive = await JournalArchive.open(nodeFileSystem, path, opened.metadata);
     await archive.add(batches(), position.index);
     const { clusterName } = owner;
-    const config = configOf?.(opened.metadata.directoryId);
-    const raised = raisedState(state, position.index);
-    const commandLevel = raised.level;
+    const config = createConfig?.(opened.metadata.directoryId);
+    const restoredState = createRestoredState(state, position.index);
+    const commandLevel = restoredState.level;
     const header = { clusterName, clusterId: config?.clusterId, position, origin, commandLevel };
-    const records = captureState(raised);
+    const records = captureState(restoredState);
     const saved = await writeSnapshot(nodeFileSystem, path, header, records);
     // Install it like a snapshot from a peer, so that the log starts after it.
-    if (saved !== undefined) await keepFetched(nodeFileSystem, path, saved.path, position);
+    if (saved !== undefined) await installFetched(nodeFileSystem, path, saved.path, position);
     opened.metadata.persistVote(position.term, undefined);
     if (config !== undefined) opened.metadata.persistConfig(config);
   } finally {

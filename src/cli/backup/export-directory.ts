@@ -3,17 +3,17 @@ import { createWriteStream, existsSync, renameSync, rmSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { type ByteString, bytesOf } from '../../common/codec/byte-string.ts';
+import { type ByteString, toBuffer } from '../../common/codec/byte-string.ts';
 import { readStoredBatch } from '../../common/codec/stored-json.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { firstOfPeople } from '../../machines/kv/reserved.ts';
+import { firstUserKey } from '../../machines/kv/reserved.ts';
 import { type KeysState, keysSlot } from '../../machines/kv/state.ts';
 import { lockDirectoryForReading } from '../../storage/fs/directory-lock.ts';
 import {
-  demandDataDirectory,
-  objectsOf,
-  type Survey,
-  surveyDirectory,
+  assertDataDirectory,
+  type Inspection,
+  inspectDirectory,
+  scanJournal,
 } from './inspect-directory.ts';
 
 /**
@@ -22,7 +22,7 @@ import {
  */
 export async function exportDirectory(directory: string, file: string): Promise<void> {
   const [path, target] = [resolve(directory), resolve(file)];
-  demandDataDirectory(path);
+  assertDataDirectory(path);
   if (existsSync(target))
     throw new StartupError(`${target} already exists; choose another file name`);
   const lock = lockDirectoryForReading(path);
@@ -30,30 +30,34 @@ export async function exportDirectory(directory: string, file: string): Promise<
 }
 
 async function writeExport(path: string, target: string): Promise<void> {
-  const survey = await surveyDirectory(path);
-  const missing = [...survey.problems];
-  const part = `${target}.${randomUUID()}.part`;
+  const inspection = await inspectDirectory(path);
+  const missing = [...inspection.problems];
+  const tempPath = `${target}.${randomUUID()}.part`;
   const counts = { keys: 0, objects: 0 };
   try {
-    const lines = Readable.from(linesOf(survey, missing, counts));
-    await pipeline(lines, createWriteStream(part, { mode: 0o600 }));
-    renameSync(part, target);
+    const lines = Readable.from(generateLines(inspection, missing, counts));
+    await pipeline(lines, createWriteStream(tempPath, { mode: 0o600 }));
+    renameSync(tempPath, target);
   } catch (error) {
-    rmSync(part, { force: true });
+    rmSync(tempPath, { force: true });
     throw error;
   }
   const text = `${counts.keys} keys and ${counts.objects} journal entries`;
-  process.stdout.write(`${target}: ${text}, as of log entry ${survey.position.index}\n`);
+  process.stdout.write(`${target}: ${text}, as of log entry ${inspection.position.index}\n`);
   if (missing.length === 0) return;
-  const list = missing.map(one => `\n  - ${one}`).join('');
+  const list = missing.map(problem => `\n  - ${problem}`).join('');
   throw new StartupError(`the data directory is corrupt, so the export is incomplete:${list}`);
 }
 
 type Counts = { keys: number; objects: number };
 
-async function* linesOf(survey: Survey, missing: string[], counts: Counts): AsyncGenerator<string> {
-  const { metadata, position } = survey;
-  yield line({
+async function* generateLines(
+  inspection: Inspection,
+  missing: string[],
+  counts: Counts,
+): AsyncGenerator<string> {
+  const { metadata, position } = inspection;
+  yield toJsonLine({
     type: 'export',
     cluster: metadata?.clusterName ?? null,
     cluster_id: metadata?.config?.clusterId ?? null,
@@ -61,14 +65,14 @@ async function* linesOf(survey: Survey, missing: string[], counts: Counts): Asyn
     term: position.term,
     index: position.index,
   });
-  const { keys } = survey.sources.state.states[keysSlot.name] as KeysState;
-  for (const [key, record] of keys.entries(firstOfPeople)) {
+  const { keys } = inspection.sources.state.states[keysSlot.name] as KeysState;
+  for (const [key, record] of keys.entries(firstUserKey)) {
     counts.keys += 1;
     const { value, type, version, createRevision, modRevision } = record;
-    yield line({
+    yield toJsonLine({
       type: 'key',
-      ...textOf('key', key as ByteString),
-      ...textOf('value', value),
+      ...encodeField('key', key as ByteString),
+      ...encodeField('value', value),
       content_type: type,
       version,
       create_revision: createRevision,
@@ -76,31 +80,31 @@ async function* linesOf(survey: Survey, missing: string[], counts: Counts): Asyn
       has_lease: record.lease !== 0,
     });
   }
-  for await (const found of objectsOf(survey)) {
-    if (found.type === 'gap') {
-      missing.push(`journal entries ${found.from} to ${found.to} are missing: ${found.why}`);
-      yield line({ type: 'missing', from: found.from, to: found.to });
+  for await (const chunk of scanJournal(inspection)) {
+    if (chunk.type === 'gap') {
+      missing.push(`journal entries ${chunk.from} to ${chunk.to} are missing: ${chunk.reason}`);
+      yield toJsonLine({ type: 'missing', from: chunk.from, to: chunk.to });
       continue;
     }
-    const { firstSeq, term, data } = found.batch;
-    for (const [place, object] of readStoredBatch(data).entries()) {
+    const { firstSeq, term, data } = chunk.batch;
+    for (const [offset, object] of readStoredBatch(data).entries()) {
       counts.objects += 1;
       // Copy the JSON unparsed, to preserve numbers that do not fit in a double. Line breaks in
       // valid JSON are whitespace, and would split the record.
       const text = Buffer.from(object)
         .toString()
         .replace(/[\r\n]/g, ' ');
-      yield `{"type":"object","seq":${firstSeq + place},"term":${term},"data":${text}}\n`;
+      yield `{"type":"object","seq":${firstSeq + offset},"term":${term},"data":${text}}\n`;
     }
   }
-  yield line({ type: 'end', ...counts, missing });
+  yield toJsonLine({ type: 'end', ...counts, missing });
 }
 
-const line = (value: object): string => `${JSON.stringify(value)}\n`;
+const toJsonLine = (value: object): string => `${JSON.stringify(value)}\n`;
 
 /** Returns the value under `name`, or in Base64 under `<name>_base64` if it is not UTF-8. */
-function textOf(name: string, value: ByteString): object {
-  const bytes = bytesOf(value);
+function encodeField(name: string, value: ByteString): object {
+  const bytes = toBuffer(value);
   const text = bytes.toString('utf8');
   const isText = Buffer.from(text, 'utf8').equals(bytes);
   return isText ? { [name]: text } : { [`${name}_base64`]: bytes.toString('base64') };

@@ -5,30 +5,30 @@ import type { LogIndex, Position, Term } from '../../common/types.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import {
-  batchesFrom,
-  firstKeptSeq,
+  firstRetainedSeq,
+  getJournal,
   type JournalSources,
-  journalOf,
-  UnreadableObjects,
+  readBatches,
+  UnreadableJournalError,
 } from '../../host/core/journal-reader.ts';
-import { findOldPlaces } from '../../host/core/upgrading.ts';
+import { indexLegacyJournal } from '../../host/core/upgrading.ts';
 import { applyEntry, UnreadableEntry, upgrade } from '../../machines/runtime/replicated-state.ts';
-import { processTimers } from '../../server/lifecycle/environment.ts';
+import { systemTimers } from '../../server/lifecycle/environment.ts';
 import { type LoadedState, loadState } from '../../server/snapshot/load-state.ts';
 import { JournalArchive } from '../../storage/archive/journal-archive.ts';
 import { type LogFile, nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { isPendingInstall } from '../../storage/fs/install-state.ts';
 import { isStateFile } from '../../storage/fs/owned-files.ts';
 import { readOnly } from '../../storage/fs/read-only.ts';
-import { logBase } from '../../storage/log/log-base.ts';
+import { findLogBase } from '../../storage/log/log-base.ts';
 import type { LogTail } from '../../storage/log/log-tail.ts';
 import { type LogFiles, readLogFiles } from '../../storage/log/read-log-files.ts';
-import { directoryIdIn, firstIndexOf } from '../../storage/log/segment.ts';
+import { parseSegmentName, readDirectoryId } from '../../storage/log/segment.ts';
 import { DurableJsonAdapter } from '../../storage/metadata/metadata.ts';
 import type { MetadataDocument } from '../../storage/metadata/metadata-document.ts';
 
 /** The readable contents of a data directory, and the problems found while reading it. */
-export type Survey = {
+export type Inspection = {
   /** Undefined if metadata.json is missing or corrupt. */
   readonly metadata: MetadataDocument | undefined;
   readonly snapshot: Position;
@@ -43,26 +43,26 @@ export type Survey = {
 };
 
 /** A batch of journal entries, or a range of unreadable entries with the reason. */
-export type ReadableObjects =
+export type JournalChunk =
   | { readonly type: 'batch'; readonly batch: ArchivedBatch }
-  | { readonly type: 'gap'; readonly from: number; readonly to: number; readonly why: string };
+  | { readonly type: 'gap'; readonly from: number; readonly to: number; readonly reason: string };
 
 const fileSystem = readOnly(nodeFileSystem);
 
 /** Throws a StartupError unless `path` is a directory that contains server data. */
-export function demandDataDirectory(path: string): void {
+export function assertDataDirectory(path: string): void {
   const stat = statSync(path, { throwIfNoEntry: false });
   if (stat === undefined) throw new StartupError(`directory ${path} does not exist`);
   if (!stat.isDirectory()) {
     throw new StartupError(`${path} is not a directory; pass the data directory of a server`);
   }
-  const isOurs = (name: string): boolean => isStateFile(name) || isPendingInstall(name);
-  if (fileSystem.list(path).some(isOurs)) return;
+  const isServerFile = (name: string): boolean => isStateFile(name) || isPendingInstall(name);
+  if (fileSystem.list(path).some(isServerFile)) return;
   throw new StartupError(`${path} contains no server data; pass a data directory such as data/n0`);
 }
 
 /** Reads the data directory of a stopped server without modifying it. Loads the entire log. */
-export async function surveyDirectory(directory: string): Promise<Survey> {
+export async function inspectDirectory(directory: string): Promise<Inspection> {
   if (fileSystem.list(directory).some(isPendingInstall)) {
     throw new StartupError(
       `a restore or recovery of ${directory} was interrupted; start the server, or run ` +
@@ -85,8 +85,8 @@ export async function surveyDirectory(directory: string): Promise<Survey> {
     firstIndex: (tail?.firstIndex ?? state.appliedIndex + 1) as LogIndex,
     read: (range: Parameters<LogTail['read']>[0]) => Promise.resolve(tail?.read(range) ?? []),
   };
-  const sources = { state, log, archive, timers: processTimers };
-  await findOldPlaces(sources);
+  const sources = { state, log, archive, timers: systemTimers };
+  await indexLegacyJournal(sources);
   const last = applyAll(loaded, entries, problems);
   // Callers expect the current state format, even if an older release wrote the directory.
   upgrade(state);
@@ -120,7 +120,7 @@ async function readLog(
   snapshot: LoadedState,
   problems: string[],
 ): Promise<LogTail | undefined> {
-  const directoryId = metadata?.directoryId ?? (await idOfLog(directory));
+  const directoryId = metadata?.directoryId ?? (await readLogDirectoryId(directory));
   const options = {
     directory,
     directoryId,
@@ -129,9 +129,9 @@ async function readLog(
     snapshot,
   };
   const files = await readAndClose(options, metadata);
-  const { tail, runs, segments, damage } = files;
-  if (damage !== undefined) {
-    problems.push(`${damage.path}: ${damage.why}; later log entries are ignored`);
+  const { tail, runs, segments, corruption } = files;
+  if (corruption !== undefined) {
+    problems.push(`${corruption.path}: ${corruption.why}; later log entries are ignored`);
   }
   if (metadata?.isRecovering === true) {
     problems.push('the server had lost part of its log and had not finished recovering it');
@@ -141,7 +141,7 @@ async function readLog(
   }
   const firstIndex = segments[0]?.firstIndex as LogIndex | undefined;
   const lastIndex = tail.lastIndex as LogIndex;
-  return logBase({ runs, firstIndex, lastIndex }, snapshot).isAnew ? undefined : tail;
+  return findLogBase({ runs, firstIndex, lastIndex }, snapshot).needsReset ? undefined : tail;
 }
 
 async function readAndClose(
@@ -157,11 +157,13 @@ async function readAndClose(
 }
 
 /** Reads the directory ID from a log segment, for use when metadata.json is unreadable. */
-async function idOfLog(directory: string): Promise<string> {
-  const name = fileSystem.list(directory).find(one => firstIndexOf(one) !== undefined);
+async function readLogDirectoryId(directory: string): Promise<string> {
+  const name = fileSystem
+    .list(directory)
+    .find(fileName => parseSegmentName(fileName) !== undefined);
   if (name === undefined) return '';
   const file = await fileSystem.openToRead(join(directory, name));
-  return directoryIdIn(file).finally(() => file.close());
+  return readDirectoryId(file).finally(() => file.close());
 }
 
 /** Applies the entries after the snapshot and returns the position of the last usable entry. */
@@ -190,39 +192,39 @@ function applyAll(
 }
 
 /** Returns the highest journal sequence number in the directory. */
-export const lastSeqOf = ({ sources, archive }: Survey): number =>
-  Math.max(journalOf(sources.state).lastSeq, archive.lastSeq);
+export const getLastSeq = ({ sources, archive }: Inspection): number =>
+  Math.max(getJournal(sources.state).lastSeq, archive.lastSeq);
 
 /** Yields all journal batches in order, with a gap in place of each unreadable range. */
-export async function* objectsOf(survey: Survey): AsyncGenerator<ReadableObjects> {
-  const { sources, archive } = survey;
-  const lastSeq = lastSeqOf(survey);
-  const beginnings = [
+export async function* scanJournal(inspection: Inspection): AsyncGenerator<JournalChunk> {
+  const { sources, archive } = inspection;
+  const lastSeq = getLastSeq(inspection);
+  const resumePoints = [
     ...archive.files.map(({ firstSeq }) => firstSeq),
-    ...Array.from(journalOf(sources.state).places.capture(), ({ first }) => first),
+    ...Array.from(getJournal(sources.state).places.capture(), ({ first }) => first),
     archive.lastSeq + 1,
     lastSeq + 1,
   ].sort((a, b) => a - b);
-  let next = firstKeptSeq(sources);
+  let next = firstRetainedSeq(sources);
   while (next <= lastSeq) {
     try {
-      for await (const batch of batchesFrom(sources, next, lastSeq)) {
+      for await (const batch of readBatches(sources, next, lastSeq)) {
         yield { type: 'batch', batch };
         next = batch.firstSeq + batch.count;
       }
     } catch (error) {
-      if (!(error instanceof UnreadableObjects)) throw error;
-      const resumed = beginnings.find(seq => seq > next) ?? lastSeq + 1;
-      yield { type: 'gap', from: next, to: resumed - 1, why: error.message };
+      if (!(error instanceof UnreadableJournalError)) throw error;
+      const resumed = resumePoints.find(seq => seq > next) ?? lastSeq + 1;
+      yield { type: 'gap', from: next, to: resumed - 1, reason: error.message };
       next = resumed;
     }
   }
 }
 
 /** Returns the highest term recorded in the directory. */
-export const termOf = ({ metadata, position }: Survey): Term =>
+export const getHighestTerm = ({ metadata, position }: Inspection): Term =>
   Math.max(metadata?.term ?? 0, position.term) as Term;
 
 /** Returns the member IDs of the last membership stored in the directory. */
-export const membersOf = ({ metadata }: Survey): readonly string[] =>
+export const getMemberIds = ({ metadata }: Inspection): readonly string[] =>
   metadata?.config?.members.map(({ id }) => id) ?? [];

@@ -1,10 +1,10 @@
 import { randomUUID } from 'node:crypto';
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
 import { joinJsonArray, readStoredBatch, wrapMalformed } from '../../common/codec/stored-json.ts';
-import { servedType } from '../../gateway/http/request/content-type.ts';
+import { toSafeContentType } from '../../gateway/http/request/content-type.ts';
 import { type RestoredCommand, UnreadableLine } from '../../machines/runtime/parse-command-text.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
-import { only, type Transaction } from '../../machines/runtime/transaction.ts';
+import { singleOperation, type Transaction } from '../../machines/runtime/transaction.ts';
 import { validateBatch, validateTransaction } from '../../server/validation/transaction.ts';
 
 /**
@@ -23,11 +23,11 @@ export function prepareReplay(command: RestoredCommand): Transaction {
 function createAppend(data: Uint8Array): Transaction {
   const count = splitJsonArray(data).length;
   if (count === 0) throw new UnreadableLine('PUT_ALL is not followed by a JSON array of objects');
-  return only({ op: 'journal.append', batchId: randomUUID(), count, data });
+  return singleOperation({ op: 'journal.append', batchId: randomUUID(), count, data });
 }
 
 function repair(operation: Operation): Operation {
-  if (operation.op === 'keys.put') return { ...operation, type: servedType(operation.type) };
+  if (operation.op === 'keys.put') return { ...operation, type: toSafeContentType(operation.type) };
   if (operation.op !== 'journal.append') return operation;
   if (validateBatch(operation.data, operation.count) === undefined) return operation;
   const objects = readStoredBatch(operation.data).map(element =>

@@ -1,26 +1,26 @@
 import { randomUUID } from 'node:crypto';
 import { basename, resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
-import { addressText } from '../../common/addresses.ts';
+import { encodeAddress } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { ClusterId, NodeId, Term } from '../../common/types.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import type { Config } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
-import { figureIn, figuresOf } from '../../machines/runtime/metrics.ts';
+import { collectMachineMetrics, findMetric } from '../../machines/runtime/metrics.ts';
 import { lockDirectory, lockDirectoryForReading } from '../../storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { finishInstall, isPendingInstall } from '../../storage/fs/install-state.ts';
 import { createDataDirectory } from '../../storage/metadata/data-directory.ts';
 import { type DirectoryContent, replaceState } from './create-data-directory.ts';
 import {
-  demandDataDirectory,
-  lastSeqOf,
-  membersOf,
-  objectsOf,
-  type Survey,
-  surveyDirectory,
-  termOf,
+  assertDataDirectory,
+  getHighestTerm,
+  getLastSeq,
+  getMemberIds,
+  type Inspection,
+  inspectDirectory,
+  scanJournal,
 } from './inspect-directory.ts';
 
 type Options = { readonly config: string; readonly dryRun?: boolean; readonly yes?: boolean };
@@ -31,7 +31,7 @@ type Options = { readonly config: string; readonly dryRun?: boolean; readonly ye
  */
 export async function recover(directory: string, options: Options): Promise<void> {
   const path = resolve(directory);
-  demandDataDirectory(path);
+  assertDataDirectory(path);
   const isDryRun = options.dryRun === true;
   if (!isDryRun) createDataDirectory(path, nodeFileSystem);
   const lock = isDryRun ? lockDirectoryForReading(path) : lockDirectory(path);
@@ -46,23 +46,23 @@ export async function recover(directory: string, options: Options): Promise<void
 }
 
 async function recoverLocked(path: string, options: Options): Promise<void> {
-  const survey = await surveyDirectory(path);
-  const nodeId = survey.metadata?.nodeId ?? basename(path);
-  print(await describe(survey, nodeId, path));
-  await demandContent(survey, path);
+  const inspection = await inspectDirectory(path);
+  const nodeId = inspection.metadata?.nodeId ?? basename(path);
+  print(await formatReport(inspection, nodeId, path));
+  await assertRecoverable(inspection, path);
   if (options.dryRun === true) {
     print('this was a dry run: nothing was changed');
     return;
   }
   const configuration = loadConfiguration(resolve(options.config));
   const { clusterName } = configuration;
-  const address = addressIn(configuration, nodeId);
-  await demandConsent(options.yes === true, path);
+  const address = requireAddress(configuration, nodeId);
+  await requireConfirmation(options.yes === true, path);
   const clusterId = randomUUID() as string as ClusterId;
-  const content = contentOf(survey, { clusterId, nodeId, address });
-  const kept = await replaceState(path, { clusterName, nodeId }, content);
+  const content = buildContent(inspection, { clusterId, nodeId, address });
+  const previousStatePath = await replaceState(path, { clusterName, nodeId }, content);
   print(`${path} is now the only server of a new cluster (${clusterId})`);
-  print(`the previous state was moved to ${kept}`);
+  print(`the previous state was moved to ${previousStatePath}`);
 }
 
 function print(text: string): void {
@@ -70,29 +70,29 @@ function print(text: string): void {
 }
 
 /** Formats a report of the directory's contents and the risks of recovering from it. */
-async function describe(survey: Survey, nodeId: string, path: string): Promise<string> {
-  const { metadata, snapshot, log, position, sources, problems } = survey;
-  const figures = figuresOf(sources.state);
-  const [keys, locks] = ['keys', 'locks'].map(name => figureIn(figures, 'keys', name));
-  const others = membersOf(survey).filter(id => id !== nodeId);
+async function formatReport(inspection: Inspection, nodeId: string, path: string): Promise<string> {
+  const { metadata, snapshot, log, position, sources, problems } = inspection;
+  const metrics = collectMachineMetrics(sources.state);
+  const [keys, locks] = ['keys', 'locks'].map(name => findMetric(metrics, 'keys', name));
+  const others = getMemberIds(inspection).filter(id => id !== nodeId);
   const name = metadata?.clusterName ?? 'unknown';
   const id = metadata?.config?.clusterId ?? 'no cluster ID';
   const entries = log === undefined ? 'none' : `${log.firstIndex} to ${log.lastIndex}`;
-  const certainIndex = Math.max(snapshot.index, metadata?.committed?.index ?? 0);
-  const certain = certainIndex === 0 ? 'nothing' : `entries up to ${certainIndex}`;
+  const commitIndex = Math.max(snapshot.index, metadata?.committed?.index ?? 0);
+  const committedRange = commitIndex === 0 ? 'nothing' : `entries up to ${commitIndex}`;
   const tail =
-    position.index > certainIndex
-      ? `entries ${certainIndex + 1} to ${position.index} will be treated as committed ` +
+    position.index > commitIndex
+      ? `entries ${commitIndex + 1} to ${position.index} will be treated as committed ` +
         'although the newest may not have been, so writes with an unknown outcome may take ' +
         'effect'
       : 'no uncommitted entries will be applied';
   return [
-    `${path}: server ${nodeId} of the cluster "${name}" (${id}), term ${termOf(survey)}`,
-    `  known to be committed  ${certain} (by snapshot and metadata.json)`,
+    `${path}: server ${nodeId} of the cluster "${name}" (${id}), term ${getHighestTerm(inspection)}`,
+    `  known to be committed  ${committedRange} (by snapshot and metadata.json)`,
     `  log                    entries ${entries}`,
     `  last entry             ${position.index} of term ${position.term}`,
     `  keys, locks            ${keys}, ${locks}`,
-    `  journal entries        ${await objectsText(survey)}`,
+    `  journal entries        ${await describeJournal(inspection)}`,
     `  other members          ${others.join(', ') || 'unknown'}`,
     'consequences of creating a new cluster from this directory:',
     `  - any writes that the other servers committed after entry ${position.index} are lost; ` +
@@ -103,18 +103,18 @@ async function describe(survey: Survey, nodeId: string, path: string): Promise<s
   ].join('\n');
 }
 
-async function objectsText(survey: Survey): Promise<string> {
+async function describeJournal(inspection: Inspection): Promise<string> {
   let count = 0;
   const gaps: string[] = [];
-  for await (const found of objectsOf(survey)) {
-    if (found.type === 'batch') count += found.batch.count;
-    else gaps.push(`; ${found.from} to ${found.to} are missing (${found.why})`);
+  for await (const chunk of scanJournal(inspection)) {
+    if (chunk.type === 'batch') count += chunk.batch.count;
+    else gaps.push(`; ${chunk.from} to ${chunk.to} are missing (${chunk.reason})`);
   }
-  return `${count}, up to ${lastSeqOf(survey)}${gaps.join('')}`;
+  return `${count}, up to ${getLastSeq(inspection)}${gaps.join('')}`;
 }
 
-async function demandContent(survey: Survey, path: string): Promise<void> {
-  const { position, metadata } = survey;
+async function assertRecoverable(inspection: Inspection, path: string): Promise<void> {
+  const { position, metadata } = inspection;
   if (metadata?.isDeparted === true) {
     throw new StartupError(
       `cannot recover from ${path}: its server was removed from the cluster; use the ` +
@@ -124,26 +124,26 @@ async function demandContent(survey: Survey, path: string): Promise<void> {
   if (position.index === 0) {
     throw new StartupError(`cannot recover from ${path}: it has no usable snapshot or log entries`);
   }
-  for await (const found of objectsOf(survey)) {
-    if (found.type === 'batch') continue;
+  for await (const chunk of scanJournal(inspection)) {
+    if (chunk.type === 'batch') continue;
     throw new StartupError(
-      `journal entries ${found.from} to ${found.to} cannot be read in ${path}, and the ` +
+      `journal entries ${chunk.from} to ${chunk.to} cannot be read in ${path}, and the ` +
         'journal must have no gaps; use another directory, or save the readable data with ' +
         '"gossip-raft export"',
     );
   }
 }
 
-function addressIn({ nodes, path }: LoadedConfiguration, nodeId: string): string {
+function requireAddress({ nodes, path }: LoadedConfiguration, nodeId: string): string {
   const node = nodes[nodeId];
-  if (node !== undefined) return addressText(node);
+  if (node !== undefined) return encodeAddress(node);
   throw new StartupError(
     `${path} does not list ${nodeId}; pass a file with its address using --config`,
   );
 }
 
-async function demandConsent(isGiven: boolean, path: string): Promise<void> {
-  if (isGiven) return;
+async function requireConfirmation(isConfirmed: boolean, path: string): Promise<void> {
+  if (isConfirmed) return;
   if (process.stdin.isTTY !== true) {
     throw new StartupError(
       'cannot ask for confirmation: stdin is not a terminal. Nothing was changed. Pass --yes ' +
@@ -159,20 +159,20 @@ async function demandConsent(isGiven: boolean, path: string): Promise<void> {
     throw new StartupError('recovery cancelled; nothing was changed');
 }
 
-function contentOf(
-  survey: Survey,
-  founder: { readonly clusterId: ClusterId; readonly nodeId: string; readonly address: string },
+function buildContent(
+  inspection: Inspection,
+  firstMember: { readonly clusterId: ClusterId; readonly nodeId: string; readonly address: string },
 ): DirectoryContent {
   // Exceed every term recorded here. Higher terms elsewhere in the old cluster are harmless,
   // because its messages carry a different cluster ID.
-  const term = (termOf(survey) + 1) as Term;
-  const { clusterId, nodeId, address } = founder;
+  const term = (getHighestTerm(inspection) + 1) as Term;
+  const { clusterId, nodeId, address } = firstMember;
   return {
-    position: { term, index: survey.position.index },
-    state: survey.sources.state,
+    position: { term, index: inspection.position.index },
+    state: inspection.sources.state,
     origin: clusterId,
-    batches: () => batchesOf(survey),
-    configOf: (directoryId): Config => ({
+    batches: () => readBatches(inspection),
+    createConfig: (directoryId): Config => ({
       clusterId,
       id: { term, version: 1 },
       members: [
@@ -189,6 +189,6 @@ function contentOf(
   };
 }
 
-async function* batchesOf(survey: Survey): AsyncGenerator<ArchivedBatch> {
-  for await (const found of objectsOf(survey)) if (found.type === 'batch') yield found.batch;
+async function* readBatches(inspection: Inspection): AsyncGenerator<ArchivedBatch> {
+  for await (const chunk of scanJournal(inspection)) if (chunk.type === 'batch') yield chunk.batch;
 }

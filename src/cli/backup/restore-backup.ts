@@ -4,18 +4,22 @@ import { Presets, SingleBar } from 'cli-progress';
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
-import { BackupCount } from '../../formats/backup-items.ts';
+import { BackupCounter } from '../../formats/backup-items.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
-import { figureIn, figuresOf } from '../../machines/runtime/metrics.ts';
+import { collectMachineMetrics, findMetric } from '../../machines/runtime/metrics.ts';
 import { StateBuilder } from '../../machines/runtime/snapshot-records.ts';
-import { demandLevel } from '../../server/snapshot/load-state.ts';
+import { requireSupportedLevel } from '../../server/snapshot/load-state.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
-import { DamagedFile } from '../../storage/fs/frames.ts';
-import { type BackupHeader, backupHeader, readBackup } from '../../storage/snapshot/backup-file.ts';
+import { CorruptFileError } from '../../storage/fs/frames.ts';
+import {
+  type BackupHeader,
+  readBackup,
+  readBackupHeader,
+} from '../../storage/snapshot/backup-file.ts';
 import {
   assertNoServerState,
   type DirectoryContent,
-  makeDirectory,
+  restoreDirectory,
 } from './create-data-directory.ts';
 
 type Options = {
@@ -34,7 +38,7 @@ export async function restoreBackup(file: string, options: Options): Promise<voi
   if (!existsSync(path)) throw new StartupError(`backup file ${path} does not exist`);
   const configuration = loadConfiguration(resolve(options.config));
   const root = options.dataDir === undefined ? configuration.dataRoot : resolve(options.dataDir);
-  const names = namesIn(configuration, options.server ?? []);
+  const names = selectServers(configuration, options.server ?? []);
   const directories = names.map(name => join(root, name));
   directories.forEach(assertNoServerState);
   const bar = new SingleBar(
@@ -45,12 +49,12 @@ export async function restoreBackup(file: string, options: Options): Promise<voi
   const total = statSync(path).size;
   bar.start(total * (1 + names.length), 0, { name: file });
   try {
-    const { header, content } = await readAll(path);
-    demandContent(header, content, path);
+    const { header, content } = await loadBackup(path);
+    assertRestorable(header, content, path);
     bar.increment(total);
-    for (const [place, directory] of directories.entries()) {
-      const owner = { clusterName: configuration.clusterName, nodeId: names[place] ?? '' };
-      await makeDirectory(directory, owner, content);
+    for (const [index, directory] of directories.entries()) {
+      const owner = { clusterName: configuration.clusterName, nodeId: names[index] ?? '' };
+      await restoreDirectory(directory, owner, content);
       bar.increment(total);
     }
     bar.stop();
@@ -62,23 +66,26 @@ export async function restoreBackup(file: string, options: Options): Promise<voi
   }
 }
 
-function namesIn({ nodes, path }: LoadedConfiguration, wanted: readonly string[]): string[] {
+function selectServers(
+  { nodes, path }: LoadedConfiguration,
+  requested: readonly string[],
+): string[] {
   const known = Object.keys(nodes);
-  const unknown = wanted.find(name => !known.includes(name));
+  const unknown = requested.find(name => !known.includes(name));
   if (unknown !== undefined) {
     throw new StartupError(`there is no server "${unknown}" in ${path}; it lists ${known.join()}`);
   }
-  return wanted.length === 0 ? known : [...wanted];
+  return requested.length === 0 ? known : [...requested];
 }
 
-type Whole = { readonly header: BackupHeader; readonly content: DirectoryContent };
+type LoadedBackup = { readonly header: BackupHeader; readonly content: DirectoryContent };
 
 /** Verifies the entire backup file and loads its state. */
-async function readAll(path: string): Promise<Whole> {
+async function loadBackup(path: string): Promise<LoadedBackup> {
   const builder = new StateBuilder();
   try {
-    const header = await backupHeader(nodeFileSystem, path);
-    const count = new BackupCount();
+    const header = await readBackupHeader(nodeFileSystem, path);
+    const count = new BackupCounter();
     for await (const part of readBackup(nodeFileSystem, path)) {
       count.add(part);
       if (part.type === 'record') builder.add(part.bytes);
@@ -86,22 +93,22 @@ async function readAll(path: string): Promise<Whole> {
     const { position } = header;
     const checksum = count.totals.checksum.toString(16);
     const origin = `${header.clusterId ?? header.clusterName}-${position.index}-${checksum}`;
-    demandLevel(path, builder.level);
+    requireSupportedLevel(path, builder.level);
     const state = builder.finish();
-    return { header, content: { position, state, origin, batches: () => batchesOf(path) } };
+    return { header, content: { position, state, origin, batches: () => readBatches(path) } };
   } catch (error) {
     if (error instanceof MalformedBytes) {
-      demandLevel(path, builder.level);
+      requireSupportedLevel(path, builder.level);
       const reason = `${path} is corrupt or was written by a newer version (${error.message})`;
       throw new StartupError(`${reason}; nothing was changed`);
     }
-    if (!(error instanceof DamagedFile)) throw error;
+    if (!(error instanceof CorruptFileError)) throw error;
     throw new StartupError(`${error.message}; nothing was changed`);
   }
 }
 
 /** The [machine, metric] pairs that count user data. */
-const contents = [
+const userDataMetrics = [
   ['keys', 'keys'],
   ['leases', 'leases'],
   ['jobs', 'jobs'],
@@ -113,7 +120,7 @@ const contents = [
  * Rejects an empty or inconsistent backup. A file from another version can pass its checksums and
  * still contain no state that this version can read.
  */
-function demandContent(
+function assertRestorable(
   { position, firstSeq, lastSeq }: BackupHeader,
   { state }: DirectoryContent,
   path: string,
@@ -121,8 +128,10 @@ function demandContent(
   if (state.appliedIndex !== position.index) {
     throw new StartupError(`the state in ${path} does not match its header; nothing was changed`);
   }
-  const figures = figuresOf(state);
-  const isEmpty = contents.every(([machine, name]) => figureIn(figures, machine, name) === 0);
+  const metrics = collectMachineMetrics(state);
+  const isEmpty = userDataMetrics.every(
+    ([machine, name]) => findMetric(metrics, machine, name) === 0,
+  );
   if (isEmpty && lastSeq < firstSeq) {
     throw new StartupError(
       `${path} contains no keys, jobs or journal entries: there is nothing to restore; ` +
@@ -131,7 +140,7 @@ function demandContent(
   }
 }
 
-async function* batchesOf(path: string): AsyncGenerator<ArchivedBatch> {
+async function* readBatches(path: string): AsyncGenerator<ArchivedBatch> {
   for await (const part of readBackup(nodeFileSystem, path)) {
     if (part.type === 'batch') yield part.batch;
   }

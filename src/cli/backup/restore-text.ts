@@ -4,9 +4,9 @@ import { Presets, SingleBar } from 'cli-progress';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
-import { restoredCommand, UnreadableLine } from '../../machines/runtime/parse-command-text.ts';
+import { parseCommandLine, UnreadableLine } from '../../machines/runtime/parse-command-text.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
-import { snapshotWord } from '../../server/mirrors/text-mirror.ts';
+import { snapshotMarker } from '../../server/mirrors/text-mirror.ts';
 import { decodeUtf8 } from '../support/read-text.ts';
 import { withClient } from '../support/with-client.ts';
 import { prepareReplay } from './prepare-replay.ts';
@@ -34,7 +34,7 @@ export async function restoreText(path: string, options: { config: string }): Pr
     bar.start(commands.length, 0);
     const running = new Set<Promise<void>>();
     for (const command of commands) {
-      const done: Promise<void> = carryOut(client, command).then(hadEffect => {
+      const done: Promise<void> = replay(client, command).then(hadEffect => {
         if (!hadEffect) refusedCount += 1;
         running.delete(done);
         bar.increment();
@@ -49,27 +49,27 @@ export async function restoreText(path: string, options: { config: string }): Pr
 }
 
 function readCommands(path: string): Transaction[] {
-  return textOf(path)
+  return readLogText(path)
     .split('\n')
-    .flatMap((line, place) => {
+    .flatMap((line, index) => {
       if (line.trim() === '') return [];
-      if (line.startsWith(`${snapshotWord} `)) {
+      if (line.startsWith(`${snapshotMarker} `)) {
         throw new StartupError(
-          `line ${place + 1} of ${path} marks entries that arrived in a snapshot and are ` +
+          `line ${index + 1} of ${path} marks entries that arrived in a snapshot and are ` +
             'not in the file; use the logs.txt of another server, or a backup',
         );
       }
       try {
-        const command = restoredCommand(line);
+        const command = parseCommandLine(line);
         return command === undefined ? [] : prepareReplay(command);
       } catch (error) {
         if (!(error instanceof UnreadableLine)) throw error;
-        throw new StartupError(`line ${place + 1} of ${path} cannot be read: ${error.message}`);
+        throw new StartupError(`line ${index + 1} of ${path} cannot be read: ${error.message}`);
       }
     });
 }
 
-function textOf(path: string): string {
+function readLogText(path: string): string {
   try {
     return decodeUtf8(readFileSync(path), path);
   } catch (error) {
@@ -89,7 +89,7 @@ async function requireEmpty(client: ClusterClient): Promise<void> {
   );
 }
 
-async function carryOut(client: ClusterClient, transaction: Transaction): Promise<boolean> {
+async function replay(client: ClusterClient, transaction: Transaction): Promise<boolean> {
   const { result } = await client.transact(transaction, { timeoutMs });
   return result.type === 'done';
 }

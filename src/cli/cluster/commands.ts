@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { configOption, wholeNumber } from '../support/options.ts';
+import { configOption, integerParser } from '../support/options.ts';
 
 /** Registers `leader`, `member` and `config`. */
 export function addClusterCommands(program: Command): void {
@@ -89,5 +89,5 @@ const waitOption = (): Option =>
   new Option('--no-wait', 'return once the change is accepted, without waiting for it to finish');
 const timeoutOption = (): Option =>
   new Option('--timeout <seconds>', 'stop waiting after this many seconds without progress')
-    .argParser(wholeNumber(1, 86_400))
+    .argParser(integerParser(1, 86_400))
     .default(60);

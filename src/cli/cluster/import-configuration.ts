@@ -2,7 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import {
-  completed,
+  completeConfiguration,
   joinXmlConfigurations,
   readXmlConfiguration,
 } from '../../config/xml-configuration.ts';
@@ -19,7 +19,7 @@ export function importConfiguration(
     process.stderr.write(`${warning}\n`);
   }
   const joined = joinXmlConfigurations(parsed);
-  completed(joined, files);
+  completeConfiguration(joined, files);
   const path = resolve(config);
   try {
     writeFileSync(path, `${JSON.stringify(joined, null, 2)}\n`, { flag: 'wx' });

@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { type ClusterView, viewCluster } from '../../client/cluster/cluster-view.ts';
+import { type ClusterView, fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import { addressText, problemOfAddress } from '../../common/addresses.ts';
+import { encodeAddress, findAddressError } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { serverName, serverNameRule } from '../../common/server-name.ts';
 import type { MemberChange, NodeId } from '../../common/types.ts';
@@ -22,7 +22,7 @@ type ChangeOptions = {
 export async function listMembers(options: { readonly config: string }): Promise<void> {
   await withClient(options, async client => {
     await client.currentConfig(timeoutMs);
-    const { members, leader, changes } = await viewCluster(client);
+    const { members, leader, changes } = await fetchClusterView(client);
     const width = Math.max(...members.map(({ id }) => id.length));
     for (const { id, address, standing, reachable } of members) {
       const role = id === leader ? 'leader' : standing;
@@ -39,7 +39,7 @@ export async function addMember(
   address: string | undefined,
   options: ChangeOptions,
 ): Promise<void> {
-  const put = putOf(loadConfiguration(resolve(options.config)), id, address);
+  const put = buildPutChange(loadConfiguration(resolve(options.config)), id, address);
   await change(options, () => Promise.resolve([put]));
 }
 
@@ -62,21 +62,21 @@ export async function replaceMember(
     readonly force?: boolean;
   },
 ): Promise<void> {
-  const { with: other, address } = options;
-  if (address !== undefined && other === undefined) {
+  const { with: replacement, address } = options;
+  if (address !== undefined && replacement === undefined) {
     throw new StartupError(
       '--address requires --with NAME; to change the address of a member, use ' +
         `"gossip-raft member add ${name} ${address}"`,
     );
   }
-  if (other === name) {
+  if (replacement === name) {
     throw new StartupError(`${name} cannot replace itself; omit --with to let it rejoin empty`);
   }
   await change(options, async client => {
     const member = await client.member(name, timeoutMs);
-    if (other !== undefined) {
+    if (replacement !== undefined) {
       const file = loadConfiguration(resolve(options.config));
-      return [putOf(file, other, address), { type: 'remove', id: member.id }];
+      return [buildPutChange(file, replacement, address), { type: 'remove', id: member.id }];
     }
     if (options.force !== true && (await client.hasDataDirectory(member))) {
       throw new StartupError(
@@ -90,7 +90,7 @@ export async function replaceMember(
 }
 
 /** Builds the change that adds or moves a member. `address` defaults to the configured address. */
-function putOf(
+function buildPutChange(
   { nodes, path }: LoadedConfiguration,
   id: string,
   address: string | undefined,
@@ -99,44 +99,44 @@ function putOf(
     throw new StartupError(`${serverNameRule}, got ${JSON.stringify(id.slice(0, 64))}`);
   }
   const node = nodes[id];
-  const text = address ?? (node === undefined ? undefined : addressText(node));
+  const text = address ?? (node === undefined ? undefined : encodeAddress(node));
   if (text === undefined) {
     throw new StartupError(`${path} lists no server "${id}"; pass its address as host:port`);
   }
-  const problem = problemOfAddress(text);
+  const problem = findAddressError(text);
   if (problem !== undefined) throw new StartupError(problem);
   return { type: 'put', id: id as NodeId, address: text };
 }
 
 async function change(
   options: ChangeOptions,
-  wanted: (client: ClusterClient) => Promise<readonly MemberChange[]>,
+  buildChanges: (client: ClusterClient) => Promise<readonly MemberChange[]>,
 ): Promise<void> {
   await withClient(options, async client => {
-    await client.changeMembers(await wanted(client), timeoutMs);
+    await client.changeMembers(await buildChanges(client), timeoutMs);
     if (!options.wait) print('accepted; GET /v1/cluster shows the progress');
     else await showProgress(client, options.timeout);
   });
 }
 
 /** Prints pending membership changes until all complete. Throws if progress stalls. */
-async function showProgress(client: ClusterClient, patienceSeconds: number): Promise<void> {
-  let told = '';
-  let movedAtMs = performance.now();
+async function showProgress(client: ClusterClient, timeoutSeconds: number): Promise<void> {
+  let lastStatus = '';
+  let lastProgressAtMs = performance.now();
   for (;;) {
-    const { changes, members, leader } = await viewWithMembers(client);
+    const { changes, members, leader } = await refreshView(client);
     if (changes.length === 0 && leader !== undefined) {
       print(`done: ${members.map(({ id }) => id).join(', ')}; ${leader} is the leader`);
       return;
     }
     const text = changes.join('\n');
-    if (text !== told && text !== '') print(text);
-    if (text !== told) movedAtMs = performance.now();
-    told = text;
-    if (performance.now() - movedAtMs > 1000 * patienceSeconds) {
+    if (text !== lastStatus && text !== '') print(text);
+    if (text !== lastStatus) lastProgressAtMs = performance.now();
+    lastStatus = text;
+    if (performance.now() - lastProgressAtMs > 1000 * timeoutSeconds) {
       const state = changes.join(', ') || 'there is no leader';
       throw new StartupError(
-        `no progress for ${patienceSeconds} s: ${state}; the change is still pending, ` +
+        `no progress for ${timeoutSeconds} s: ${state}; the change is still pending, ` +
           'check it with "gossip-raft member list"',
       );
     }
@@ -145,9 +145,9 @@ async function showProgress(client: ClusterClient, patienceSeconds: number): Pro
 }
 
 /** Returns the cluster view. Uses the last known membership if no leader responds. */
-async function viewWithMembers(client: ClusterClient): Promise<ClusterView> {
+async function refreshView(client: ClusterClient): Promise<ClusterView> {
   await client.currentConfig(timeoutMs).catch(() => undefined);
-  return viewCluster(client);
+  return fetchClusterView(client);
 }
 
 const print = (line: string): void => {

@@ -1,15 +1,17 @@
 import { type Command, Option } from 'commander';
-import { configOption, wholeNumber } from '../support/options.ts';
+import { configOption, integerParser } from '../support/options.ts';
 
 const yearSeconds = 31_536_000;
-const seconds = (flag: string, description: string): Option =>
-  new Option(`${flag} <seconds>`, description).argParser(wholeNumber(0, yearSeconds));
+const secondsOption = (flag: string, description: string): Option =>
+  new Option(`${flag} <seconds>`, description).argParser(integerParser(0, yearSeconds));
 
 /** Registers `job`, `queue`, `schedule` and `worker`. */
 export function addJobCommands(program: Command): void {
   addJobSubcommands(program.command('job').description('add, inspect and manage jobs'));
-  addQueue(program.command('queue').description('list, pause and configure job queues'));
-  addSchedule(program.command('schedule').description('manage schedules for recurring jobs'));
+  addQueueCommands(program.command('queue').description('list, pause and configure job queues'));
+  addScheduleCommands(
+    program.command('schedule').description('manage schedules for recurring jobs'),
+  );
   program
     .command('worker')
     .description('run a shell command for each job (payload on stdin, result on stdout)')
@@ -17,14 +19,16 @@ export function addJobCommands(program: Command): void {
     .requiredOption('-x, --exec <command>', 'shell command to run; exit code 0 completes the job')
     .addOption(
       new Option('-n, --concurrency <count>', 'maximum number of jobs to run at once')
-        .argParser(wholeNumber(1, 1000))
+        .argParser(integerParser(1, 1000))
         .default(1),
     )
     .option('--name <name>', 'worker name shown in listings (default: hostname/pid)')
-    .addOption(seconds('--grace', 'time that running jobs get to finish on shutdown').default(30))
+    .addOption(
+      secondsOption('--grace', 'time that running jobs get to finish on shutdown').default(30),
+    )
     .addOption(configOption())
     .action(async options => {
-      const { work } = await import('./worker.ts');
+      const { runWorker: work } = await import('./worker.ts');
       await work(options);
     });
 }
@@ -43,17 +47,19 @@ function addJobSubcommands(job: Command): void {
       new Option(
         '--priority <number>',
         '0 to 1000, higher runs first (default: the queue setting, or 500)',
-      ).argParser(wholeNumber(0, 1000)),
+      ).argParser(integerParser(0, 1000)),
     )
-    .addOption(seconds('--delay', 'delay before the job becomes ready (default: 0)'))
+    .addOption(secondsOption('--delay', 'delay before the job becomes ready (default: 0)'))
     .option('--at <date>', 'time when the job becomes ready, such as 2030-01-31T08:00:00Z')
     .addOption(
       new Option(
         '--attempts <count>',
         'maximum attempts, including the first (default: the queue setting, or 3)',
-      ).argParser(wholeNumber(1, 1000)),
+      ).argParser(integerParser(1, 1000)),
     )
-    .addOption(seconds('--timeout', 'time limit per attempt (default: the queue setting, or none)'))
+    .addOption(
+      secondsOption('--timeout', 'time limit per attempt (default: the queue setting, or none)'),
+    )
     .option('-w, --wait', 'wait until the job finishes, then print it as JSON')
     .addOption(configOption())
     .action(async (queue: string, payload: string | undefined, options) => {
@@ -81,26 +87,26 @@ function addJobSubcommands(job: Command): void {
       const { listJobs } = await import('./jobs.ts');
       await listJobs(options);
     });
-  for (const [action, description] of Object.entries(steerings)) {
+  for (const [action, description] of Object.entries(jobActions)) {
     job
       .command(action)
       .description(description)
       .argument('<ids...>', 'job IDs')
       .addOption(configOption())
       .action(async (ids: readonly string[], options) => {
-        const { steerJobs } = await import('./jobs.ts');
-        await steerJobs(action as keyof typeof steerings, ids, options);
+        const { applyJobAction: steerJobs } = await import('./jobs.ts');
+        await steerJobs(action as keyof typeof jobActions, ids, options);
       });
   }
 }
 
-const steerings = {
+const jobActions = {
   cancel: 'cancel jobs and notify their workers',
   retry: 'requeue jobs that ended without success',
   promote: 'make delayed jobs ready now',
 };
 
-function addQueue(queue: Command): void {
+function addQueueCommands(queue: Command): void {
   queue
     .command('list')
     .description('list queues with their job counts by state')
@@ -135,7 +141,7 @@ function addQueue(queue: Command): void {
     });
 }
 
-function addSchedule(schedule: Command): void {
+function addScheduleCommands(schedule: Command): void {
   schedule
     .command('put')
     .description('create or update a schedule (same fields as PUT /v1/schedules/{id})')

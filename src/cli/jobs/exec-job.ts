@@ -22,7 +22,7 @@ export function killRunningCommands(): void {
  * variables. Resolves with stdout, parsed as JSON if possible. Rejects with the end of stderr if
  * the exit code is not 0.
  */
-export async function runForJob(command: string, job: Job, signal: AbortSignal): Promise<unknown> {
+export async function execJob(command: string, job: Job, signal: AbortSignal): Promise<unknown> {
   const env = {
     ...process.env,
     JOB_ID: job.id,
@@ -33,9 +33,9 @@ export async function runForJob(command: string, job: Job, signal: AbortSignal):
   };
   // A separate process group lets one signal reach all descendants of the command.
   const child = spawn(command, { shell: true, env, detached: true });
-  const kill = (how: NodeJS.Signals): void => {
+  const kill = (signalName: NodeJS.Signals): void => {
     try {
-      if (child.pid !== undefined) process.kill(-child.pid, how);
+      if (child.pid !== undefined) process.kill(-child.pid, signalName);
     } catch {
       // The process group has already exited.
     }
@@ -46,7 +46,7 @@ export async function runForJob(command: string, job: Job, signal: AbortSignal):
     child.stdout.destroy();
     child.stderr.destroy();
   };
-  const end = (): void => {
+  const terminate = (): void => {
     // A closed worker's jobs are reassigned immediately, so there is no time for a graceful exit.
     if ((signal.reason as JobEnded).reason === 'closed') {
       forceKill();
@@ -55,27 +55,29 @@ export async function runForJob(command: string, job: Job, signal: AbortSignal):
     kill('SIGTERM');
     setTimeout(forceKill, graceMs).unref();
   };
-  signal.addEventListener('abort', end, { once: true });
-  const ended = new Promise<string | undefined>((resolve, reject) => {
+  signal.addEventListener('abort', terminate, { once: true });
+  const exited = new Promise<string | undefined>((resolve, reject) => {
     child.once('error', reject);
-    child.once('close', (code, by) => resolve(code === 0 ? undefined : `exit ${code ?? by}`));
+    child.once('close', (code, exitSignal) =>
+      resolve(code === 0 ? undefined : `exit ${code ?? exitSignal}`),
+    );
   });
   // Ignore EPIPE from a command that does not read its payload.
   child.stdin.on('error', () => undefined);
   child.stdin.end(job.dataText);
   runningCommands.add(forceKill);
   const [problem, stdout, stderr] = await Promise.all([
-    ended,
+    exited,
     readTail(child.stdout),
     readTail(child.stderr),
   ]).finally(() => {
     runningCommands.delete(forceKill);
-    signal.removeEventListener('abort', end);
+    signal.removeEventListener('abort', terminate);
   });
   if (problem !== undefined) {
     throw new Error(`${problem}: ${stderr.text.trim().slice(-errorMaxLength)}`);
   }
-  if (!stdout.isTruncated) return resultIn(stdout.text);
+  if (!stdout.isTruncated) return parseResult(stdout.text);
   throw new UnrecoverableError(
     `the result cannot be stored: stdout exceeds ${outputMaxLength} characters; log to stderr`,
   );
@@ -94,8 +96,8 @@ async function readTail(stream: Readable): Promise<{ text: string; isTruncated: 
   return { text, isTruncated };
 }
 
-function resultIn(written: string): unknown {
-  const line = written.trim();
+function parseResult(stdout: string): unknown {
+  const line = stdout.trim();
   if (line === '') return undefined;
   try {
     return JSON.parse(line);

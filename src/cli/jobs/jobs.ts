@@ -1,18 +1,18 @@
 import { buffer } from 'node:stream/consumers';
-import { type WrittenLimit, writtenMember } from '../../api/core/raw-json.ts';
-import { addedJobs, listedJob, wholeJobText } from '../../api/jobs/job-body.ts';
+import { extractRawMember, type JsonSizeLimit } from '../../api/core/raw-json.ts';
+import { serializeJob, toAddedJobs, toJobSummary } from '../../api/jobs/job-body.ts';
 import { jobNotFound } from '../../api/jobs/job-problems.ts';
-import { newJobsOf, type WrittenJob } from '../../api/jobs/new-jobs.ts';
+import { type JobInput, parseNewJobs } from '../../api/jobs/new-jobs.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import { RestingJobs } from '../../client/jobs/completion-waiters.ts';
+import { CompletionWaiters } from '../../client/jobs/completion-waiters.ts';
 import type { Read } from '../../client/read/query.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { type JobState, jobStates } from '../../machines/jobs/job.ts';
-import type { JobPlace } from '../../machines/jobs/queue-index.ts';
+import type { JobCursor } from '../../machines/jobs/queue-index.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { Queue } from '../../sdk/jobs/queue.ts';
-import { done } from '../support/one-operation.ts';
-import { jsonOf, print, printRow } from '../support/print.ts';
+import { runOperation } from '../support/one-operation.ts';
+import { parseJsonArgument, print, printRow } from '../support/print.ts';
 import { decodeUtf8 } from '../support/read-text.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 
@@ -20,7 +20,7 @@ type Options = { readonly config: string };
 
 const msPerSecond = 1000;
 const pageLimit = 1000;
-const byLease = { consistency: 'lease' } as const;
+const leaseRead = { consistency: 'lease' } as const;
 
 type AddOptions = Options & {
   readonly type?: string;
@@ -38,39 +38,39 @@ type AddOptions = Options & {
 /** `gossip-raft job add QUEUE [PAYLOAD]`: prints the job ID, or the finished job with `--wait`. */
 export const addJob = (
   queue: string,
-  given: string | undefined,
+  payloadArg: string | undefined,
   { type, wait = false, ...options }: AddOptions,
 ): Promise<void> =>
   withClient(options, async client => {
     const text =
-      given === undefined || given === '-'
+      payloadArg === undefined || payloadArg === '-'
         ? decodeUtf8(await buffer(process.stdin), 'the payload')
-        : given;
-    const payload = jsonOf(text, 'the payload');
-    const body = { ...jobOptionsOf(options), queue, type, payload };
+        : payloadArg;
+    const payload = parseJsonArgument(text, 'the payload');
+    const body = { ...toJobOptions(options), queue, type, payload };
     // Use the original JSON text so that large numbers keep their precision.
-    const written = Buffer.from(`{"payload":${text}}`);
-    const read = (limit: WrittenLimit) => writtenMember(written, 'payload', limit);
-    const jobs = newJobsOf([body], () => read, { isOne: true });
-    const [added] = addedJobs(jobs, await done(client, { op: 'jobs.add', jobs }));
+    const rawJson = Buffer.from(`{"payload":${text}}`);
+    const read = (limit: JsonSizeLimit) => extractRawMember(rawJson, 'payload', limit);
+    const jobs = parseNewJobs([body], () => read, { isSingle: true });
+    const [added] = toAddedJobs(jobs, await runOperation(client, { op: 'jobs.add', jobs }));
     const { id = '' } = added ?? {};
-    if (wait) await untilAtRest(client, id);
-    print(wait ? await textOfJob(client, id) : id);
+    if (wait) await waitUntilFinished(client, id);
+    print(wait ? await fetchJobJson(client, id) : id);
   });
 
-async function untilAtRest(client: ClusterClient, id: string): Promise<void> {
-  const never = new AbortController();
-  await new RestingJobs(client).wait(id, never.signal);
+async function waitUntilFinished(client: ClusterClient, id: string): Promise<void> {
+  const neverAborted = new AbortController();
+  await new CompletionWaiters(client).wait(id, neverAborted.signal);
 }
 
-async function textOfJob(client: ClusterClient, id: string): Promise<string> {
-  const { answer } = await client.query('jobs.get', { id }, byLease, commandTimeoutMs);
+async function fetchJobJson(client: ClusterClient, id: string): Promise<string> {
+  const { answer } = await client.query('jobs.get', { id }, leaseRead, commandTimeoutMs);
   if (answer.found === undefined) throw jobNotFound(id);
   // In JSON a raw carriage return is white space; escaping it would make the output invalid.
-  return wholeJobText(answer.found).replaceAll('\r', '');
+  return serializeJob(answer.found).replaceAll('\r', '');
 }
 
-function jobOptionsOf({
+function toJobOptions({
   id,
   group,
   after,
@@ -79,7 +79,7 @@ function jobOptionsOf({
   at,
   attempts,
   timeout,
-}: AddOptions): Omit<WrittenJob, 'payload'> {
+}: AddOptions): Omit<JobInput, 'payload'> {
   return {
     ...{ id, group, after, priority, runAt: at, maxAttempts: attempts },
     delayMs: delay === undefined ? undefined : msPerSecond * delay,
@@ -89,7 +89,7 @@ function jobOptionsOf({
 
 /** `gossip-raft job get ID`: prints the job as JSON. */
 export const showJob = (id: string, options: Options): Promise<void> =>
-  withClient(options, async client => print(await textOfJob(client, id)));
+  withClient(options, async client => print(await fetchJobJson(client, id)));
 
 type ListOptions = Options & {
   readonly queue?: string;
@@ -106,16 +106,16 @@ export const listJobs = ({ queue, state, type, worker, ...options }: ListOptions
         `unknown job state "${state}"; expected one of ${jobStates.join(', ')}`,
       );
     }
-    const asked = { queue, state: state as JobState | undefined, type, worker, limit: pageLimit };
-    for (let from: JobPlace | undefined = { line: 0, place: 0 }; from !== undefined; ) {
-      const fields: QueryFields<'jobs.list'> = { ...asked, from };
+    const filter = { queue, state: state as JobState | undefined, type, worker, limit: pageLimit };
+    for (let from: JobCursor | undefined = { line: 0, place: 0 }; from !== undefined; ) {
+      const fields: QueryFields<'jobs.list'> = { ...filter, from };
       const page: Read<'jobs.list'> = await client.query(
         'jobs.list',
         fields,
-        byLease,
+        leaseRead,
         commandTimeoutMs,
       );
-      for (const job of page.answer.jobs.map(listedJob)) {
+      for (const job of page.answer.jobs.map(toJobSummary)) {
         const { id, attempt, max_attempts: max } = job;
         printRow(id, job.queue, job.type, job.state, `${attempt}/${max}`);
       }
@@ -124,7 +124,7 @@ export const listJobs = ({ queue, state, type, worker, ...options }: ListOptions
   });
 
 /** `gossip-raft job cancel|retry|promote ID...`: applies the action to each job in order. */
-export const steerJobs = (
+export const applyJobAction = (
   action: 'cancel' | 'retry' | 'promote',
   ids: readonly string[],
   options: Options,

@@ -1,6 +1,6 @@
-import type { WrittenSettings } from '../../api/jobs/queue-settings.ts';
+import type { QueueSettingsInput } from '../../api/jobs/queue-settings.ts';
 import { Queue } from '../../sdk/jobs/queue.ts';
-import { jsonOf, print, printRow } from '../support/print.ts';
+import { parseJsonArgument, print, printRow } from '../support/print.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 
 type Options = { readonly config: string };
@@ -8,13 +8,14 @@ type Options = { readonly config: string };
 /** `gossip-raft queue list`: prints each queue with its job counts by state. */
 export const listQueues = (options: Options): Promise<void> =>
   withClient(options, async client => {
-    const demand = { consistency: 'lease' } as const;
+    const leaseRead = { consistency: 'lease' } as const;
     const all = { queue: undefined };
-    const { answer } = await client.query('jobs.queues', all, demand, commandTimeoutMs);
+    const { answer } = await client.query('jobs.queues', all, leaseRead, commandTimeoutMs);
     for (const { name, counts, settings } of answer.queues) {
-      const some = Object.entries(counts).filter(([, count]) => count > 0);
-      const told = some.map(([state, count]) => `${count} ${state}`).join(', ') || 'empty';
-      printRow(name, `${told}${settings?.isPaused === true ? ', paused' : ''}`);
+      const nonZeroCounts = Object.entries(counts).filter(([, count]) => count > 0);
+      const summary =
+        nonZeroCounts.map(([state, count]) => `${count} ${state}`).join(', ') || 'empty';
+      printRow(name, `${summary}${settings?.isPaused === true ? ', paused' : ''}`);
     }
   });
 
@@ -22,8 +23,10 @@ export const listQueues = (options: Options): Promise<void> =>
 export const setQueue = (name: string, settings: string, options: Options): Promise<void> =>
   withClient(options, async client => {
     const queue = new Queue(client, name, { requestTimeoutMs: commandTimeoutMs });
-    await queue.configure(jsonOf(settings, 'the settings argument') as WrittenSettings);
-    const { jobs: _, oldest_ready_at: __, ...told } = await queue.describe();
+    await queue.configure(
+      parseJsonArgument(settings, 'the settings argument') as QueueSettingsInput,
+    );
+    const { jobs: _, oldest_ready_at: __, ...summary } = await queue.describe();
     queue.close();
-    print(JSON.stringify(told, undefined, 2));
+    print(JSON.stringify(summary, undefined, 2));
   });

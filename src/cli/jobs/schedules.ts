@@ -1,25 +1,25 @@
-import { shapedBy } from '../../api/core/validate.ts';
-import { scheduleText } from '../../api/jobs/schedule-body.ts';
-import { putScheduleOf, scheduleShape } from '../../api/jobs/schedule-fields.ts';
+import { validateInput } from '../../api/core/validate.ts';
+import { serializeSchedule } from '../../api/jobs/schedule-body.ts';
+import { scheduleSchema, toPutSchedule } from '../../api/jobs/schedule-fields.ts';
 import type { Read } from '../../client/read/query.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { escapeControls } from '../../common/events/control-characters.ts';
-import { done } from '../support/one-operation.ts';
-import { jsonOf, print } from '../support/print.ts';
+import { runOperation } from '../support/one-operation.ts';
+import { parseJsonArgument, print } from '../support/print.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 
 type Options = { readonly config: string };
 
 const pageLimit = 1000;
-const byLease = { consistency: 'lease' } as const;
+const leaseRead = { consistency: 'lease' } as const;
 
 /** `gossip-raft schedule put ID FIELDS`: creates or updates a schedule and prints its next run. */
 export const putSchedule = (id: string, fields: string, options: Options): Promise<void> =>
   withClient(options, async client => {
-    const body = shapedBy(scheduleShape, jsonOf(fields, 'the schedule'));
-    await done(client, putScheduleOf(id, body, Buffer.from(fields)));
-    const { answer } = await client.query('schedules.get', { id }, byLease, commandTimeoutMs);
-    if (answer.found !== undefined) print(lineOf(answer.found));
+    const body = validateInput(scheduleSchema, parseJsonArgument(fields, 'the schedule'));
+    await runOperation(client, toPutSchedule(id, body, Buffer.from(fields)));
+    const { answer } = await client.query('schedules.get', { id }, leaseRead, commandTimeoutMs);
+    if (answer.found !== undefined) print(formatSchedule(answer.found));
   });
 
 /** `gossip-raft schedule list`: prints each schedule with its next run, last run and last job. */
@@ -27,14 +27,14 @@ export const listSchedules = (options: Options): Promise<void> =>
   withClient(options, async client => {
     for (let start: string | undefined, isFirst = true; isFirst || start !== undefined; ) {
       isFirst = false;
-      const asked = { start, limit: pageLimit };
+      const query = { start, limit: pageLimit };
       const page: Read<'schedules.list'> = await client.query(
         'schedules.list',
-        asked,
-        byLease,
+        query,
+        leaseRead,
         commandTimeoutMs,
       );
-      for (const scheduled of page.answer.schedules) print(lineOf(scheduled));
+      for (const scheduled of page.answer.schedules) print(formatSchedule(scheduled));
       start = page.answer.next;
     }
   });
@@ -42,15 +42,15 @@ export const listSchedules = (options: Options): Promise<void> =>
 /** `gossip-raft schedule remove ID`: removes the schedule but not the jobs it created. */
 export const removeSchedule = (id: string, options: Options): Promise<void> =>
   withClient(options, async client => {
-    const { wasThere } = await done(client, { op: 'schedules.remove', id });
+    const { wasThere } = await runOperation(client, { op: 'schedules.remove', id });
     if (!wasThere) throw new StartupError(`there is no schedule ${JSON.stringify(id)}`);
   });
 
 type Scheduled = Read<'schedules.list'>['answer']['schedules'][number];
 
-function lineOf(scheduled: Scheduled): string {
-  const { id, next_at: nextAt, fires } = JSON.parse(scheduleText(scheduled));
+function formatSchedule(scheduled: Scheduled): string {
+  const { id, next_at: nextAt, fires } = JSON.parse(serializeSchedule(scheduled));
   const [last] = fires as readonly { readonly at: string; readonly job: string | null }[];
-  const before = last === undefined ? 'never yet' : `last ${last.at} (${last.job ?? 'left out'})`;
-  return [id, `next ${nextAt ?? 'never'}`, before].map(escapeControls).join('\t');
+  const lastRun = last === undefined ? 'never yet' : `last ${last.at} (${last.job ?? 'left out'})`;
+  return [id, `next ${nextAt ?? 'never'}`, lastRun].map(escapeControls).join('\t');
 }

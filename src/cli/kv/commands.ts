@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { configOption, wholeNumber } from '../support/options.ts';
+import { configOption, integerParser } from '../support/options.ts';
 
 /** Registers `kv`, `lock` and `lease`. */
 export function addKvCommands(program: Command): void {
@@ -13,9 +13,9 @@ export function addKvCommands(program: Command): void {
     // Each kv command parses its own flags, so that they also work at the prompt.
     .allowUnknownOption()
     .addOption(configOption())
-    .action(async (words: string[], options) => {
-      const { kv } = await import('./kv.ts');
-      await kv(words, options);
+    .action(async (args: string[], options) => {
+      const { runKv: kv } = await import('./kv.ts');
+      await kv(args, options);
     });
 
   program
@@ -26,17 +26,17 @@ export function addKvCommands(program: Command): void {
     .addOption(configOption())
     .addOption(
       new Option('--ttl <seconds>', 'time after which the lock expires unless it is renewed')
-        .argParser(wholeNumber(1, 86_400))
+        .argParser(integerParser(1, 86_400))
         .default(10),
     )
     .addOption(
       new Option('--wait <seconds>', 'maximum time to wait for the lock')
-        .argParser(wholeNumber(0, 86_400))
+        .argParser(integerParser(0, 86_400))
         .default(0),
     )
-    .action(async (name: string, words: string[], options) => {
-      const { lock } = await import('./lock.ts');
-      await lock(name, words, options);
+    .action(async (name: string, args: string[], options) => {
+      const { runWithLock: lock } = await import('./lock.ts');
+      await lock(name, args, options);
     });
 
   addLeaseCommands(program);
@@ -47,7 +47,7 @@ function addLeaseCommands(program: Command): void {
   lease
     .command('grant')
     .description('grant a lease and print its ID')
-    .argument('<seconds>', 'time to live (TTL) in seconds', wholeNumber(1, 31_536_000))
+    .argument('<seconds>', 'time to live (TTL) in seconds', integerParser(1, 31_536_000))
     .addOption(configOption())
     .action(async (seconds: number, options) => {
       const { grantLease } = await import('./lease.ts');
@@ -56,21 +56,21 @@ function addLeaseCommands(program: Command): void {
   lease
     .command('keep-alive')
     .description('renew leases until interrupted or until one of them ends')
-    .argument('<leases...>', 'lease IDs', leaseNumbers)
+    .argument('<leases...>', 'lease IDs', collectLeaseIds)
     .option('--once', 'renew once and exit')
     .addOption(configOption())
     .action(async (leases: readonly number[], options) => {
-      const { keepLeases } = await import('./lease.ts');
+      const { renewLeases: keepLeases } = await import('./lease.ts');
       await keepLeases(leases, options);
     });
   lease
     .command('show')
     .description('show the remaining time of a lease and its attached keys and locks')
-    .argument('<lease>', 'lease ID', wholeNumber(1))
+    .argument('<lease>', 'lease ID', integerParser(1))
     .addOption(configOption())
-    .action(async (number: number, options) => {
+    .action(async (id: number, options) => {
       const { showLease } = await import('./lease.ts');
-      await showLease(number, options);
+      await showLease(id, options);
     });
   lease
     .command('list')
@@ -83,7 +83,7 @@ function addLeaseCommands(program: Command): void {
   lease
     .command('revoke')
     .description('revoke leases, delete their keys and locks, and print the number revoked')
-    .argument('<leases...>', 'lease IDs', leaseNumbers)
+    .argument('<leases...>', 'lease IDs', collectLeaseIds)
     .addOption(configOption())
     .action(async (leases: readonly number[], options) => {
       const { revokeLeases } = await import('./lease.ts');
@@ -91,7 +91,7 @@ function addLeaseCommands(program: Command): void {
     });
 }
 
-const leaseNumbers = (text: string, before: readonly number[] = []): readonly number[] => [
-  ...before,
-  wholeNumber(1)(text),
+const collectLeaseIds = (text: string, previous: readonly number[] = []): readonly number[] => [
+  ...previous,
+  integerParser(1)(text),
 ];

@@ -3,7 +3,7 @@ import { timerMaxMs } from '../../common/types.ts';
 import { keepLeasesAlive } from '../../gateway/kv/keep-alive.ts';
 
 /** Fraction of the TTL to rely on: this clock may run 10% slow and the leader's 10% fast. */
-const trustedShare = 0.8;
+const safeTtlFraction = 0.8;
 const intervalMaxMs = 3_600_000;
 
 /**
@@ -14,35 +14,37 @@ const intervalMaxMs = 3_600_000;
 export function keepAlive(
   client: ClusterClient,
   { lease, ttlMs }: { readonly lease: number; readonly ttlMs: number },
-  lost: () => void,
+  onLost: () => void,
 ): () => void {
   const intervalMs = Math.min(ttlMs / 3, intervalMaxMs);
-  let isOver = false;
+  let isStopped = false;
   let deadline: NodeJS.Timeout | undefined;
   const stop = (): void => {
-    isOver = true;
+    isStopped = true;
     clearInterval(timer);
     clearTimeout(deadline);
   };
-  const lose = (): void => {
-    if (isOver) return;
+  const reportLoss = (): void => {
+    if (isStopped) return;
     stop();
-    lost();
+    onLost();
   };
-  const trustSince = (startedAt: number): void => {
+  const resetDeadline = (startedAt: number): void => {
     clearTimeout(deadline);
-    const leftMs = startedAt + trustedShare * ttlMs - performance.now();
-    deadline = setTimeout(lose, Math.min(leftMs, timerMaxMs));
+    const leftMs = startedAt + safeTtlFraction * ttlMs - performance.now();
+    deadline = setTimeout(reportLoss, Math.min(leftMs, timerMaxMs));
   };
   const renew = async (): Promise<void> => {
-    const askedAt = performance.now();
-    const answered = await keepLeasesAlive(client, [lease], intervalMs).catch(() => undefined);
-    if (answered === undefined || isOver) return;
-    const isAlive = answered.answer.leases.some(one => one.lease === lease && one.ttlMs > 0);
-    if (isAlive) trustSince(askedAt);
-    else lose();
+    const sentAt = performance.now();
+    const response = await keepLeasesAlive(client, [lease], intervalMs).catch(() => undefined);
+    if (response === undefined || isStopped) return;
+    const isAlive = response.answer.leases.some(
+      status => status.lease === lease && status.ttlMs > 0,
+    );
+    if (isAlive) resetDeadline(sentAt);
+    else reportLoss();
   };
-  trustSince(performance.now());
+  resetDeadline(performance.now());
   const timer = setInterval(renew, intervalMs);
   // Renew immediately, because an unknown part of the TTL has already elapsed.
   renew().catch(() => undefined);

@@ -1,35 +1,35 @@
-import type { KeyRangeChoice, TextKeys } from '../../client/kv/text-keys.ts';
+import type { KeySelector, TextKeys } from '../../client/kv/text-keys.ts';
 import { hasControls } from '../../common/events/control-characters.ts';
-import { quoted } from '../../common/tokenize.ts';
-import { type FlagKinds, type Flags, splitFlags, WrongUsage } from './kv-flags.ts';
+import { quoteToken } from '../../common/tokenize.ts';
+import { type FlagKinds, type Flags, splitFlags, UsageError } from './kv-flags.ts';
 
 type KvCommand = {
   readonly usage: string;
   readonly help: string;
-  run(keys: TextKeys, words: readonly string[]): Promise<string>;
+  run(keys: TextKeys, args: readonly string[]): Promise<string>;
 };
 
 const msPerSecond = 1000;
 
 /** Defines a command whose flags and argument count are validated before it runs. */
-function command<const Kinds extends FlagKinds>(fields: {
+function defineCommand<const Kinds extends FlagKinds>(fields: {
   readonly usage: string;
   readonly help: string;
-  readonly words: { readonly min: number; readonly max: number };
+  readonly argCount: { readonly min: number; readonly max: number };
   readonly flags: Kinds;
-  run(keys: TextKeys, words: readonly string[], flags: Flags<Kinds>): Promise<string>;
+  run(keys: TextKeys, args: readonly string[], flags: Flags<Kinds>): Promise<string>;
 }): KvCommand {
-  const { usage, help, words: count, flags: kinds } = fields;
-  const run = (keys: TextKeys, given: readonly string[]): Promise<string> => {
+  const { usage, help, argCount: count, flags: kinds } = fields;
+  const run = (keys: TextKeys, rawArgs: readonly string[]): Promise<string> => {
     // A command without flags takes its arguments verbatim, even if they start with `--`.
-    const isBare = Object.keys(kinds).length === 0;
-    const { words, flags } = isBare
-      ? { words: given, flags: {} as Flags<Kinds> }
-      : splitFlags(given, kinds);
-    if (words.length < count.min || words.length > count.max) {
-      throw new WrongUsage(`usage: ${usage}`);
+    const hasNoFlags = Object.keys(kinds).length === 0;
+    const { words: args, flags } = hasNoFlags
+      ? { words: rawArgs, flags: {} as Flags<Kinds> }
+      : splitFlags(rawArgs, kinds);
+    if (args.length < count.min || args.length > count.max) {
+      throw new UsageError(`usage: ${usage}`);
     }
-    return fields.run(keys, words, flags);
+    return fields.run(keys, args, flags);
   };
   return { usage, help, run };
 }
@@ -38,9 +38,9 @@ const rangeFlags = { prefix: 'text', start: 'text', end: 'text' } as const;
 type RangeFlags = Flags<typeof rangeFlags>;
 
 /** Converts `--prefix`, or `--start` and `--end`, to a key range. */
-function choiceOf({ prefix, start, end }: RangeFlags): KeyRangeChoice {
+function toKeyRange({ prefix, start, end }: RangeFlags): KeySelector {
   if (prefix !== undefined && (start !== undefined || end !== undefined)) {
-    throw new WrongUsage('--prefix cannot be combined with --start or --end');
+    throw new UsageError('--prefix cannot be combined with --start or --end');
   }
   return prefix === undefined ? { start, end } : { prefix };
 }
@@ -67,96 +67,96 @@ const listFlags = {
 } as const satisfies FlagKinds;
 
 const kvCommands: Readonly<Record<string, KvCommand>> = {
-  SET: command({
+  SET: defineCommand({
     usage: 'SET key value [--ttl SECONDS | --lease NUMBER] [--prev]',
     help: 'set the value of a key; --prev prints the previous value',
-    words: { min: 2, max: 2 },
+    argCount: { min: 2, max: 2 },
     flags: { ttl: 'seconds', lease: 'number', prev: 'boolean' },
     async run(keys, [key = '', value = ''], { ttl, lease, prev = false }) {
       if (ttl !== undefined && lease !== undefined) {
-        throw new WrongUsage('--ttl cannot be combined with --lease');
+        throw new UsageError('--ttl cannot be combined with --lease');
       }
       const ttlMs = ttl === undefined ? undefined : Math.max(1, Math.round(msPerSecond * ttl));
-      const before = await keys.set(key, value, { ttlMs, lease, prev });
-      return prev ? (before ?? '') : 'OK';
+      const previous = await keys.set(key, value, { ttlMs, lease, prev });
+      return prev ? (previous ?? '') : 'OK';
     },
   }),
-  GET: command({
+  GET: defineCommand({
     usage: 'GET key [--revision NUMBER]',
     help: 'print the value of a key, or an empty line if the key does not exist',
-    words: { min: 1, max: 1 },
+    argCount: { min: 1, max: 1 },
     flags: { revision: 'number' },
     run: async (keys, [key = ''], { revision }) => (await keys.get(key, { revision })) ?? '',
   }),
-  DEL: command({
+  DEL: defineCommand({
     usage: 'DEL key | DEL --prefix PREFIX | DEL --start KEY --end KEY',
     help: 'delete a key or a range and print the number of keys deleted',
-    words: { min: 0, max: 1 },
+    argCount: { min: 0, max: 1 },
     flags: rangeFlags,
     async run(keys, [key], flags) {
-      const range = choiceOf(flags);
+      const range = toKeyRange(flags);
       if (key !== undefined) {
         if (Object.keys(flags).length > 0)
-          throw new WrongUsage('DEL takes a key or a range, not both');
+          throw new UsageError('DEL takes a key or a range, not both');
         return (await keys.delete(key)) ? '1' : '0';
       }
-      const isWhole = range.start !== undefined && range.end !== undefined;
-      if (!range.prefix && !isWhole) {
-        throw new WrongUsage('DEL needs a key, or --prefix, or both --start and --end');
+      const hasBothBounds = range.start !== undefined && range.end !== undefined;
+      if (!range.prefix && !hasBothBounds) {
+        throw new UsageError('DEL needs a key, or --prefix, or both --start and --end');
       }
       return String(await keys.deleteRange(range));
     },
   }),
-  KEYS: command({
+  KEYS: defineCommand({
     usage: 'KEYS [prefix]',
     help: 'list the keys that start with a prefix (default: all keys)',
-    words: { min: 0, max: 1 },
+    argCount: { min: 0, max: 1 },
     flags: {},
     run: async (keys, [prefix = '']) => (await keys.list(prefix)).map(formatKey).join('\n'),
   }),
-  LIST: command({
+  LIST: defineCommand({
     usage: 'LIST [--prefix PREFIX | --start KEY --end KEY] [flags]',
     help: 'list keys and values; see the flags below',
-    words: { min: 0, max: 0 },
+    argCount: { min: 0, max: 0 },
     flags: listFlags,
     run: (keys, _, flags) => list(keys, flags),
   }),
-  INCR: command({
+  INCR: defineCommand({
     usage: 'INCR key [by]',
     help: 'increment an integer value (by 1 by default) and print the result',
-    words: { min: 1, max: 2 },
+    argCount: { min: 1, max: 2 },
     flags: {},
-    async run(keys, [key = '', by = '1']) {
-      if (!/^-?\d{1,15}$/.test(by))
-        throw new WrongUsage('the INCR amount must be an integer of at most 15 digits');
-      return await keys.add(key, Number(by));
+    async run(keys, [key = '', amount = '1']) {
+      if (!/^-?\d{1,15}$/.test(amount))
+        throw new UsageError('the INCR amount must be an integer of at most 15 digits');
+      return await keys.add(key, Number(amount));
     },
   }),
-  COMPACT: command({
+  COMPACT: defineCommand({
     usage: 'COMPACT revision',
     help: 'discard history before a revision and print the oldest remaining revision',
-    words: { min: 1, max: 1 },
+    argCount: { min: 1, max: 1 },
     flags: {},
     async run(keys, [revision = '']) {
       if (!/^[1-9]\d{0,14}$/.test(revision))
-        throw new WrongUsage('the COMPACT revision must be a positive integer');
+        throw new UsageError('the COMPACT revision must be a positive integer');
       return String(await keys.compact(Number(revision)));
     },
   }),
 };
 
 /** A key alone on its line needs quotes only if it contains control characters. */
-const formatKey = (key: string): string => (hasControls(key) ? quoted(key) : key);
+const formatKey = (key: string): string => (hasControls(key) ? quoteToken(key) : key);
 
 /** Lists keys and values, quoted so that each line is valid input for `SET`. */
 async function list(keys: TextKeys, flags: Flags<typeof listFlags>): Promise<string> {
-  const isBare = flags['keys-only'] ?? false;
+  const isKeysOnly = flags['keys-only'] ?? false;
   const { items, count, isMore } = await keys.read({
-    ...choiceOf(flags),
+    ...toKeyRange(flags),
     ...(flags.prefix === undefined && { start: flags.start ?? '' }),
     revision: flags.revision ?? 0,
     limit: flags.limit,
-    withValues: !isBare,
+    withValues: !isKeysOnly,
     countOnly: flags['count-only'] ?? false,
     sort: sortFields[flags.sort ?? 'key'],
     isDescending: flags.order === 'descend',
@@ -167,21 +167,23 @@ async function list(keys: TextKeys, flags: Flags<typeof listFlags>): Promise<str
   });
   if (flags['count-only']) return String(count);
   if (isMore && items.length < (flags.limit ?? count)) {
-    throw new WrongUsage('too many keys to sort in one response; pass a lower --limit');
+    throw new UsageError('too many keys to sort in one response; pass a lower --limit');
   }
   return items
-    .map(({ key, value }) => (isBare ? formatKey(key) : `${quoted(key)} ${quoted(value ?? '')}`))
+    .map(({ key, value }) =>
+      isKeysOnly ? formatKey(key) : `${quoteToken(key)} ${quoteToken(value ?? '')}`,
+    )
     .join('\n');
 }
 
-const usages = (): string =>
+const formatUsages = (): string =>
   Object.values(kvCommands)
     .map(({ usage, help }) => `  ${usage}\n      ${help}`)
     .join('\n');
 
 export const kvHelp = (): string =>
   [
-    usages(),
+    formatUsages(),
     `  flags of LIST: ${Object.keys(listFlags)
       .map(name => `--${name}`)
       .join(' ')}`,
@@ -191,13 +193,13 @@ export const kvHelp = (): string =>
 /** Runs one kv command, given as its name and arguments, and returns the output. */
 export async function runKvCommand(
   keys: TextKeys,
-  [name = '', ...words]: readonly string[],
+  [name = '', ...args]: readonly string[],
 ): Promise<string> {
   if (name.toUpperCase() === 'HELP') return kvHelp();
-  const named = kvCommands[name.toUpperCase()];
-  if (named === undefined) {
+  const command = kvCommands[name.toUpperCase()];
+  if (command === undefined) {
     const known = Object.keys(kvCommands).join(', ');
-    throw new WrongUsage(`unknown command "${name}"; expected one of ${known}, HELP`);
+    throw new UsageError(`unknown command "${name}"; expected one of ${known}, HELP`);
   }
-  return await named.run(keys, words);
+  return await command.run(keys, args);
 }

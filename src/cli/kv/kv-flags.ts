@@ -1,8 +1,8 @@
 import { parseArgs } from 'node:util';
-import { suggestion } from '../../common/errors/did-you-mean.ts';
+import { didYouMean } from '../../common/errors/did-you-mean.ts';
 
 /** An invalid kv command line. The message describes the correct usage. */
-export class WrongUsage extends Error {
+export class UsageError extends Error {
   override readonly name = 'WrongUsage';
 }
 
@@ -24,18 +24,18 @@ export type Flags<Kinds extends FlagKinds> = {
  * positional. A flag's value may start with dashes.
  */
 export function splitFlags<Kinds extends FlagKinds>(
-  given: readonly string[],
+  args: readonly string[],
   kinds: Kinds,
 ): { readonly words: readonly string[]; readonly flags: Flags<Kinds> } {
   const words: string[] = [];
   const flags: Record<string, unknown> = {};
-  for (const token of tokenize(given, kinds)) {
-    if (token.kind === 'positional') words.push(given[token.index] ?? '');
+  for (const token of tokenize(args, kinds)) {
+    if (token.kind === 'positional') words.push(args[token.index] ?? '');
     if (token.kind !== 'option') continue;
     const { name } = token;
-    const text = token.inlineValue === false ? given[token.index + 1] : token.value;
-    const value = valueFor(name, kindOf(name, kinds), text);
-    if (flags[name] !== undefined) throw new WrongUsage(`--${name} is given more than once`);
+    const text = token.inlineValue === false ? args[token.index + 1] : token.value;
+    const value = parseFlagValue(name, getFlagKind(name, kinds), text);
+    if (flags[name] !== undefined) throw new UsageError(`--${name} is given more than once`);
     flags[name] = value;
   }
   return { words, flags: flags as Flags<Kinds> };
@@ -57,30 +57,30 @@ function tokenize(args: readonly string[], kinds: FlagKinds) {
   }).tokens;
 }
 
-function kindOf(name: string, kinds: FlagKinds): FlagKind {
+function getFlagKind(name: string, kinds: FlagKinds): FlagKind {
   const kind = Object.hasOwn(kinds, name) ? kinds[name] : undefined;
   if (kind !== undefined) return kind;
   const names = Object.keys(kinds);
   const known =
-    names.length === 0 ? '' : `; expected one of ${names.map(one => `--${one}`).join(', ')}`;
-  throw new WrongUsage(`unknown flag --${name}${known}${suggestion(name, names)}`);
+    names.length === 0 ? '' : `; expected one of ${names.map(flag => `--${flag}`).join(', ')}`;
+  throw new UsageError(`unknown flag --${name}${known}${didYouMean(name, names)}`);
 }
 
-function valueFor(name: string, kind: FlagKind, text: string | undefined) {
+function parseFlagValue(name: string, kind: FlagKind, text: string | undefined) {
   if (kind === 'boolean') {
     if (text === undefined) return true;
-    throw new WrongUsage(`--${name} takes no value`);
+    throw new UsageError(`--${name} takes no value`);
   }
-  if (text === undefined) throw new WrongUsage(`the value of --${name} is missing`);
+  if (text === undefined) throw new UsageError(`the value of --${name} is missing`);
   if (kind === 'text') return text;
   if (kind === 'number') {
     if (/^[1-9]\d{0,14}$/.test(text)) return Number(text);
-    throw new WrongUsage(`--${name} is "${text}", expected a positive integer`);
+    throw new UsageError(`--${name} is "${text}", expected a positive integer`);
   }
   if (kind === 'seconds') {
     if (/^\d{1,10}(\.\d+)?$/.test(text) && Number(text) > 0) return Number(text);
-    throw new WrongUsage(`--${name} is "${text}", expected a positive number of seconds`);
+    throw new UsageError(`--${name} is "${text}", expected a positive number of seconds`);
   }
   if (kind.includes(text)) return text;
-  throw new WrongUsage(`--${name} is "${text}", expected one of ${kind.join(', ')}`);
+  throw new UsageError(`--${name} is "${text}", expected one of ${kind.join(', ')}`);
 }

@@ -1,12 +1,12 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { Read } from '../../client/read/query.ts';
 import type { ByteString } from '../../common/codec/byte-string.ts';
-import { bytesOf } from '../../common/codec/byte-string.ts';
+import { toBuffer } from '../../common/codec/byte-string.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { quoted } from '../../common/tokenize.ts';
+import { quoteToken } from '../../common/tokenize.ts';
 import { keepLeasesAlive } from '../../gateway/kv/keep-alive.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
-import { done } from '../support/one-operation.ts';
+import { runOperation } from '../support/one-operation.ts';
 import { print } from '../support/print.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 import { keepAlive } from './keep-alive.ts';
@@ -16,39 +16,39 @@ type Options = { readonly config: string };
 const msPerSecond = 1000;
 const pageLimit = 1000;
 /** These reads go to the leader, because only the leader tracks lease deadlines. */
-const byLease = { consistency: 'lease' } as const;
+const leaseRead = { consistency: 'lease' } as const;
 
 /** `gossip-raft lease grant SECONDS`: grants a lease and prints its ID. */
 export const grantLease = (seconds: number, options: Options): Promise<void> =>
   withClient(options, async client => {
     const ttlMs = msPerSecond * seconds;
-    const { lease } = await done(client, { op: 'leases.grant', ttlMs });
+    const { lease } = await runOperation(client, { op: 'leases.grant', ttlMs });
     print(String(lease));
   });
 
 /** `gossip-raft lease revoke ID...`: revokes the leases and prints how many were still active. */
 export const revokeLeases = (leases: readonly number[], options: Options): Promise<void> =>
   withClient(options, async client => {
-    const { ended } = await done(client, { op: 'leases.revoke', leases });
+    const { ended } = await runOperation(client, { op: 'leases.revoke', leases });
     print(String(ended));
   });
 
 /** `gossip-raft lease show ID`: prints the remaining time and the attached keys and locks. */
 export const showLease = (lease: number, options: Options): Promise<void> =>
   withClient(options, async client => {
-    const { answer } = await client.query('leases.get', { lease }, byLease, commandTimeoutMs);
-    if (answer.found === undefined) throw isOver(lease);
-    print(lineOf(answer.found));
+    const { answer } = await client.query('leases.get', { lease }, leaseRead, commandTimeoutMs);
+    if (answer.found === undefined) throw leaseEndedError(lease);
+    print(formatLease(answer.found));
     for (let start: ByteString | undefined = '' as ByteString; start !== undefined; ) {
-      const asked: QueryFields<'keys.attached'> = { lease, start, limit: pageLimit };
+      const query: QueryFields<'keys.attached'> = { lease, start, limit: pageLimit };
       const page: Read<'keys.attached'> = await client.query(
         'keys.attached',
-        asked,
-        byLease,
+        query,
+        leaseRead,
         commandTimeoutMs,
       );
-      for (const key of page.answer.keys) print(`key ${quoted(bytesOf(key).toString())}`);
-      for (const lock of page.answer.locks) print(`lock ${quoted(lock)}`);
+      for (const key of page.answer.keys) print(`key ${quoteToken(toBuffer(key).toString())}`);
+      for (const lock of page.answer.locks) print(`lock ${quoteToken(lock)}`);
       start = page.answer.next;
     }
   });
@@ -57,14 +57,14 @@ export const showLease = (lease: number, options: Options): Promise<void> =>
 export const listLeases = (options: Options): Promise<void> =>
   withClient(options, async client => {
     for (let start: number | undefined = 1; start !== undefined; ) {
-      const asked: QueryFields<'leases.list'> = { start, limit: pageLimit };
+      const query: QueryFields<'leases.list'> = { start, limit: pageLimit };
       const page: Read<'leases.list'> = await client.query(
         'leases.list',
-        asked,
-        byLease,
+        query,
+        leaseRead,
         commandTimeoutMs,
       );
-      for (const lease of page.answer.leases) print(lineOf(lease));
+      for (const lease of page.answer.leases) print(formatLease(lease));
       start = page.answer.next;
     }
   });
@@ -73,40 +73,40 @@ export const listLeases = (options: Options): Promise<void> =>
  * `gossip-raft lease keep-alive ID...`: renews the leases until interrupted or until one of them
  * ends. With `--once`, renews them a single time.
  */
-export const keepLeases = (
+export const renewLeases = (
   leases: readonly number[],
   options: Options & { readonly once?: boolean },
 ): Promise<void> =>
   withClient(options, async client => {
     const { answer } = await keepLeasesAlive(client, leases, commandTimeoutMs);
     for (const { lease, ttlMs } of answer.leases) {
-      if (ttlMs === 0) throw isOver(lease);
-      print(`lease ${lease} renewed for ${secondsOf(ttlMs)}`);
+      if (ttlMs === 0) throw leaseEndedError(lease);
+      print(`lease ${lease} renewed for ${formatSeconds(ttlMs)}`);
     }
-    if (options.once !== true) await keepAll(client, answer.leases);
+    if (options.once !== true) await renewUntilStopped(client, answer.leases);
   });
 
-function keepAll(
+function renewUntilStopped(
   client: ClusterClient,
   leases: readonly { readonly lease: number; readonly ttlMs: number }[],
 ): Promise<void> {
   return new Promise((resolve, reject) => {
-    const stops = leases.map(one => keepAlive(client, one, () => end(one.lease)));
+    const stops = leases.map(entry => keepAlive(client, entry, () => end(entry.lease)));
     const end = (lost?: number): void => {
       for (const stop of stops) stop();
       if (lost === undefined) resolve();
-      else reject(isOver(lost));
+      else reject(leaseEndedError(lost));
     };
     for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => end());
   });
 }
 
-const isOver = (lease: number): StartupError =>
+const leaseEndedError = (lease: number): StartupError =>
   new StartupError(`lease ${lease} has expired, was revoked or never existed`);
 
-const secondsOf = (ms: number): string => `${ms / msPerSecond} s`;
+const formatSeconds = (ms: number): string => `${ms / msPerSecond} s`;
 
-const lineOf = ({
+const formatLease = ({
   lease,
   ttlMs,
   remainingMs,
@@ -117,6 +117,6 @@ const lineOf = ({
   readonly remainingMs?: number | undefined;
   readonly isPrivate: boolean;
 }): string => {
-  const left = remainingMs === undefined ? '' : `, ${secondsOf(remainingMs)} left`;
-  return `lease ${lease} of ${secondsOf(ttlMs)}${left}${isPrivate ? ', of one key or lock' : ''}`;
+  const left = remainingMs === undefined ? '' : `, ${formatSeconds(remainingMs)} left`;
+  return `lease ${lease} of ${formatSeconds(ttlMs)}${left}${isPrivate ? ', of one key or lock' : ''}`;
 };

@@ -2,10 +2,10 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { constants, hostname } from 'node:os';
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import { type HeldLock, LockLine } from '../../client/kv/lock-waiters.ts';
+import { type HeldLock, LockWaiters } from '../../client/kv/lock-waiters.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { TransactionResult } from '../../machines/runtime/transaction.ts';
-import { operate } from '../support/one-operation.ts';
+import { submitOperation } from '../support/one-operation.ts';
 import { withClient } from '../support/with-client.ts';
 import { keepAlive } from './keep-alive.ts';
 
@@ -26,7 +26,11 @@ const graceMs = 5000;
  * `gossip-raft lock NAME -- command`: runs the command while holding the lock, and terminates it if
  * the lock is lost. Exits with the command's exit code.
  */
-export const lock = (name: string, words: readonly string[], options: LockOptions): Promise<void> =>
+export const runWithLock = (
+  name: string,
+  args: readonly string[],
+  options: LockOptions,
+): Promise<void> =>
   withClient(options, async client => {
     const ttlMs = msPerSecond * options.ttl;
     const held = await acquire(client, name, { ttlMs, waitMs: msPerSecond * options.wait });
@@ -36,10 +40,10 @@ export const lock = (name: string, words: readonly string[], options: LockOption
       );
     }
     try {
-      process.exitCode = await runHolding(client, { ...held, ttlMs }, name, words);
+      process.exitCode = await runWhileHeld(client, { ...held, ttlMs }, name, args);
     } finally {
       // A failed release is harmless: the lock is already lost or will expire.
-      await operate(client, { op: 'keys.release', lock: name, token: held.token }).catch(
+      await submitOperation(client, { op: 'keys.release', lock: name, token: held.token }).catch(
         () => undefined,
       );
     }
@@ -52,38 +56,38 @@ async function acquire(
 ): Promise<HeldLock | undefined> {
   const holder = `${hostname()}:${process.pid}:${randomUUID()}`;
   const hold = { ttlMs, lease: undefined, waits: waitMs > 0 };
-  const result = await operate(client, { op: 'keys.acquire', lock: name, holder, ...hold });
+  const result = await submitOperation(client, { op: 'keys.acquire', lock: name, holder, ...hold });
   if (result.type === 'aborted' && result.reason === 'lockHeld') return undefined;
   const [answer] = result.type === 'done' ? result.answers : [];
   if (answer?.op !== 'keys.acquire') {
-    throw new StartupError(`cannot acquire lock ${name}: ${reasonOf(result)}`);
+    throw new StartupError(`cannot acquire lock ${name}: ${describeFailure(result)}`);
   }
   const { token, lease, revision, ticket = 0 } = answer;
   if (token !== undefined) return { type: 'held', token, lease, revision };
-  const gone = new AbortController();
-  const leave = (): void => gone.abort();
-  process.once('SIGINT', leave);
-  process.once('SIGTERM', leave);
-  const place = { ...answer, lock: name, holder, ticket, isPrivate: true };
-  const ended = await new LockLine(client).wait(place, { waitMs, signal: gone.signal });
-  process.off('SIGINT', leave);
-  process.off('SIGTERM', leave);
-  return ended.type === 'held' ? ended : undefined;
+  const controller = new AbortController();
+  const cancel = (): void => controller.abort();
+  process.once('SIGINT', cancel);
+  process.once('SIGTERM', cancel);
+  const waiter = { ...answer, lock: name, holder, ticket, isPrivate: true };
+  const outcome = await new LockWaiters(client).wait(waiter, { waitMs, signal: controller.signal });
+  process.off('SIGINT', cancel);
+  process.off('SIGTERM', cancel);
+  return outcome.type === 'held' ? outcome : undefined;
 }
 
-const reasonOf = (result: TransactionResult): string =>
+const describeFailure = (result: TransactionResult): string =>
   result.type === 'aborted' ? result.reason : 'unexpected response from the cluster';
 
 /** Runs the command while renewing the lock. Returns its exit code, or 128 + the signal number. */
-async function runHolding(
+async function runWhileHeld(
   client: ClusterClient,
   held: HeldLock & { readonly ttlMs: number },
   name: string,
-  [program = '', ...words]: readonly string[],
+  [program = '', ...args]: readonly string[],
 ): Promise<number> {
   const env = { ...process.env, LOCK_NAME: name, LOCK_TOKEN: String(held.token) };
-  const child = spawn(program, words, { stdio: 'inherit', env });
-  const ended = new Promise<number>((resolve, reject) => {
+  const child = spawn(program, args, { stdio: 'inherit', env });
+  const exited = new Promise<number>((resolve, reject) => {
     child.once('error', ({ message }) => {
       reject(new StartupError(`${program} cannot be started: ${message}`));
     });
@@ -92,16 +96,16 @@ async function runHolding(
     });
   });
   // Forward signals to the command. The lock is released only after the command exits.
-  const pass = (signal: NodeJS.Signals): void => {
+  const forwardSignal = (signal: NodeJS.Signals): void => {
     // A terminal sends SIGINT to the child itself, and a second one force-quits many programs.
     if (signal !== 'SIGINT' || !process.stdin.isTTY) child.kill(signal);
   };
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, pass);
-  const stopKeeping = keepAlive(client, held, () => endAsLost(child, name));
-  return await ended.finally(stopKeeping);
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, forwardSignal);
+  const stopRenewing = keepAlive(client, held, () => terminateOnLockLoss(child, name));
+  return await exited.finally(stopRenewing);
 }
 
-function endAsLost(child: ChildProcess, name: string): void {
+function terminateOnLockLoss(child: ChildProcess, name: string): void {
   process.stderr.write(`lost lock ${name}; terminating the command\n`);
   child.kill('SIGTERM');
   setTimeout(() => child.kill('SIGKILL'), graceMs).unref();

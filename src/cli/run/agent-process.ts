@@ -4,23 +4,23 @@ import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import { mainPath } from '../node-command.ts';
 
 const restartAfterMs = 1000;
-const turnMs = 2000;
+const checkIntervalMs = 2000;
 /**
  * Checks without a heartbeat before the agent is killed. Counting checks instead of elapsed time
  * avoids killing a healthy agent after this process has stalled.
  */
-const silentTurnsMax = 5;
+const missedChecksMax = 5;
 /** Checks to wait for the first heartbeat of a new agent. */
-const startTurnsMax = 30;
+const startupChecksMax = 30;
 /** Limits attempts at a clean shutdown, in case the agent cannot start at all. */
-const closeTurns = 3;
+const stopAttemptsMax = 3;
 
 /** Supervises the agent: a child process that runs a server's services and can outlive it. */
 export class AgentProcess {
   readonly #node: string;
   readonly #configuration: LoadedConfiguration;
   #child: ChildProcess;
-  #hasBegun = false;
+  #isReady = false;
   #restart: NodeJS.Timeout | undefined;
   #isStopped = false;
 
@@ -41,30 +41,30 @@ export class AgentProcess {
       detached: true,
     });
     this.#child = child;
-    this.#hasBegun = false;
+    this.#isReady = false;
     // The send fails if the child has exited, and `send` is undefined if the spawn failed.
     child.send?.(this.#configuration, () => undefined);
-    child.once('exit', () => this.#startAgain());
-    child.once('error', () => this.#startAgain());
+    child.once('exit', () => this.#scheduleRestart());
+    child.once('error', () => this.#scheduleRestart());
     this.#watch(child);
     return child;
   }
 
   /** Kills the agent if it hangs. Its replacement adopts the running instances. */
   #watch(child: ChildProcess): void {
-    let silentTurns = silentTurnsMax - startTurnsMax;
+    let missedChecks = missedChecksMax - startupChecksMax;
     child.on('message', () => {
-      this.#hasBegun = true;
-      silentTurns = 0;
+      this.#isReady = true;
+      missedChecks = 0;
     });
     const timer = setInterval(() => {
-      silentTurns += 1;
-      if (silentTurns > silentTurnsMax) child.kill('SIGKILL');
-    }, turnMs);
+      missedChecks += 1;
+      if (missedChecks > missedChecksMax) child.kill('SIGKILL');
+    }, checkIntervalMs);
     child.once('exit', () => clearInterval(timer));
   }
 
-  #startAgain(): void {
+  #scheduleRestart(): void {
     if (this.#isStopped || this.#restart !== undefined) return;
     this.#restart = setTimeout(() => {
       this.#restart = undefined;
@@ -76,12 +76,12 @@ export class AgentProcess {
   async stop(): Promise<void> {
     this.#isStopped = true;
     clearTimeout(this.#restart);
-    for (let turn = 0; turn < closeTurns; turn += 1) {
-      const child = isOver(this.#child) ? this.#start() : this.#child;
+    for (let attempt = 0; attempt < stopAttemptsMax; attempt += 1) {
+      const child = hasExited(this.#child) ? this.#start() : this.#child;
       const exited = once(child, 'exit').catch(() => undefined);
       // Wait for the first heartbeat: an earlier signal would kill the agent without cleanup.
-      const begun = once(child, 'message').catch(() => undefined);
-      if (!this.#hasBegun) await Promise.race([begun, exited]);
+      const ready = once(child, 'message').catch(() => undefined);
+      if (!this.#isReady) await Promise.race([ready, exited]);
       child.kill('SIGTERM');
       await exited;
       if (child.exitCode === 0) return;
@@ -89,5 +89,5 @@ export class AgentProcess {
   }
 }
 
-const isOver = ({ pid, exitCode, signalCode }: ChildProcess): boolean =>
+const hasExited = ({ pid, exitCode, signalCode }: ChildProcess): boolean =>
   pid === undefined || exitCode !== null || signalCode !== null;

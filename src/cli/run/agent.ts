@@ -3,31 +3,31 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import { clientOf } from '../../client/create-client.ts';
+import { createClusterClient } from '../../client/create-client.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { LoadSampler } from '../../common/platform/system-load.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import { Agent } from '../../orchestrator/agent/agent.ts';
-import { ClusterAgentDoor } from '../../orchestrator/daemon/cluster-backend.ts';
+import { ClusterAgentBackend } from '../../orchestrator/daemon/cluster-backend.ts';
 import {
-  driversOf,
+  createDrivers,
+  DriverMonitor,
+  getEnabledDrivers,
   hasDeployment,
-  UsableDrivers,
-  wantedDrivers,
 } from '../../orchestrator/daemon/select-drivers.ts';
-import { startReach } from '../../orchestrator/daemon/start-proxy.ts';
-import { memoryIn, takeOver } from '../../orchestrator/daemon/state-files.ts';
-import { keepingUnits } from '../../orchestrator/drivers/unit-files.ts';
-import { InstanceOutputs } from '../../orchestrator/logs/instance-logs.ts';
+import { startProxy } from '../../orchestrator/daemon/start-proxy.ts';
+import { loadAgentState, takeOver } from '../../orchestrator/daemon/state-files.ts';
+import { withUnitFiles } from '../../orchestrator/drivers/unit-files.ts';
+import { InstanceLogs } from '../../orchestrator/logs/instance-logs.ts';
 import type { Driver } from '../../orchestrator/spec/driver.ts';
 import { resolveOutputRoot } from '../../storage/fs/output-root.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { openDeploymentGateway } from './deployment-gateway.ts';
 
 const orphanPollMs = 500;
-const helloEveryMs = 1000;
-const sweepEveryMs = 60 * 60 * 1000;
-const answerMaxMs = 10_000;
+const heartbeatIntervalMs = 1000;
+const sweepIntervalMs = 60 * 60 * 1000;
+const queryTimeoutMs = 10_000;
 const nanosecondsPerMs = 1e6;
 /** Machine-wide monotonic time in milliseconds, which stays comparable across agent restarts. */
 const now = (): number => Number(process.hrtime.bigint()) / nanosecondsPerMs;
@@ -48,65 +48,65 @@ export async function runAgent(name: string): Promise<void> {
     hasServer = false;
   });
   const [configuration] = (await once(process, 'message')) as [LoadedConfiguration];
-  const folder = join(resolveOutputRoot(configuration.dataRoot, name), 'services', name);
-  mkdirSync(folder, { recursive: true, mode: 0o700 });
-  const starting = startAgent(name, configuration, folder);
+  const directory = join(resolveOutputRoot(configuration.dataRoot, name), 'services', name);
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  const starting = startAgent(name, configuration, directory);
   stopOnSignal(async () => (await starting).close(), { outlivesParent: true });
   const { agent } = await starting;
-  const greet = (): void => {
+  const sendHeartbeat = (): void => {
     if (hasServer) process.send?.('heartbeat', undefined, undefined, () => undefined);
   };
-  greet();
-  setInterval(greet, helloEveryMs).unref();
+  sendHeartbeat();
+  setInterval(sendHeartbeat, heartbeatIntervalMs).unref();
   // An orphaned agent keeps its instances until the lease expires, because a restarted server may
   // bring a new agent that adopts them.
   setInterval(() => {
-    if (!hasServer && !agent.isBusy && agent.isOverdue) process.exit(0);
+    if (!hasServer && !agent.isBusy && agent.isLeaseExpired) process.exit(0);
   }, orphanPollMs).unref();
 }
 
-async function startAgent(node: string, configuration: LoadedConfiguration, folder: string) {
+async function startAgent(node: string, configuration: LoadedConfiguration, directory: string) {
   const { workloads } = configuration;
   if (workloads === undefined) {
     throw new StartupError('cannot run services: the configuration has no "workloads" section');
   }
-  await takeOver(folder);
+  await takeOver(directory);
   const sampler = new LoadSampler(process.env['LOAD_LEVEL_FILE']);
-  const client = clientOf(configuration, { connectsAtOnce: true });
-  const outputs = new InstanceOutputs(folder);
-  const isThere = (deployment: string) => hasDeployment(client, deployment);
-  const home = { cluster: configuration.clusterName, node, folder };
-  const drivers = telling(driversOf(workloads, home, isThere), outputs, folder);
-  const usable = new UsableDrivers(drivers, wantedDrivers(workloads));
+  const client = createClusterClient(configuration, { connectsAtOnce: true });
+  const logs = new InstanceLogs(directory);
+  const deploymentExists = (deployment: string) => hasDeployment(client, deployment);
+  const home = { cluster: configuration.clusterName, node, folder: directory };
+  const drivers = withRecording(createDrivers(workloads, home, deploymentExists), logs, directory);
+  const usable = new DriverMonitor(drivers, getEnabledDrivers(workloads));
   const labels = Object.entries(workloads.labels).map(([label, value]) => ({ label, value }));
-  const reach = await startReach(node, configuration, {
-    ...{ client, outputs },
-    isOurs: address => agent.addresses.includes(address),
+  const proxy = await startProxy(node, configuration, {
+    ...{ client, logs },
+    isLocalInstance: address => agent.addresses.includes(address),
   });
-  const door = new ClusterAgentDoor(client, node, () => ({
-    ...{ ...sampler.load, ...reach.standing(), labels },
+  const backend = new ClusterAgentBackend(client, node, () => ({
+    ...{ ...sampler.load, ...proxy.status(), labels },
     shownEpoch: agent.shownEpoch,
     drivers: agent.isOpen ? usable.names : [],
     driverNotes: usable.notes,
   }));
   const agent: Agent = new Agent({
-    ...{ door, drivers, now },
+    ...{ backend, drivers, now },
     after: (delayMs, run) => {
       const timer = setTimeout(run, delayMs);
       return () => clearTimeout(timer);
     },
-    ...memoryIn(folder),
+    ...loadAgentState(directory),
   });
   await agent.start();
-  const sweeping = setInterval(() => {
-    sweepOutputs(client, outputs, agent).catch(() => undefined);
-  }, sweepEveryMs);
+  const sweepTimer = setInterval(() => {
+    sweepLogs(client, logs, agent).catch(() => undefined);
+  }, sweepIntervalMs);
   const watch = client.watch({
     machine: 'services',
     filter: {},
     after: 0,
     onChanges: (_, changes) => {
-      reach.wake(changes);
+      proxy.wake(changes);
       agent.wake();
     },
     onEnd: () => undefined,
@@ -116,8 +116,8 @@ async function startAgent(node: string, configuration: LoadedConfiguration, fold
     gateway?.close();
     await agent.close(ms => wait(ms));
     watch.close();
-    reach.close();
-    clearInterval(sweeping);
+    proxy.close();
+    clearInterval(sweepTimer);
     usable.stop();
     sampler.stop();
     client.close();
@@ -126,24 +126,27 @@ async function startAgent(node: string, configuration: LoadedConfiguration, fold
 }
 
 /** Cleans up the logs of instances that no longer exist. Runs hourly, which retries a failure. */
-export async function sweepOutputs(
+export async function sweepLogs(
   client: Pick<ClusterClient, 'query'>,
-  outputs: InstanceOutputs,
+  logs: InstanceLogs,
   agent: Pick<Agent, 'instances'>,
 ): Promise<void> {
   const all = { node: undefined };
-  const byLease = { consistency: 'lease' } as const;
-  const known = await client.query('services.instances', all, byLease, answerMaxMs);
+  const leaseRead = { consistency: 'lease' } as const;
+  const response = await client.query('services.instances', all, leaseRead, queryTimeoutMs);
   // Also keep the logs of local instances that started after the query.
-  outputs.sweep(new Set([...known.answer.instances.map(({ id }) => id), ...agent.instances]));
+  logs.sweep(new Set([...response.answer.instances.map(({ id }) => id), ...agent.instances]));
 }
 
 /** Wraps the drivers so that they record on disk each unit they run and the owner of each log. */
-const telling = <Name>(
+const withRecording = <Name>(
   drivers: ReadonlyMap<Name, Driver>,
-  outputs: InstanceOutputs,
-  folder: string,
+  logs: InstanceLogs,
+  directory: string,
 ): ReadonlyMap<Name, Driver> =>
   new Map(
-    Array.from(drivers, ([name, driver]) => [name, outputs.noting(keepingUnits(driver, folder))]),
+    Array.from(drivers, ([name, driver]) => [
+      name,
+      logs.wrapDriver(withUnitFiles(driver, directory)),
+    ]),
   );

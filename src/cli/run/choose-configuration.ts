@@ -10,16 +10,16 @@ const serverCount = 3;
  * Writes a configuration with three local servers if `path` does not exist. The file is kept so
  * that other commands can find the cluster and the user can edit it.
  */
-export async function chooseConfiguration(
+export async function ensureConfiguration(
   path: string,
-  say: (text: string) => void,
+  log: (text: string) => void,
 ): Promise<void> {
   if (existsSync(path)) return;
   const nodes: Record<string, { host: string; port: number }> = {};
   let port = firstPort;
-  for (let place = 0; place < serverCount; place += 1) {
+  for (let index = 0; index < serverCount; index += 1) {
     port = await nextFreePort('127.0.0.1', port);
-    nodes[`n${place}`] = { host: 'localhost', port };
+    nodes[`n${index}`] = { host: 'localhost', port };
     port += 1;
   }
   try {
@@ -31,5 +31,5 @@ export async function chooseConfiguration(
         'from a writable directory',
     );
   }
-  say(`created ${path} with ${serverCount} servers on this machine`);
+  log(`created ${path} with ${serverCount} servers on this machine`);
 }

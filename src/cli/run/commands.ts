@@ -1,17 +1,17 @@
 import type { Command } from 'commander';
 import {
+  addSettingFlags,
   allowedHostsOption,
   configOption,
   dataOption,
   formatOption,
   hostOption,
+  integerParser,
   recordsOption,
   unlistedAddressOption,
-  wholeNumber,
-  withSettings,
 } from '../support/options.ts';
 
-const portNumber = wholeNumber(0, 65_535);
+const portNumber = integerParser(0, 65_535);
 
 /** Registers the commands that start servers and gateways. */
 export function addRunCommands(program: Command): void {
@@ -39,7 +39,7 @@ function addServerCommand(program: Command): void {
       const { serve } = await import('./server.ts');
       await serve({ ...options, name });
     });
-  withSettings(server);
+  addSettingFlags(server);
 }
 
 function addClientCommand(program: Command): void {
@@ -55,7 +55,7 @@ function addClientCommand(program: Command): void {
     .addOption(dataOption().hideHelp())
     .addOption(recordsOption().hideHelp())
     .action(async (port: number, options) => {
-      const { serveClient } = await import('./gateway.ts');
+      const { serveGateway: serveClient } = await import('./gateway.ts');
       await serveClient({ ...options, port });
     });
 }
@@ -77,7 +77,7 @@ function addDevCommand(program: Command): void {
         isConfigGiven: isGiven('config'),
       });
     });
-  withSettings(dev);
+  addSettingFlags(dev);
 }
 
 function addInternalCommands(program: Command): void {

@@ -3,15 +3,15 @@ import { ServerCalls } from '../../client/connection/server-calls.ts';
 import type { ServerAddress } from '../../client/connection/server-connection.ts';
 import { ServerDirectory } from '../../client/connection/server-directory.ts';
 import { changeMembers } from '../../client/write/change-members.ts';
-import { addressText, formatAddress } from '../../common/addresses.ts';
+import { encodeAddress, formatAddress } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import type { Level } from '../../common/events/messages.ts';
+import type { EventLevel } from '../../common/events/messages.ts';
 import type { MemberChange, NodeId } from '../../common/types.ts';
 import { type OwnHost, withOwnHost } from '../../config/environment.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import { watchConfiguration } from '../../config/watch-configuration.ts';
 
-const attemptMs = 5000;
+const proposalTimeoutMs = 5000;
 /** Retry delays. A change rejected as unsafe waits longer, so that more servers can come up. */
 const pauseMs = 1000;
 const refusedPauseMs = 5000;
@@ -19,11 +19,11 @@ const refusedPauseMs = 5000;
 type Nodes = LoadedConfiguration['nodes'];
 
 /** Returns the membership changes that turn the server list `before` into `after`. */
-function differenceOf(before: Nodes, after: Nodes): MemberChange[] {
+function diffMembers(before: Nodes, after: Nodes): MemberChange[] {
   const put = Object.entries(after)
     .filter(([id, node]) => {
       const old = before[id];
-      return old === undefined || addressText(old) !== addressText(node);
+      return old === undefined || encodeAddress(old) !== encodeAddress(node);
     })
     .map(([id, node]) => ({
       type: 'put' as const,
@@ -35,7 +35,7 @@ function differenceOf(before: Nodes, after: Nodes): MemberChange[] {
 }
 
 /** Settings that a server reads only at startup. */
-const readAtStart = [
+const startupOnlyFields = [
   'clusterName',
   'dataDirectory',
   'timing',
@@ -46,11 +46,11 @@ const readAtStart = [
 ] as const;
 
 /** Returns a warning about changed settings that need a restart, or undefined if there are none. */
-function ignoredSentence(
+function formatRestartWarning(
   before: LoadedConfiguration,
   after: LoadedConfiguration,
 ): string | undefined {
-  const fields = readAtStart.filter(
+  const fields = startupOnlyFields.filter(
     field => JSON.stringify(before[field]) !== JSON.stringify(after[field]),
   );
   if (fields.length === 0) return undefined;
@@ -64,11 +64,11 @@ function ignoredSentence(
 }
 
 /** The part of a running server that `ConfigReloader` uses. */
-export type FollowedServer = {
+export type ReloadableServer = {
   addresses(): readonly ServerAddress[];
-  say(level: Level, text: string): void;
+  say(level: EventLevel, text: string): void;
   /** Publishes the pending membership changes in the server's status. */
-  showOpenChanges(sentences: readonly string[]): void;
+  showOpenChanges(messages: readonly string[]): void;
 };
 
 /**
@@ -78,38 +78,38 @@ export type FollowedServer = {
  * therefore cannot undo changes made elsewhere, and servers that share a file propose the same
  * change. A failed proposal is retried until it succeeds or the edit is reverted.
  */
-export class FileFollower {
-  readonly #started: LoadedConfiguration;
-  readonly #server: FollowedServer;
+export class ConfigReloader {
+  readonly #initial: LoadedConfiguration;
+  readonly #server: ReloadableServer;
   readonly #own: OwnHost;
   readonly #unwatch: () => void;
   /** The server list at startup or at the last accepted proposal. */
-  #told: Nodes;
-  #wanted: Nodes;
+  #accepted: Nodes;
+  #desired: Nodes;
   #isBusy = false;
   #isStopped = false;
   #pause = new AbortController();
   /** The last message logged per topic, so that saving the file again does not repeat it. */
-  readonly #said = new Map<string, string>();
+  readonly #lastLogged = new Map<string, string>();
 
-  constructor(configuration: LoadedConfiguration, server: FollowedServer, own: OwnHost) {
-    this.#started = configuration;
+  constructor(configuration: LoadedConfiguration, server: ReloadableServer, own: OwnHost) {
+    this.#initial = configuration;
     this.#server = server;
     this.#own = own;
-    this.#told = configuration.nodes;
-    this.#wanted = withOwnHost(configuration.nodes, own);
-    this.#said.set('warnings', configuration.warnings.join('; '));
+    this.#accepted = configuration.nodes;
+    this.#desired = withOwnHost(configuration.nodes, own);
+    this.#lastLogged.set('warnings', configuration.warnings.join('; '));
     this.#unwatch = watchConfiguration(configuration.path, {
-      changed: changed => this.#changed(changed),
-      invalid: sentence => {
-        this.#sayOnce(
+      changed: changed => this.#onChange(changed),
+      invalid: message => {
+        this.#logOnce(
           'invalid',
           'warn',
-          `${sentence}; the membership is unchanged until the file is fixed`,
+          `${message}; the membership is unchanged until the file is fixed`,
         );
       },
     });
-    this.#goOn();
+    this.#startProposing();
   }
 
   stop(): void {
@@ -118,16 +118,16 @@ export class FileFollower {
     this.#pause.abort();
   }
 
-  #changed(changed: LoadedConfiguration): void {
-    this.#said.delete('invalid');
-    this.#sayOnce('ignored', 'warn', ignoredSentence(this.#started, changed));
-    this.#sayOnce('warnings', 'warn', changed.warnings.join('; '));
-    this.#wanted = withOwnHost(changed.nodes, this.#own);
+  #onChange(changed: LoadedConfiguration): void {
+    this.#lastLogged.delete('invalid');
+    this.#logOnce('ignored', 'warn', formatRestartWarning(this.#initial, changed));
+    this.#logOnce('warnings', 'warn', changed.warnings.join('; '));
+    this.#desired = withOwnHost(changed.nodes, this.#own);
     this.#pause.abort();
-    this.#goOn();
+    this.#startProposing();
   }
 
-  #goOn(): void {
+  #startProposing(): void {
     this.#propose().catch((error: Error) => this.#server.say('error', `${error.stack}`));
   }
 
@@ -135,25 +135,25 @@ export class FileFollower {
     if (this.#isBusy) return;
     this.#isBusy = true;
     while (!this.#isStopped) {
-      const wanted = this.#wanted;
-      const changes = differenceOf(this.#told, wanted);
+      const desired = this.#desired;
+      const changes = diffMembers(this.#accepted, desired);
       if (changes.length === 0) break;
       this.#pause = new AbortController();
-      const open = await this.#tell(changes);
-      if (open === undefined) this.#told = wanted;
-      else await this.#wait(open);
+      const pending = await this.#submit(changes);
+      if (pending === undefined) this.#accepted = desired;
+      else await this.#wait(pending);
     }
     this.#isBusy = false;
-    this.#said.delete('open');
+    this.#lastLogged.delete('open');
     this.#server.showOpenChanges([]);
   }
 
   /** Proposes the changes. Returns undefined if accepted, otherwise the reason and retry delay. */
-  async #tell(changes: readonly MemberChange[]): Promise<OpenChange | undefined> {
-    const text = changes.map(changeText).join(', ');
-    const directory = new ServerDirectory(this.#started.clusterName, this.#server.addresses());
+  async #submit(changes: readonly MemberChange[]): Promise<PendingChange | undefined> {
+    const text = changes.map(formatChange).join(', ');
+    const directory = new ServerDirectory(this.#initial.clusterName, this.#server.addresses());
     try {
-      await changeMembers(new ServerCalls(directory), changes, attemptMs);
+      await changeMembers(new ServerCalls(directory), changes, proposalTimeoutMs);
       this.#server.say(
         'info',
         `the cluster accepted a membership change from the configuration file: ${text}`,
@@ -161,31 +161,31 @@ export class FileFollower {
       return undefined;
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      const wish = `the configuration file requests ${text}`;
+      const prefix = `the configuration file requests ${text}`;
       return error.code === 'unsafeChange'
-        ? { sentence: `${wish}: rejected, ${error.message}`, pauseMs: refusedPauseMs }
-        : { sentence: `${wish}: ${error.message}; retrying`, pauseMs };
+        ? { message: `${prefix}: rejected, ${error.message}`, pauseMs: refusedPauseMs }
+        : { message: `${prefix}: ${error.message}; retrying`, pauseMs };
     } finally {
       directory.close();
     }
   }
 
-  async #wait({ sentence, pauseMs: ms }: OpenChange): Promise<void> {
-    this.#sayOnce('open', 'warn', sentence);
-    this.#server.showOpenChanges([sentence]);
+  async #wait({ message, pauseMs: ms }: PendingChange): Promise<void> {
+    this.#logOnce('open', 'warn', message);
+    this.#server.showOpenChanges([message]);
     await wait(ms, undefined, { signal: this.#pause.signal }).catch(() => undefined);
   }
 
-  #sayOnce(about: string, level: Level, text: string | undefined): void {
-    if (text === undefined || text === '') this.#said.delete(about);
-    else if (this.#said.get(about) !== text) {
-      this.#said.set(about, text);
+  #logOnce(topic: string, level: EventLevel, text: string | undefined): void {
+    if (text === undefined || text === '') this.#lastLogged.delete(topic);
+    else if (this.#lastLogged.get(topic) !== text) {
+      this.#lastLogged.set(topic, text);
       this.#server.say(level, text);
     }
   }
 }
 
-type OpenChange = { readonly sentence: string; readonly pauseMs: number };
+type PendingChange = { readonly message: string; readonly pauseMs: number };
 
-const changeText = (change: MemberChange): string =>
+const formatChange = (change: MemberChange): string =>
   change.type === 'put' ? `${change.id} at ${change.address}` : `removal of ${change.id}`;

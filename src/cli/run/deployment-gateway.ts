@@ -4,13 +4,17 @@ import { formatAddress } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
-import { writtenDeployment } from '../../gateway/services/parse-deployment.ts';
-import { holdBallot, placedServices, whereText } from '../../gateway/services/placed-services.ts';
-import { DeploymentDoor, type DocumentSender } from '../../gateway/services/tcp-listener.ts';
+import { parseDeploymentRequest } from '../../gateway/services/parse-deployment.ts';
+import {
+  collectLoadReports,
+  formatPlacement,
+  listPlacedServices,
+} from '../../gateway/services/placed-services.ts';
+import { DeploymentListener, type DocumentSender } from '../../gateway/services/tcp-listener.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { nameMaxBytes, type Unit } from '../../machines/services/unit.ts';
-import { isWholeDocument } from '../../orchestrator/compose/read-deployment.ts';
-import { done } from '../support/one-operation.ts';
+import { isParsableDocument } from '../../orchestrator/compose/read-deployment.ts';
+import { runOperation } from '../support/one-operation.ts';
 import { commandTimeoutMs } from '../support/with-client.ts';
 
 /** Opens the TCP listener for compose files if workloads are enabled. Logs its address or error. */
@@ -18,19 +22,25 @@ export async function openDeploymentGateway(
   node: string,
   client: ClusterClient,
   { workloads }: LoadedConfiguration,
-): Promise<DeploymentDoor | undefined> {
+): Promise<DeploymentListener | undefined> {
   if (workloads === undefined) return undefined;
   const { gatewayPort: port, gatewayHost: host, gatewayToken: token } = workloads;
   const answer = (text: Uint8Array, sender: DocumentSender) =>
-    deploy(text, { client, workloads, ...sender }).catch(refusal);
-  const say = (what: string) => process.stderr.write(`${node} ${what}\n`);
+    deploy(text, { client, workloads, ...sender }).catch(formatFailure);
+  const log = (message: string) => process.stderr.write(`${node} ${message}\n`);
   try {
-    const isWhole = isWholeDocument;
-    const door = await DeploymentDoor.open({ host, port, token, isWhole, answer });
-    say(`accepts deployments on ${formatAddress({ host, port: door.port })}`);
-    return door;
+    const isComplete = isParsableDocument;
+    const listener = await DeploymentListener.open({
+      host,
+      port,
+      token,
+      isComplete,
+      handle: answer,
+    });
+    log(`accepts deployments on ${formatAddress({ host, port: listener.port })}`);
+    return listener;
   } catch (error) {
-    say(`cannot accept deployments over TCP: ${(error as Error).message}`);
+    log(`cannot accept deployments over TCP: ${(error as Error).message}`);
     return undefined;
   }
 }
@@ -42,16 +52,19 @@ type Sender = DocumentSender & {
 
 async function deploy(text: Uint8Array, sender: Sender): Promise<readonly string[]> {
   const { client, workloads } = sender;
-  const { wanted, warnings } = writtenDeployment(text, { ...sender, nameOf: joinedNames });
-  if (sender.isSilent) await demandNothingEnds(client, wanted);
-  await holdBallot(client, workloads, commandTimeoutMs);
-  const { placed, isChanged } = await done(client, { op: 'services.deploy', ...wanted });
-  const services = placedServices(wanted.units, placed);
-  const unplaced = wanted.units
+  const { desired, warnings } = parseDeploymentRequest(text, { ...sender, nameOf: deriveName });
+  if (sender.wentIdle) await assertNoServiceRemoved(client, desired);
+  await collectLoadReports(client, workloads, commandTimeoutMs);
+  const { placed, isChanged } = await runOperation(client, { op: 'services.deploy', ...desired });
+  const services = listPlacedServices(desired.units, placed);
+  const unplaced = desired.units
     .flatMap(unit => unit.services)
     .filter(name => !services.some(({ service }) => service === name));
   return [
-    ...services.map(one => `accepted ${one.service} ${one.instance} -> ${whereText(one)}`),
+    ...services.map(
+      placement =>
+        `accepted ${placement.service} ${placement.instance} -> ${formatPlacement(placement)}`,
+    ),
     ...unplaced.map(service => `accepted ${service}`),
     ...(isChanged ? [] : ['nothing has changed']),
     ...warnings.map(warning => `warning: ${warning}`),
@@ -62,15 +75,15 @@ async function deploy(text: Uint8Array, sender: Sender): Promise<readonly string
  * Throws RequestProblem if the document would remove a service. Used when the sender went idle
  * without ending the document, since the missing services may still be in transit.
  */
-async function demandNothingEnds(
+async function assertNoServiceRemoved(
   client: ClusterClient,
   { name, units }: QueryFields<'services.plan'>,
 ): Promise<void> {
-  const byLease = { consistency: 'lease' } as const;
-  const { answer } = await client.query('services.get', { name }, byLease, commandTimeoutMs);
-  const named = units.flatMap(({ services }) => services);
-  const known = answer.found?.plan.units.flatMap(({ unit }) => unit.services) ?? [];
-  const missing = known.filter(service => !named.includes(service));
+  const leaseRead = { consistency: 'lease' } as const;
+  const { answer } = await client.query('services.get', { name }, leaseRead, commandTimeoutMs);
+  const declared = units.flatMap(({ services }) => services);
+  const deployed = answer.found?.plan.units.flatMap(({ unit }) => unit.services) ?? [];
+  const missing = deployed.filter(service => !declared.includes(service));
   if (missing.length === 0) return;
   const detail =
     `the document may be incomplete and would remove ${missing.join(', ')} from ${name}; ` +
@@ -79,13 +92,13 @@ async function demandNothingEnds(
 }
 
 /** Derives a stable deployment name from the service names, since TCP provides no file name. */
-const joinedNames = (units: readonly Unit[]): string =>
+const deriveName = (units: readonly Unit[]): string =>
   units
     .flatMap(({ services }) => services)
     .join('-')
     .slice(0, nameMaxBytes);
 
-function refusal(error: unknown): readonly string[] {
+function formatFailure(error: unknown): readonly string[] {
   if (error instanceof RequestProblem) return [`rejected: ${error.message}`];
   if (!(error instanceof ClusterError)) {
     process.stderr.write(`deployment over TCP failed: ${(error as Error).stack}\n`);

@@ -2,8 +2,8 @@ import { resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import pc from 'picocolors';
-import { type ClusterView, viewCluster } from '../../client/cluster/cluster-view.ts';
-import { healthSentence } from '../../client/cluster/health.ts';
+import { type ClusterView, fetchClusterView } from '../../client/cluster/cluster-view.ts';
+import { formatHealth } from '../../client/cluster/health.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
 import { watchConfiguration } from '../../config/watch-configuration.ts';
 import { type RunningGateway, runGateway } from '../../gateway/run-gateway.ts';
@@ -11,14 +11,14 @@ import { EventLog, type LogFormat } from '../../logging/event-log.ts';
 import { fail } from '../support/fail.ts';
 import { nextFreePort } from '../support/next-free-port.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
-import { chooseConfiguration } from './choose-configuration.ts';
+import { ensureConfiguration } from './choose-configuration.ts';
 import { LocalMembership } from './local-membership.ts';
 import { LocalServers } from './local-servers.ts';
 
 const pollMs = 20;
-const settlingMs = 2000;
+const healthTimeoutMs = 2000;
 /** Time without a leader after which a warning with the reason is logged. */
-const leaderPatienceMs = 10_000;
+const noLeaderWarningMs = 10_000;
 const host = '127.0.0.1';
 
 type Options = {
@@ -37,9 +37,9 @@ export async function runLocalCluster(options: Options): Promise<void> {
   const startedAt = Date.now();
   const path = resolve(options.config);
   const log = new EventLog({ name: 'client', format: options.logFormat });
-  if (!options.isConfigGiven) await chooseConfiguration(path, text => log.say('info', text));
+  if (!options.isConfigGiven) await ensureConfiguration(path, text => log.log('info', text));
   const configuration = loadConfiguration(path);
-  for (const warning of configuration.warnings) log.say('warn', warning);
+  for (const warning of configuration.warnings) log.log('warn', warning);
   const gateway = await startGateway(configuration, options, log);
   let isStopping = false;
   const stop = async (): Promise<void> => {
@@ -53,25 +53,25 @@ export async function runLocalCluster(options: Options): Promise<void> {
     config: options.config,
     dataDir: options.dataDir,
     logFormat: options.logFormat,
-    say: (level, text) => log.say(level, text),
-    onNoneLeft: () => {
-      log.say('error', 'all servers have exited');
+    log: (level, text) => log.log(level, text),
+    onAllExited: () => {
+      log.log('error', 'all servers have exited');
       stop().then(() => process.exit(1), fail);
     },
   });
-  servers.want(Object.keys(configuration.nodes));
+  servers.setDesired(Object.keys(configuration.nodes));
   let hasFileChanged = false;
   // Running servers propose the membership change themselves. This only starts added servers.
   const unwatch = watchConfiguration(configuration.path, {
     changed: ({ nodes }) => {
       hasFileChanged ||= !isDeepStrictEqual(nodes, configuration.nodes);
-      servers.want(Object.keys(nodes));
+      servers.setDesired(Object.keys(nodes));
     },
     invalid: () => undefined,
   });
   stopOnSignal(stop);
-  const isOver = (): boolean => isStopping;
-  const election = leaderOf(gateway, log, isOver);
+  const isCancelled = (): boolean => isStopping;
+  const election = waitForLeader(gateway, log, isCancelled);
   // Wait for one of our own servers: another local cluster may be using the same addresses.
   while (servers.servingCount === 0 && !isStopping) await wait(pollMs);
   await new LocalMembership({
@@ -80,14 +80,14 @@ export async function runLocalCluster(options: Options): Promise<void> {
       ...configuration,
       dataRoot: resolve(options.dataDir ?? configuration.dataRoot),
     },
-    log: message => log.say('info', message),
+    log: message => log.log('info', message),
     isCancelled: () => isStopping || hasFileChanged,
   })
     .reconcile()
-    .catch((error: Error) => log.say('warn', error.message));
+    .catch((error: Error) => log.log('warn', error.message));
   await election;
   const tookMs = Date.now() - startedAt;
-  const health = await settledHealth(gateway, isOver);
+  const health = await waitForHealth(gateway, isCancelled);
   if (!isStopping) printWelcome(configuration, gateway, options, { tookMs, health });
 }
 
@@ -96,38 +96,39 @@ async function startGateway(
   options: Options,
   log: EventLog,
 ): Promise<RunningGateway> {
-  const wanted = options.port;
-  const port = options.isPortGiven ? wanted : await nextFreePort(host, wanted);
-  if (port !== wanted) log.say('warn', `port ${wanted} is in use; serving HTTP on ${port}`);
+  const preferredPort = options.port;
+  const port = options.isPortGiven ? preferredPort : await nextFreePort(host, preferredPort);
+  if (port !== preferredPort)
+    log.log('warn', `port ${preferredPort} is in use; serving HTTP on ${port}`);
   return runGateway({
     configuration,
     host,
     port,
-    onError: (request, error) => log.say('error', `request ${request}: ${error.stack}`),
+    onError: (request, error) => log.log('error', `request ${request}: ${error.stack}`),
   });
 }
 
-async function leaderOf(
+async function waitForLeader(
   { client }: RunningGateway,
   log: EventLog,
-  isOver: () => boolean,
+  isCancelled: () => boolean,
 ): Promise<void> {
-  const patience = setTimeout(() => {
-    viewCluster(client).then(view => log.say('warn', `no leader yet: ${view.reason}`), fail);
-  }, leaderPatienceMs);
-  while (client.leader === undefined && !isOver()) await wait(pollMs);
-  clearTimeout(patience);
+  const warningTimer = setTimeout(() => {
+    fetchClusterView(client).then(view => log.log('warn', `no leader yet: ${view.reason}`), fail);
+  }, noLeaderWarningMs);
+  while (client.leader === undefined && !isCancelled()) await wait(pollMs);
+  clearTimeout(warningTimer);
 }
 
 /** Returns the cluster view once it is healthy, or after a short wait for the followers. */
-async function settledHealth(
+async function waitForHealth(
   { client }: RunningGateway,
-  isOver: () => boolean,
+  isCancelled: () => boolean,
 ): Promise<ClusterView> {
-  const endsAtMs = performance.now() + settlingMs;
+  const endsAtMs = performance.now() + healthTimeoutMs;
   for (;;) {
-    const view = await viewCluster(client);
-    if (view.health === 'GREEN' || performance.now() > endsAtMs || isOver()) return view;
+    const view = await fetchClusterView(client);
+    if (view.health === 'GREEN' || performance.now() > endsAtMs || isCancelled()) return view;
     await wait(pollMs);
   }
 }
@@ -145,7 +146,7 @@ function printWelcome(
     '',
     `  ${pc.bold(clusterName)}  ${count}, ` +
       `leader ${pc.bold(client.leader ?? '')}, ready in ${(tookMs / 1000).toFixed(1)} s`,
-    `  health ${healthSentence(health)}`,
+    `  health ${formatHealth(health)}`,
     `  HTTP   ${pc.cyan(url)}    cluster: ${url}/v1/cluster`,
     `  gRPC   ${servers.join(', ')}`,
     `  data   ${dataDir === undefined ? dataRoot : resolve(dataDir)}`,

@@ -2,11 +2,11 @@ import { resolve } from 'node:path';
 import { loadConfiguration } from '../../config/load-configuration.ts';
 import { EventLog, type LogFormat } from '../../logging/event-log.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
-import { type DoorFlags, startGateway } from './start-gateway.ts';
+import { type HttpFlags, startGateway } from './start-gateway.ts';
 
 /** `gossip-raft client [PORT]`: runs the gateway until a signal stops it. */
-export async function serveClient(
-  options: DoorFlags & {
+export async function serveGateway(
+  options: HttpFlags & {
     readonly port: number;
     readonly config: string;
     readonly logFormat: LogFormat;
@@ -14,10 +14,10 @@ export async function serveClient(
 ): Promise<void> {
   const configuration = loadConfiguration(resolve(options.config));
   const log = new EventLog({ name: 'client', format: options.logFormat });
-  for (const warning of configuration.warnings) log.say('warn', warning);
+  for (const warning of configuration.warnings) log.log('warn', warning);
   const { port } = options;
-  const say = log.say.bind(log);
-  const gateway = await startGateway({ configuration, port, flags: options, say });
+  const writeLog = log.log.bind(log);
+  const gateway = await startGateway({ configuration, port, flags: options, log: writeLog });
   stopOnSignal(async () => {
     await gateway.stop();
     await log.close('stopped');

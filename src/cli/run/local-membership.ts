@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { type ClusterView, viewCluster } from '../../client/cluster/cluster-view.ts';
+import { type ClusterView, fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { MemberView } from '../../client/cluster/member-view.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import { addressText, isSameEndpoint, parseAddress } from '../../common/addresses.ts';
+import { encodeAddress, isSameEndpoint, parseAddress } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { MemberChange, NodeId } from '../../common/types.ts';
@@ -72,7 +72,7 @@ export class LocalMembership {
   /** Returns the reason to keep waiting, or undefined when the membership matches. */
   async #step(): Promise<string | undefined> {
     const { client, configuration } = this.#options;
-    const view = await viewCluster(client);
+    const view = await fetchClusterView(client);
     const responding = view.members.filter(
       ({ standing, reachable, fact }) =>
         standing === 'voter' && reachable && fact?.role !== 'fresh',
@@ -84,7 +84,7 @@ export class LocalMembership {
     }
     for (const member of view.members) this.#retireIfUnlisted(member);
     if (view.leader === undefined) return view.reason;
-    const voters = view.members.filter(one => one.standing === 'voter' && !one.isLeaving);
+    const voters = view.members.filter(member => member.standing === 'voter' && !member.isLeaving);
     const isDone =
       Object.keys(configuration.nodes).every(id => voters.some(voter => voter.id === id)) &&
       !view.members.some(({ id }) => this.#retiring.has(id));
@@ -105,7 +105,7 @@ export class LocalMembership {
         .map(([id, node]) => ({
           type: 'put' as const,
           id: id as NodeId,
-          address: addressText(node),
+          address: encodeAddress(node),
         })),
       ...staying.filter(id => this.#retiring.has(id)).map(id => ({ type: 'remove' as const, id })),
     ];

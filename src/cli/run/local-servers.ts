@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Level } from '../../common/events/messages.ts';
+import type { EventLevel } from '../../common/events/messages.ts';
 import type { LogFormat } from '../../logging/event-log.ts';
 import { mainPath, nodeFlags } from '../node-command.ts';
 import type { FromServer, ToServer } from '../support/parent-ipc.ts';
@@ -9,39 +9,39 @@ import type { FromServer, ToServer } from '../support/parent-ipc.ts';
 /** Delay before a crashed server is restarted. */
 const restartAfterMs = 3000;
 /** A server that crashes this many times within `crashWindowMs` is not restarted. */
-const endsMax = 5;
-const endsWithinMs = 60_000;
+const crashesMax = 5;
+const crashWindowMs = 60_000;
 /** Timeouts for a server to acknowledge the shutdown notice, and then to exit. */
-const silenceMaxMs = 1000;
-const stopMaxMs = 10_000;
+const noticeTimeoutMs = 1000;
+const stopTimeoutMs = 10_000;
 
 export type LocalServersOptions = {
   readonly config: string;
   readonly dataDir: string | undefined;
   readonly logFormat: LogFormat;
-  readonly say: (level: Level, text: string) => void;
+  readonly log: (level: EventLevel, text: string) => void;
   /** Called when no server is running and no restart is scheduled. */
-  readonly onNoneLeft: () => void;
+  readonly onAllExited: () => void;
 };
 
 /** State of one supervised server process. */
 type LocalServer = {
   child: ChildProcess | undefined;
   /** The server has reported that it is listening. */
-  serves: boolean;
+  isServing: boolean;
   /** The server has reported its removal from the cluster. */
   isRemoved: boolean;
   /** The server was added back to the configuration before its old process exited. */
-  isWantedBack: boolean;
+  isRelisted: boolean;
   restart: NodeJS.Timeout | undefined;
-  endedAtMs: number[];
+  crashTimesMs: number[];
 };
 
 /** Runs the servers of a local cluster as child processes and restarts those that crash. */
 export class LocalServers {
   readonly #options: LocalServersOptions;
   readonly #servers = new Map<string, LocalServer>();
-  #wanted: readonly string[] = [];
+  #desired: readonly string[] = [];
   #isStopping = false;
 
   constructor(options: LocalServersOptions) {
@@ -53,19 +53,19 @@ export class LocalServers {
   }
 
   get servingCount(): number {
-    return [...this.#servers.values()].filter(({ serves }) => serves).length;
+    return [...this.#servers.values()].filter(({ isServing }) => isServing).length;
   }
 
   /** Sets the list of configured servers and starts those that are not running. */
-  want(names: readonly string[]): void {
+  setDesired(names: readonly string[]): void {
     if (this.#isStopping) return;
-    const before = this.#wanted;
-    this.#wanted = names;
+    const before = this.#desired;
+    this.#desired = names;
     for (const name of names) {
       const server = this.#servers.get(name);
       if (server === undefined) this.#start(name, newServer());
-      else if (server.child !== undefined) server.isWantedBack = !before.includes(name);
-      else if (server.restart === undefined) this.#start(name, { ...server, endedAtMs: [] });
+      else if (server.child !== undefined) server.isRelisted = !before.includes(name);
+      else if (server.restart === undefined) this.#start(name, { ...server, crashTimesMs: [] });
     }
   }
 
@@ -77,7 +77,7 @@ export class LocalServers {
     this.#isStopping = true;
     for (const { restart } of this.#servers.values()) clearTimeout(restart);
     const children = [...this.#servers.values()].flatMap(({ child }) => child ?? []);
-    await Promise.all(children.map(silence));
+    await Promise.all(children.map(announceShutdown));
     await Promise.all(children.map(stopChild));
   }
 
@@ -95,106 +95,106 @@ export class LocalServers {
     server.child = child;
     this.#servers.set(name, server);
     child.on('message', ({ type }: FromServer) => {
-      if (type === 'listening') server.serves = true;
+      if (type === 'listening') server.isServing = true;
       if (type === 'removed') server.isRemoved = true;
     });
-    child.once('exit', (code, signal) => this.#ended(name, server, code, signal));
+    child.once('exit', (code, signal) => this.#onExit(name, server, code, signal));
     // Handles spawn failures, such as hitting the process limit. A started child emits 'exit'.
     child.on('error', ({ code }: NodeJS.ErrnoException) => {
-      if (child.pid === undefined) this.#notStarted(name, server, code);
+      if (child.pid === undefined) this.#onSpawnError(name, server, code);
     });
   }
 
-  #notStarted(name: string, server: LocalServer, why = 'unknown reason'): void {
+  #onSpawnError(name: string, server: LocalServer, reason = 'unknown reason'): void {
     server.child = undefined;
     if (this.#isStopping) return;
-    this.#restartSoon(name, server, `${name} cannot be started (${why})`);
-    this.#tellIfOver();
+    this.#scheduleRestart(name, server, `${name} cannot be started (${reason})`);
+    this.#notifyIfAllExited();
   }
 
-  #ended(
+  #onExit(
     name: string,
     server: LocalServer,
     code: number | null,
     signal: NodeJS.Signals | null,
   ): void {
-    const couldStart = server.serves || signal !== null;
+    const couldStart = server.isServing || signal !== null;
     server.child = undefined;
-    server.serves = false;
+    server.isServing = false;
     if (this.#isStopping) return;
     if (server.isRemoved) {
       this.#servers.delete(name);
-      if (server.isWantedBack) this.#start(name, newServer());
-    } else if (code === 0) this.#say('warn', `${name} was stopped`, 'not restarting it');
-    else if (!couldStart) this.#say('error', `${name} could not start`, 'see its output above');
-    else this.#restartSoon(name, server, endText(name, code, signal));
-    this.#tellIfOver();
+      if (server.isRelisted) this.#start(name, newServer());
+    } else if (code === 0) this.#log('warn', `${name} was stopped`, 'not restarting it');
+    else if (!couldStart) this.#log('error', `${name} could not start`, 'see its output above');
+    else this.#scheduleRestart(name, server, describeExit(name, code, signal));
+    this.#notifyIfAllExited();
   }
 
-  #tellIfOver(): void {
-    const isOver = [...this.#servers.values()].every(
+  #notifyIfAllExited(): void {
+    const haveAllExited = [...this.#servers.values()].every(
       ({ child, restart }) => child === undefined && restart === undefined,
     );
-    if (isOver) this.#options.onNoneLeft();
+    if (haveAllExited) this.#options.onAllExited();
   }
 
-  #restartSoon(name: string, server: LocalServer, text: string): void {
+  #scheduleRestart(name: string, server: LocalServer, text: string): void {
     const now = Date.now();
-    server.endedAtMs = [...server.endedAtMs.filter(at => now - at < endsWithinMs), now];
-    if (server.endedAtMs.length >= endsMax) {
-      const often = `${endsMax} times within a minute and will not be restarted`;
-      this.#say('error', text, `it failed ${often}; see its output above`);
+    server.crashTimesMs = [...server.crashTimesMs.filter(at => now - at < crashWindowMs), now];
+    if (server.crashTimesMs.length >= crashesMax) {
+      const detail = `${crashesMax} times within a minute and will not be restarted`;
+      this.#log('error', text, `it failed ${detail}; see its output above`);
       return;
     }
-    this.#say('warn', text, `restarting it in ${restartAfterMs / 1000} s`);
+    this.#log('warn', text, `restarting it in ${restartAfterMs / 1000} s`);
     server.restart = setTimeout(() => {
       server.restart = undefined;
       this.#start(name, server);
     }, restartAfterMs);
   }
 
-  #say(level: Level, what: string, next: string): void {
+  #log(level: EventLevel, event: string, next: string): void {
     const count = `${this.servingCount} of ${this.count} servers running`;
-    this.#options.say(level, `${what}: ${count}; ${next}`);
+    this.#options.log(level, `${event}: ${count}; ${next}`);
   }
 }
 
 const newServer = (): LocalServer => ({
   child: undefined,
-  serves: false,
+  isServing: false,
   isRemoved: false,
-  isWantedBack: false,
+  isRelisted: false,
   restart: undefined,
-  endedAtMs: [],
+  crashTimesMs: [],
 });
 
-const endText = (name: string, code: number | null, signal: NodeJS.Signals | null): string =>
+const describeExit = (name: string, code: number | null, signal: NodeJS.Signals | null): string =>
   signal === null ? `${name} exited (exit code ${code})` : `${name} was killed (${signal})`;
 
-const hasEnded = ({ exitCode, signalCode }: ChildProcess): boolean =>
+const hasExited = ({ exitCode, signalCode }: ChildProcess): boolean =>
   exitCode !== null || signalCode !== null;
 
 /** Announces the cluster shutdown. Resolves when the server acknowledges, exits or times out. */
-async function silence(child: ChildProcess): Promise<void> {
-  const word: ToServer = { type: 'clusterShutdown' };
-  const silent = new Promise<void>(resolve => {
+async function announceShutdown(child: ChildProcess): Promise<void> {
+  const message: ToServer = { type: 'clusterShutdown' };
+  const acknowledged = new Promise<void>(resolve => {
     child.on('message', ({ type }: FromServer) => {
       if (type === 'readyToStop') resolve();
     });
     child.once('exit', () => resolve());
-    child.send(word, error => {
+    child.send(message, error => {
       // The server has exited or is still starting, so it has no leadership to transfer.
       if (error !== null) resolve();
     });
   });
-  await Promise.race([silent, wait(silenceMaxMs, undefined, { ref: false })]);
+  await Promise.race([acknowledged, wait(noticeTimeoutMs, undefined, { ref: false })]);
 }
 
 export async function stopChild(child: ChildProcess): Promise<void> {
-  if (hasEnded(child)) return;
+  if (hasExited(child)) return;
   const exited = once(child, 'exit');
   child.kill('SIGTERM');
-  const timer = setTimeout(() => child.kill('SIGKILL'), stopMaxMs);
+  const timer = setTimeout(() => child.kill('SIGKILL'), stopTimeoutMs);
   await exited;
   clearTimeout(timer);
 }

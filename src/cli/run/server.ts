@@ -8,19 +8,19 @@ import type { RunningGateway } from '../../gateway/run-gateway.ts';
 import type { LogFormat } from '../../logging/event-log.ts';
 import { runServer } from '../../server/run-server.ts';
 import { fail } from '../support/fail.ts';
-import { onEverybodyStops, tellParent } from '../support/parent-ipc.ts';
+import { notifyParent, onClusterShutdown } from '../support/parent-ipc.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { AgentProcess } from './agent-process.ts';
-import { FileFollower } from './config-reloader.ts';
-import { sentenceOf, wantedTroubles } from './fault-options.ts';
-import type { DoorFlags } from './start-gateway.ts';
+import { ConfigReloader } from './config-reloader.ts';
+import { describeFaults, readFaultOptions } from './fault-options.ts';
+import type { HttpFlags } from './start-gateway.ts';
 
-function demandName({ nodes }: LoadedConfiguration): never {
+function throwMissingName({ nodes }: LoadedConfiguration): never {
   const [first] = Object.keys(nodes);
   throw new StartupError(`missing server name; for example: gossip-raft server ${first}`);
 }
 
-type ServeOptions = DoorFlags & {
+type ServeOptions = HttpFlags & {
   /** Server name. If undefined, it is taken from a per-server XML configuration. */
   readonly name: string | undefined;
   readonly config: string;
@@ -54,8 +54,8 @@ export async function serve(options: ServeOptions): Promise<void> {
   setFlagsFromString('--no-allocation-site-pretenuring');
   const configuration = loadConfiguration(resolve(options.config));
   const settings = serverSettings(configuration.path, process.env);
-  const troubles = wantedTroubles(process.env);
-  const nodeId = options.name ?? configuration.ownServer ?? demandName(configuration);
+  const faults = readFaultOptions(process.env);
+  const nodeId = options.name ?? configuration.ownServer ?? throwMissingName(configuration);
   const { own, nodes, listening } = resolveAddresses(configuration, nodeId, settings, options);
   const dataRoot =
     options.dataDir === undefined ? configuration.dataRoot : resolve(options.dataDir);
@@ -67,18 +67,18 @@ export async function serve(options: ServeOptions): Promise<void> {
     settings,
     hasTextRecords: options.textRecords === true,
     hasDatabase: options.sqlite === true,
-    troubles,
+    troubles: faults,
     // The disk may have failed, so exit without writing or acknowledging anything more.
     onFatal: () => process.exit(1),
     onRemoved: () => {
-      tellParent('removed');
+      notifyParent('removed');
       // The removal can arrive before startup has finished.
       starting.then(() => stop()).then(() => process.exit(0), fail);
     },
   });
   const server = await starting;
-  if (troubles !== undefined)
-    server.say('warn', `fault injection is enabled: ${sentenceOf(troubles)}`);
+  if (faults !== undefined)
+    server.say('warn', `fault injection is enabled: ${describeFaults(faults)}`);
   // The embedded gateway reaches this server over the network, like a standalone gateway.
   let gateway: RunningGateway | undefined;
   const agent =
@@ -91,17 +91,17 @@ export async function serve(options: ServeOptions): Promise<void> {
   };
   if (options.http !== undefined) {
     const { startGateway } = await import('./start-gateway.ts');
-    const door = { configuration, port: options.http, flags: options, ownServer: nodeId };
-    gateway = await startGateway({ ...door, say: server.say }).catch(async error => {
+    const gatewayOptions = { configuration, port: options.http, flags: options, ownServer: nodeId };
+    gateway = await startGateway({ ...gatewayOptions, log: server.say }).catch(async error => {
       await stop();
       throw error;
     });
   }
-  const follower = new FileFollower(configuration, server, own);
-  onEverybodyStops(server.silence);
+  const reloader = new ConfigReloader(configuration, server, own);
+  onClusterShutdown(server.silence);
   stopOnSignal(() => {
-    follower.stop();
+    reloader.stop();
     return stop();
   });
-  tellParent('listening');
+  notifyParent('listening');
 }

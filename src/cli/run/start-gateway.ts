@@ -1,9 +1,9 @@
 import { formatAddress } from '../../common/addresses.ts';
-import type { Level } from '../../common/events/messages.ts';
+import type { EventLevel } from '../../common/events/messages.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import { type RunningGateway, runGateway } from '../../gateway/run-gateway.ts';
 
-export type DoorFlags = {
+export type HttpFlags = {
   readonly host: string;
   readonly allowedHosts?: readonly string[];
 };
@@ -12,21 +12,21 @@ export type DoorFlags = {
 export async function startGateway(options: {
   readonly configuration: LoadedConfiguration;
   readonly port: number;
-  readonly flags: DoorFlags;
+  readonly flags: HttpFlags;
   /** Name of the server in the same process. Omitted for a standalone gateway. */
   readonly ownServer?: string;
-  readonly say: (level: Level, text: string) => void;
+  readonly log: (level: EventLevel, text: string) => void;
 }): Promise<RunningGateway> {
-  const { configuration, port, flags, ownServer, say } = options;
+  const { configuration, port, flags, ownServer, log } = options;
   const gateway = await runGateway({
     configuration,
     host: flags.host,
     port,
     ...(flags.allowedHosts === undefined ? {} : { allowedHosts: flags.allowedHosts }),
     ...(ownServer === undefined ? {} : { ownServer }),
-    onWarning: sentence => say('warn', sentence),
-    onError: (request, error) => say('error', `request ${request}: ${error.stack}`),
+    onWarning: message => log('warn', message),
+    onError: (request, error) => log('error', `request ${request}: ${error.stack}`),
   });
-  say('info', `listens on http://${formatAddress({ host: flags.host, port: gateway.port })}`);
+  log('info', `listens on http://${formatAddress({ host: flags.host, port: gateway.port })}`);
   return gateway;
 }

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { configOption, wholeNumber } from '../support/options.ts';
+import { configOption, integerParser } from '../support/options.ts';
 
 /** Registers `deploy`, `service` and `node`. */
 export function addServiceCommands(program: Command): void {
@@ -15,14 +15,14 @@ export function addServiceCommands(program: Command): void {
       await deploy(file, options);
     });
   const service = program.command('service').description('inspect and manage deployed services');
-  addServiceViews(service);
-  addServiceChanges(service);
-  addNode(
+  addInspectCommands(service);
+  addUpdateCommands(service);
+  addNodeCommands(
     program.command('node').description('list, cordon and drain the servers that run services'),
   );
 }
 
-function addServiceViews(service: Command): void {
+function addInspectCommands(service: Command): void {
   service
     .command('list')
     .description('list instances with their deployment, service, ID, server and state')
@@ -46,26 +46,26 @@ function addServiceViews(service: Command): void {
     .option(
       '-n, --tail <lines>',
       'number of recent lines per instance',
-      wholeNumber(0, 10_000),
+      integerParser(0, 10_000),
       100,
     )
     .addOption(configOption())
-    .action(async (name: string, one: string | undefined, options) =>
-      (await import('./services.ts')).showLogs(name, one, options),
+    .action(async (name: string, serviceName: string | undefined, options) =>
+      (await import('./services.ts')).showLogs(name, serviceName, options),
     );
 }
 
-function addServiceChanges(service: Command): void {
+function addUpdateCommands(service: Command): void {
   service
     .command('scale')
     .description('set the number of replicas of a service')
     .argument('<deployment>', 'deployment name')
     .argument('<service>', 'service name')
-    .argument('<replicas>', 'number of replicas, 0 to 1000', wholeNumber(0, 1000))
+    .argument('<replicas>', 'number of replicas, 0 to 1000', integerParser(0, 1000))
     .addOption(configOption())
-    .action(async (name: string, one: string, replicas: number, options) => {
+    .action(async (name: string, serviceName: string, replicas: number, options) => {
       const { scaleService } = await import('./services.ts');
-      await scaleService({ name, service: one, replicas }, options);
+      await scaleService({ name, service: serviceName, replicas }, options);
     });
   service
     .command('move')
@@ -82,8 +82,8 @@ function addServiceChanges(service: Command): void {
     .argument('<deployment>', 'deployment name')
     .argument('[service]', 'service name (default: all services)')
     .addOption(configOption())
-    .action(async (name: string, one: string | undefined, options) =>
-      (await import('./services.ts')).restartServices(name, one, options),
+    .action(async (name: string, serviceName: string | undefined, options) =>
+      (await import('./services.ts')).restartServices(name, serviceName, options),
     );
   service
     .command('remove')
@@ -95,21 +95,21 @@ function addServiceChanges(service: Command): void {
     );
 }
 
-const marks = {
+const nodeActions = {
   drain: ['draining', 'move all instances off a server'],
   cordon: ['cordoned', 'stop placing new instances on a server'],
   uncordon: ['open', 'allow new instances on a cordoned or drained server'],
 } as const;
 
-function addNode(node: Command): void {
+function addNodeCommands(node: Command): void {
   node
     .command('list')
     .description('list servers with their status, load level and drivers')
     .addOption(configOption())
     .action(async options => (await import('./services.ts')).listNodes(options));
-  for (const [word, [as, description]] of Object.entries(marks)) {
+  for (const [action, [as, description]] of Object.entries(nodeActions)) {
     node
-      .command(word)
+      .command(action)
       .description(description)
       .argument('<server>', 'server name')
       .addOption(configOption())

@@ -3,28 +3,32 @@ import { parse } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { formatAddress } from '../../common/addresses.ts';
-import { textOf } from '../../common/codec/byte-string.ts';
+import { decodeUtf8 } from '../../common/codec/byte-string.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { sentenceFor } from '../../common/events/messages.ts';
-import { publishedBody } from '../../gateway/services/deployment-body.ts';
-import { writtenDeployment } from '../../gateway/services/parse-deployment.ts';
-import { holdBallot, placedServices, whereText } from '../../gateway/services/placed-services.ts';
+import { toEventMessage } from '../../common/events/messages.ts';
+import { toPublishedPorts } from '../../gateway/services/deployment-body.ts';
+import { parseDeploymentRequest } from '../../gateway/services/parse-deployment.ts';
+import {
+  collectLoadReports,
+  formatPlacement,
+  listPlacedServices,
+} from '../../gateway/services/placed-services.ts';
 import { planDeployment } from '../../gateway/services/plan-deployment.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import type { Instance } from '../../machines/services/instance.ts';
 import { readLogs } from '../../orchestrator/proxy/log-client.ts';
-import { decisionEvent } from '../../server/services/service-events.ts';
-import { done } from '../support/one-operation.ts';
+import { toDecisionEvent } from '../../server/services/service-events.ts';
+import { runOperation } from '../support/one-operation.ts';
 import { print, printRow } from '../support/print.ts';
 import { readBytes } from '../support/read-text.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 
 type Options = { readonly config: string };
-type Wanted = QueryFields<'services.plan'>;
-const byLease = { consistency: 'lease' } as const;
+type DesiredDeployment = QueryFields<'services.plan'>;
+const leaseRead = { consistency: 'lease' } as const;
 
 /** Returns the user name that is recorded as the author of a change. */
-function by(): string {
+function getUserName(): string {
   try {
     return userInfo().username;
   } catch {
@@ -34,7 +38,7 @@ function by(): string {
 }
 
 function instanceColumns({ id, unit, node, state, message }: Instance): string[] {
-  const [summary] = textOf(message).split(/\r?\n/);
+  const [summary] = decodeUtf8(message).split(/\r?\n/);
   return [unit, id, node ?? '-', state, ...(summary ? [summary] : [])];
 }
 
@@ -43,32 +47,34 @@ type DeployOptions = Options & { readonly plan?: boolean; readonly name?: string
 /** `gossip-raft deploy FILE`: deploys the file and prints the placement. `--plan` is a dry run. */
 export async function deploy(file: string, options: DeployOptions): Promise<void> {
   const text = readBytes(file);
-  const nameOf = (): string => options.name ?? parse(file).name;
+  const getDefaultName = (): string => options.name ?? parse(file).name;
   await withClient(options, async (client, { workloads }) => {
-    const sender = { client, workloads, nameOf, by: by() };
-    const { wanted, warnings } = writtenDeployment(text, sender);
+    const sender = { client, workloads, nameOf: getDefaultName, by: getUserName() };
+    const { desired, warnings } = parseDeploymentRequest(text, sender);
     for (const warning of warnings) process.stderr.write(`${warning}\n`);
-    await holdBallot(client, workloads, commandTimeoutMs);
-    if (options.plan === true) await printPlan(client, wanted);
-    else await deployNow(client, wanted);
+    await collectLoadReports(client, workloads, commandTimeoutMs);
+    if (options.plan === true) await printPlan(client, desired);
+    else await deployNow(client, desired);
   });
 }
 
-async function printPlan(client: ClusterClient, wanted: Wanted): Promise<void> {
-  const planned = await planDeployment(client, wanted, commandTimeoutMs);
+async function printPlan(client: ClusterClient, desired: DesiredDeployment): Promise<void> {
+  const planned = await planDeployment(client, desired, commandTimeoutMs);
   for (const { unit, from = '-', to = 'nowhere', why, scores } of planned.decisions) {
-    const each = scores.map(one => `${one.node} ${one.score ?? one.why}`).join(', ');
-    printRow(unit, `${from} -> ${to}`, why, `(${each})`);
+    const scoreList = scores
+      .map(candidate => `${candidate.node} ${candidate.score ?? candidate.why}`)
+      .join(', ');
+    printRow(unit, `${from} -> ${to}`, why, `(${scoreList})`);
   }
   for (const { unit, node = '-' } of planned.ends) printRow(unit, `${node} -> ends`);
   if (!planned.isWhole) print('(further changes omitted)');
   if (!planned.isChanged) print('nothing would change');
 }
 
-async function deployNow(client: ClusterClient, wanted: Wanted): Promise<void> {
-  const { placed, isChanged } = await done(client, { op: 'services.deploy', ...wanted });
-  for (const one of placedServices(wanted.units, placed)) {
-    printRow(one.service, one.instance, whereText(one));
+async function deployNow(client: ClusterClient, desired: DesiredDeployment): Promise<void> {
+  const { placed, isChanged } = await runOperation(client, { op: 'services.deploy', ...desired });
+  for (const placement of listPlacedServices(desired.units, placed)) {
+    printRow(placement.service, placement.instance, formatPlacement(placement));
   }
   if (!isChanged) print('nothing has changed');
 }
@@ -76,8 +82,9 @@ async function deployNow(client: ClusterClient, wanted: Wanted): Promise<void> {
 export const listServices = (options: Options): Promise<void> =>
   withClient(options, async client => {
     const all = { node: undefined };
-    const { answer } = await client.query('services.instances', all, byLease, commandTimeoutMs);
-    for (const one of answer.instances) printRow(one.deployment, ...instanceColumns(one));
+    const { answer } = await client.query('services.instances', all, leaseRead, commandTimeoutMs);
+    for (const instance of answer.instances)
+      printRow(instance.deployment, ...instanceColumns(instance));
   });
 
 type LogOptions = Options & {
@@ -94,9 +101,9 @@ export const showLogs = (
 ): Promise<void> =>
   withClient(options, async client => {
     const choice = { deployment, service, instance, tail, follows };
-    const { text, count, silent } = await readLogs(client, choice);
-    if (silent.length > 0) {
-      process.stderr.write(`logs may be incomplete: no response from ${silent.join(', ')}\n`);
+    const { text, count, silent: unreachable } = await readLogs(client, choice);
+    if (unreachable.length > 0) {
+      process.stderr.write(`logs may be incomplete: no response from ${unreachable.join(', ')}\n`);
     }
     if (count === 0) throw new StartupError(`no logs found for deployment "${deployment}"`);
     // The reader may close the pipe early, as in `service logs shop | head`.
@@ -109,33 +116,40 @@ const decisionsShown = 20;
 /** `gossip-raft service show`: prints the instances, their failure output and recent decisions. */
 export const showService = (name: string, options: Options): Promise<void> =>
   withClient(options, async client => {
-    const { answer } = await client.query('services.get', { name }, byLease, commandTimeoutMs);
+    const { answer } = await client.query('services.get', { name }, leaseRead, commandTimeoutMs);
     if (answer.found === undefined) throw new StartupError(`there is no deployment "${name}"`);
-    printRow(`${name}, by ${answer.found.by} at ${dateOf(answer.found.changedAtMs)}`);
-    for (const one of answer.instances) {
-      const addresses = one.addresses.map(({ port, address }) => `${port} at ${address}`);
-      printRow(...instanceColumns(one), ...addresses);
-      for (const line of textOf(one.message).split('\n').slice(1)) print(`  ${line}`);
+    printRow(`${name}, by ${answer.found.by} at ${formatDate(answer.found.changedAtMs)}`);
+    for (const instance of answer.instances) {
+      const addresses = instance.addresses.map(({ port, address }) => `${port} at ${address}`);
+      printRow(...instanceColumns(instance), ...addresses);
+      for (const line of decodeUtf8(instance.message).split('\n').slice(1)) print(`  ${line}`);
     }
-    const { nodes } = (await client.query('services.nodes', {}, byLease, commandTimeoutMs)).answer;
-    for (const { host, port, service, message } of publishedBody(answer.found, nodes)) {
+    const { nodes } = (await client.query('services.nodes', {}, leaseRead, commandTimeoutMs))
+      .answer;
+    for (const { host, port, service, message } of toPublishedPorts(answer.found, nodes)) {
       printRow(service, formatAddress({ host, port }), message);
     }
-    const asked = { deployment: name, instance: undefined, limit: decisionsShown };
-    const known = await client.query('services.decisions', asked, byLease, commandTimeoutMs);
-    for (const decision of known.answer.decisions.toReversed()) {
-      printRow(dateOf(decision.atMs), sentenceFor(decisionEvent(decision)).text);
+    const query = { deployment: name, instance: undefined, limit: decisionsShown };
+    const history = await client.query('services.decisions', query, leaseRead, commandTimeoutMs);
+    for (const decision of history.answer.decisions.toReversed()) {
+      printRow(formatDate(decision.atMs), toEventMessage(toDecisionEvent(decision)).text);
     }
   });
 
-const dateOf = (ms: number): string => new Date(ms).toISOString();
+const formatDate = (ms: number): string => new Date(ms).toISOString();
 
 export const scaleService = (
   { name, service, replicas }: { name: string; service: string; replicas: number },
   options: Options,
 ): Promise<void> =>
   withClient(options, async client => {
-    await done(client, { op: 'services.scale', name, service, replicas, by: by() });
+    await runOperation(client, {
+      op: 'services.scale',
+      name,
+      service,
+      replicas,
+      by: getUserName(),
+    });
     print(`${service}: ${replicas}`);
   });
 
@@ -145,7 +159,13 @@ export const moveService = (
   options: Options,
 ): Promise<void> =>
   withClient(options, async client => {
-    await done(client, { op: 'services.move', deployment: undefined, instance, to, by: by() });
+    await runOperation(client, {
+      op: 'services.move',
+      deployment: undefined,
+      instance,
+      to,
+      by: getUserName(),
+    });
     print(`moving ${instance}`);
   });
 
@@ -155,24 +175,28 @@ export const restartServices = (
   options: Options,
 ): Promise<void> =>
   withClient(options, async client => {
-    await done(client, { op: 'services.restart', name, service, by: by() });
+    await runOperation(client, { op: 'services.restart', name, service, by: getUserName() });
     print(`restarting ${service ?? name}`);
   });
 
 export const removeServices = (name: string, options: Options): Promise<void> =>
   withClient(options, async client => {
-    const { wasThere } = await done(client, { op: 'services.remove', name, by: by() });
+    const { wasThere } = await runOperation(client, {
+      op: 'services.remove',
+      name,
+      by: getUserName(),
+    });
     if (!wasThere) throw new StartupError(`there is no deployment "${name}"`);
     print(`removing ${name}`);
   });
 
 export const listNodes = (options: Options): Promise<void> =>
   withClient(options, async client => {
-    const { answer } = await client.query('services.nodes', {}, byLease, commandTimeoutMs);
+    const { answer } = await client.query('services.nodes', {}, leaseRead, commandTimeoutMs);
     for (const { name, standing, isLost, isCordoned, isDraining } of answer.nodes) {
-      const closed = isDraining ? 'draining' : isCordoned ? 'cordoned' : 'open';
+      const availability = isDraining ? 'draining' : isCordoned ? 'cordoned' : 'open';
       const drivers = standing?.drivers.join(', ') || 'no drivers';
-      printRow(name, isLost ? 'lost' : closed, `load ${standing?.level ?? '?'}`, drivers);
+      printRow(name, isLost ? 'lost' : availability, `load ${standing?.level ?? '?'}`, drivers);
     }
   });
 
@@ -182,6 +206,6 @@ export const markNode = (
   options: Options,
 ): Promise<void> =>
   withClient(options, async client => {
-    await done(client, { op: 'services.mark', node, as, by: by() });
+    await runOperation(client, { op: 'services.mark', node, as, by: getUserName() });
     print(`${node} is ${as}`);
   });

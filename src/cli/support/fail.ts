@@ -10,7 +10,7 @@ import { escapeMultiline } from '../../common/events/control-characters.ts';
  * error is a bug and prints its stack trace.
  */
 export function fail(error: unknown): never {
-  const text = isWorded(error) ? error.message : describeBug(error);
+  const text = isExpectedError(error) ? error.message : describeBug(error);
   try {
     writeSync(process.stderr.fd, `gossip-raft: ${escapeMultiline(text)}\n`);
   } catch {
@@ -20,7 +20,7 @@ export function fail(error: unknown): never {
 }
 
 /** System errors count as expected, because their message names the call and the path. */
-const isWorded = (error: unknown): error is Error =>
+const isExpectedError = (error: unknown): error is Error =>
   error instanceof StartupError ||
   error instanceof ClusterError ||
   error instanceof InvalidArgumentError ||

@@ -1,10 +1,10 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import {
   type Endpoint,
+  findAddressError,
   hostRule,
   parseAddress,
   parseHost,
-  problemOfAddress,
 } from '../../common/addresses.ts';
 
 /* Options and argument parsers shared by several commands. */
@@ -76,7 +76,7 @@ const settingFlags = [
 ] as const;
 
 /** Adds `settingFlags`. Their values are copied to `process.env`, so child processes see them. */
-export function withSettings(command: Command): Command {
+export function addSettingFlags(command: Command): Command {
   const names = new Map<string, string>();
   for (const [flag, variable, text] of settingFlags) {
     const option = new Option(flag, `${text} (${variable})`);
@@ -85,19 +85,18 @@ export function withSettings(command: Command): Command {
   }
   return command.hook('preAction', () => {
     for (const [name, variable] of names) {
-      const said: unknown = command.getOptionValue(name);
-      if (said !== undefined) process.env[variable] = said === true ? '1' : String(said);
+      const value: unknown = command.getOptionValue(name);
+      if (value !== undefined) process.env[variable] = value === true ? '1' : String(value);
     }
   });
 }
 
-export const wholeNumber =
-  (least: number, most: number = Number.MAX_SAFE_INTEGER) =>
+export const integerParser =
+  (min: number, max: number = Number.MAX_SAFE_INTEGER) =>
   (text: string): number => {
     const number = /^\d+$/.test(text) ? Number(text) : Number.NaN;
-    if (number >= least && number <= most) return number;
-    const limits =
-      most === Number.MAX_SAFE_INTEGER ? `of at least ${least}` : `from ${least} to ${most}`;
+    if (number >= min && number <= max) return number;
+    const limits = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`;
     throw new InvalidArgumentError(`Expected an integer ${limits}.`);
   };
 
@@ -108,7 +107,7 @@ function parseHostArgument(text: string): string {
 }
 
 function parseAddressArgument(text: string): Endpoint {
-  const problem = problemOfAddress(text);
+  const problem = findAddressError(text);
   if (problem !== undefined) throw new InvalidArgumentError(problem);
   return parseAddress(text);
 }

@@ -12,17 +12,17 @@ export type FromServer = {
 };
 
 /** Sends a message to the parent process. Does nothing without an IPC channel. */
-export function tellParent(type: FromServer['type']): void {
+export function notifyParent(type: FromServer['type']): void {
   const message: FromServer = { type };
   if (process.connected) process.send?.(message);
 }
 
 /** Calls `prepare` when the parent announces a cluster shutdown or disconnects. */
-export function onEverybodyStops(prepare: () => void): void {
+export function onClusterShutdown(prepare: () => void): void {
   process.on('message', message => {
     if ((message as Partial<ToServer> | null)?.type !== 'clusterShutdown') return;
     prepare();
-    tellParent('readyToStop');
+    notifyParent('readyToStop');
   });
   process.once('disconnect', prepare);
 }

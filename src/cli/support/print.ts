@@ -11,10 +11,10 @@ export const printRow = (...columns: readonly string[]): void =>
   print(columns.map(escapeControls).join('\t').trimEnd());
 
 /** Parses a JSON argument. Throws a StartupError that names `label` if it is invalid. */
-export function jsonOf(text: string, what: string): unknown {
+export function parseJsonArgument(text: string, label: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
-    throw new StartupError(`${what} is not valid JSON (${(error as Error).message})`);
+    throw new StartupError(`${label} is not valid JSON (${(error as Error).message})`);
   }
 }

@@ -5,15 +5,15 @@ import { fail } from './fail.ts';
  * closes, unless `outlivesParent` is set.
  */
 export function stopOnSignal(stop: () => Promise<void>, { outlivesParent = false } = {}): void {
-  const end = (): void => {
+  const shutDown = (): void => {
     stop().then(() => process.exit(0), fail);
   };
-  process.once('SIGTERM', end);
-  process.once('SIGINT', end);
+  process.once('SIGTERM', shutDown);
+  process.once('SIGINT', shutDown);
   // SIGHUP means the terminal closed. The no-op handlers below keep a repeated signal from
   // interrupting the shutdown.
-  process.once('SIGHUP', end);
-  if (!outlivesParent) process.once('disconnect', end);
+  process.once('SIGHUP', shutDown);
+  if (!outlivesParent) process.once('disconnect', shutDown);
   for (const signal of ['SIGTERM', 'SIGINT', 'SIGHUP'] as const) {
     process.on(signal, () => undefined);
   }

@@ -1,8 +1,8 @@
 import { resolve } from 'node:path';
 import { RequestProblem } from '../../api/core/problem.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import { clientOf } from '../../client/create-client.ts';
-import { UnfitValue } from '../../common/codec/byte-writer.ts';
+import { createClusterClient } from '../../client/create-client.ts';
+import { EncodeError } from '../../common/codec/byte-writer.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
@@ -16,15 +16,15 @@ export async function withClient(
   run: (client: ClusterClient, configuration: LoadedConfiguration) => Promise<void>,
 ): Promise<void> {
   const configuration = loadConfiguration(resolve(config));
-  const client = clientOf(configuration, { connectsAtOnce: false });
+  const client = createClusterClient(configuration, { connectsAtOnce: false });
   try {
     await run(client, configuration);
   } catch (error) {
-    if (error instanceof UnfitValue) {
+    if (error instanceof EncodeError) {
       throw new StartupError(`invalid argument: ${error.message}`);
     }
-    const isWorded = error instanceof ClusterError || error instanceof RequestProblem;
-    throw isWorded ? new StartupError(error.message) : error;
+    const isRequestError = error instanceof ClusterError || error instanceof RequestProblem;
+    throw isRequestError ? new StartupError(error.message) : error;
   } finally {
     client.close();
   }

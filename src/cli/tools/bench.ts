@@ -21,31 +21,32 @@ const requestTimeoutMs = 10_000;
 /** `gossip-raft bench`: runs a closed-loop load on a gateway and prints throughput and latency. */
 export async function bench(options: Options): Promise<void> {
   const { clients, entries, seconds, warmup, read } = options;
-  const url = baseOf(options.url);
+  const url = parseOrigin(options.url);
   const agent = new (url.startsWith('https:') ? HttpsAgent : Agent)({
     keepAlive: true,
     maxSockets: clients,
   });
-  const request = read === undefined ? putOf(entries) : await readOf(read, url, agent);
+  const request =
+    read === undefined ? buildPutRequest(entries) : await prepareReadRequest(read, url, agent);
   await run({ url, agent, request, clients, seconds: warmup });
   const { histogram, elapsedMs } = await run({ url, agent, request, clients, seconds });
   agent.destroy();
   const ms = (microseconds: number): string => (microseconds / microsecondsPerMs).toFixed(2);
   const perSecond = histogram.count / (elapsedMs / 1000);
   const rate = Math.round(perSecond);
-  const work =
+  const throughput =
     read === undefined
       ? `${entries} entries per put: ${rate} puts/s, ${Math.round(perSecond * entries)} entries/s`
       : `${read} reads: ${rate} reads/s`;
   process.stdout.write(
-    `${clients} clients, ${work}; ` +
+    `${clients} clients, ${throughput}; ` +
       `latency in ms: median ${ms(histogram.percentile(50))}, ` +
       `p99 ${ms(histogram.percentile(99))}, max ${ms(histogram.max)}\n`,
   );
 }
 
 /** Returns the origin of a gateway URL. Throws a StartupError if the URL is invalid. */
-function baseOf(text: string): string {
+function parseOrigin(text: string): string {
   const url = parseGatewayUrl(text);
   if (url !== undefined) return new URL(url).origin;
   throw new StartupError(
@@ -60,8 +61,11 @@ type BenchRequest = {
   readonly body: Buffer;
 };
 
-function putOf(entries: number): BenchRequest {
-  const objects = Array.from({ length: entries }, (_, place) => ({ place, text: 'x'.repeat(80) }));
+function buildPutRequest(entries: number): BenchRequest {
+  const objects = Array.from({ length: entries }, (_, index) => ({
+    place: index,
+    text: 'x'.repeat(80),
+  }));
   const body = Buffer.from(JSON.stringify(objects));
   return { method: 'POST', path: '/put_all', type: 'application/json', body };
 }
@@ -70,7 +74,11 @@ const benchKey = '/v1/kv/bench';
 const valueBytes = 256;
 
 /** Writes the benchmark key and returns the request that reads it. */
-async function readOf(consistency: string, url: string, agent: Agent): Promise<BenchRequest> {
+async function prepareReadRequest(
+  consistency: string,
+  url: string,
+  agent: Agent,
+): Promise<BenchRequest> {
   const body = Buffer.alloc(valueBytes, 'x');
   const put = { method: 'PUT', path: benchKey, type: 'text/plain', body };
   await send({ url, agent, request: put });

@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { wholeNumber } from '../support/options.ts';
+import { integerParser } from '../support/options.ts';
 import { readText } from '../support/read-text.ts';
 import { addEvaluateCommands } from './evaluation/commands.ts';
 
@@ -11,7 +11,7 @@ export function addToolCommands(program: Command): void {
     .description('summarize servers, elections and message counts from server logs')
     .argument('<files...>', 'server log files, such as data/logs/n0.log')
     .action(async (files: readonly string[]) => {
-      const { reportOf } = await import('../../logging/log-report.ts');
+      const { buildLogReport: reportOf } = await import('../../logging/log-report.ts');
       const report = reportOf(files.map(readText).join('\n'));
       if (report === undefined) {
         throw new StartupError(`no server log lines found in ${files.join(', ')}`);
@@ -22,9 +22,9 @@ export function addToolCommands(program: Command): void {
   program
     .command('simulate')
     .description('run deterministic cluster simulations with injected faults')
-    .option('--seeds <count>', 'number of seeds to run', wholeNumber(1), 2000)
-    .option('--from <seed>', 'first seed', wholeNumber(0), 1)
-    .option('--seed <seed>', 'run only this seed and print a full trace', wholeNumber(0))
+    .option('--seeds <count>', 'number of seeds to run', integerParser(1), 2000)
+    .option('--from <seed>', 'first seed', integerParser(0), 1)
+    .option('--seed <seed>', 'run only this seed and print a full trace', integerParser(0))
     .action(async options => {
       const { simulate } = await import('./simulate.ts');
       await simulate(options);
@@ -34,8 +34,8 @@ export function addToolCommands(program: Command): void {
     .command('bench')
     .description('measure the throughput and latency of a running gateway')
     .option('--url <url>', 'gateway URL', 'http://127.0.0.1:8000')
-    .option('--clients <count>', 'number of concurrent requests', wholeNumber(1, 10_000), 1)
-    .option('--entries <count>', 'journal entries per write request', wholeNumber(1, 100_000), 1)
+    .option('--clients <count>', 'number of concurrent requests', integerParser(1, 10_000), 1)
+    .option('--entries <count>', 'journal entries per write request', integerParser(1, 100_000), 1)
     .addOption(
       new Option(
         '--read <consistency>',
@@ -45,10 +45,15 @@ export function addToolCommands(program: Command): void {
     .option(
       '--seconds <count>',
       'duration of the measurement in seconds',
-      wholeNumber(1, 86_400),
+      integerParser(1, 86_400),
       10,
     )
-    .option('--warmup <seconds>', 'warm-up time before the measurement', wholeNumber(0, 86_400), 2)
+    .option(
+      '--warmup <seconds>',
+      'warm-up time before the measurement',
+      integerParser(0, 86_400),
+      2,
+    )
     .action(async options => {
       const { bench } = await import('./bench.ts');
       await bench(options);

@@ -1,7 +1,7 @@
 import { Presets, SingleBar } from 'cli-progress';
 import pc from 'picocolors';
 import { runSeed, shrink } from '../../simulation/run-seed.ts';
-import { runSeeds, seedsFrom } from '../../simulation/run-seeds.ts';
+import { runSeeds, seedRange } from '../../simulation/run-seeds.ts';
 import { createTotals, type SimulationTotals } from '../../simulation/totals.ts';
 
 const print = (text: string): void => {
@@ -28,7 +28,7 @@ async function simulateMany(from: number, count: number): Promise<void> {
   const startedAt = performance.now();
   bar.start(count, 0, { events: 0 });
   const failed: { readonly seed: number; readonly violation: string }[] = [];
-  await runSeeds(seedsFrom({ from, count }), (seed, outcome) => {
+  await runSeeds(seedRange({ from, count }), (seed, outcome) => {
     if (outcome.type === 'failed') failed.push({ seed, violation: outcome.violation });
     else totals.add(outcome.report);
     bar.update(totals.seeds, { events: totals.events });
@@ -52,7 +52,7 @@ function printSummary(totals: SimulationTotals, seconds: number): void {
     `${totals.sent.toLocaleString('en')} messages, ${totals.lost.toLocaleString('en')} lost, ` +
       `${totals.duplicated.toLocaleString('en')} repeated\n`,
   );
-  for (const [name, count] of totals.marks.sorted())
+  for (const [name, count] of totals.coverage.sorted())
     print(`${String(count).padStart(10)}  ${name}`);
 }
 

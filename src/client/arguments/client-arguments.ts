@@ -5,9 +5,9 @@ import {
   optionsSchema,
   stringSchema,
 } from '../../common/errors/arguments.ts';
-import { idempotencyShape } from '../../machines/runtime/command.ts';
+import { idempotencyCodec } from '../../machines/runtime/command.ts';
 import { filterCodec, queryCodec, queryNames, watchNames } from '../../machines/runtime/query.ts';
-import { transactionShape } from '../../machines/runtime/transaction.ts';
+import { transactionCodec } from '../../machines/runtime/transaction.ts';
 import { codecSchema, integerSchema, nameSchema } from './codec-schema.ts';
 
 /** `Infinity` is allowed: the client caps a timeout at the longest timer of Node.js. */
@@ -27,7 +27,7 @@ const memberChange = z.discriminatedUnion('type', [
 ]);
 
 /** Returns a function that checks the arguments of `call` against `parameters`, in their order. */
-export function signature(call: string, parameters: Readonly<Record<string, z.ZodType>>) {
+export function createArgumentCheck(call: string, parameters: Readonly<Record<string, z.ZodType>>) {
   const entries = Object.entries(parameters);
   return (...values: readonly unknown[]): void => {
     for (const [index, [name, schema]] of entries.entries()) {
@@ -36,7 +36,7 @@ export function signature(call: string, parameters: Readonly<Record<string, z.Zo
   };
 }
 
-const checkQuery = signature('ClusterClient.query', {
+const checkQuery = createArgumentCheck('ClusterClient.query', {
   name: nameSchema(queryNames),
   options: optionsSchema({
     consistency: nameSchema(['lease', 'quorum', 'bounded', 'local']),
@@ -47,7 +47,7 @@ const checkQuery = signature('ClusterClient.query', {
   timeoutMs,
 });
 
-const checkWatch = signature('ClusterClient.watch', {
+const checkWatch = createArgumentCheck('ClusterClient.watch', {
   options: optionsSchema({
     machine: nameSchema(watchNames),
     filter: z.object({}),
@@ -59,7 +59,7 @@ const checkWatch = signature('ClusterClient.watch', {
 
 /** The argument checks of each `ClusterClient` method. Each throws an InvalidArgumentError. */
 export const clientChecks = {
-  create: signature('new ClusterClient', {
+  create: createArgumentCheck('new ClusterClient', {
     options: optionsSchema({
       clusterName: stringSchema,
       servers: servers.min(1),
@@ -68,12 +68,12 @@ export const clientChecks = {
       connectsAtOnce: z.boolean().optional(),
     }),
   }),
-  transact: signature('ClusterClient.transact', {
-    transaction: z.lazy(() => codecSchema(transactionShape)),
-    options: optionsSchema({ timeoutMs, idempotency: codecSchema(idempotencyShape) }),
+  transact: createArgumentCheck('ClusterClient.transact', {
+    transaction: z.lazy(() => codecSchema(transactionCodec)),
+    options: optionsSchema({ timeoutMs, idempotency: codecSchema(idempotencyCodec) }),
   }),
-  query(name: string, query: unknown, demand: unknown, timeout: unknown): void {
-    checkQuery(name, demand, timeout);
+  query(name: string, query: unknown, options: unknown, timeout: unknown): void {
+    checkQuery(name, options, timeout);
     assertArgument('ClusterClient.query', 'query', codecSchema(queryCodec(name)), query);
   },
   watch(options: { readonly machine: string; readonly filter: unknown }): void {
@@ -81,29 +81,33 @@ export const clientChecks = {
     const schema = codecSchema(filterCodec(options.machine));
     assertArgument('ClusterClient.watch', 'options.filter', schema, options.filter);
   },
-  registerGateway: signature('ClusterClient.registerGateway', {
+  registerGateway: createArgumentCheck('ClusterClient.registerGateway', {
     gateway: optionsSchema({ url: stringSchema.optional(), server: id.optional() }),
   }),
-  setSeedServers: signature('ClusterClient.setSeedServers', { servers }),
-  readEntries: signature('ClusterClient.readEntries', { range, timeoutMs }),
-  readEntriesAt: signature('ClusterClient.readEntriesAt', { server: id, range, timeoutMs }),
-  openWork: signature('ClusterClient.openWork', {
+  setSeedServers: createArgumentCheck('ClusterClient.setSeedServers', { servers }),
+  readEntries: createArgumentCheck('ClusterClient.readEntries', { range, timeoutMs }),
+  readEntriesAt: createArgumentCheck('ClusterClient.readEntriesAt', {
+    server: id,
+    range,
+    timeoutMs,
+  }),
+  openWork: createArgumentCheck('ClusterClient.openWork', {
     listener: z.object({ opened: functionSchema, replied: functionSchema }),
   }),
-  transferLeadership: signature('ClusterClient.transferLeadership', {
+  transferLeadership: createArgumentCheck('ClusterClient.transferLeadership', {
     to: id.optional(),
     timeoutMs,
   }),
-  changeMembers: signature('ClusterClient.changeMembers', {
+  changeMembers: createArgumentCheck('ClusterClient.changeMembers', {
     changes: z.array(memberChange),
     timeoutMs,
   }),
-  currentConfig: signature('ClusterClient.currentConfig', { timeoutMs }),
-  hasDataDirectory: signature('ClusterClient.hasDataDirectory', {
+  currentConfig: createArgumentCheck('ClusterClient.currentConfig', { timeoutMs }),
+  hasDataDirectory: createArgumentCheck('ClusterClient.hasDataDirectory', {
     member: z.object({ id, directoryId: stringSchema.optional() }),
   }),
-  member: signature('ClusterClient.member', { name: id, timeoutMs }),
-  describe: signature('ClusterClient.describe', {
+  member: createArgumentCheck('ClusterClient.member', { name: id, timeoutMs }),
+  describe: createArgumentCheck('ClusterClient.describe', {
     server: id,
     timeoutMs,
     options: optionsSchema({ wantsQueues: z.boolean().optional() }),

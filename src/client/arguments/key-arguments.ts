@@ -2,7 +2,7 @@ import { z } from 'zod';
 import { optionsSchema, stringSchema } from '../../common/errors/arguments.ts';
 import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
 import { queryCodec } from '../../machines/runtime/query.ts';
-import { durationSchema, signature } from './client-arguments.ts';
+import { createArgumentCheck, durationSchema } from './client-arguments.ts';
 import { fieldSchemas, integerSchema } from './codec-schema.ts';
 
 const key = stringSchema;
@@ -40,7 +40,7 @@ function findDeleteProblem(selector: Selector): string | undefined {
   return unset === undefined ? undefined : `but "${unset}" is undefined; pass '' for no bound`;
 }
 
-const reporting =
+const toRefinement =
   (findProblem: (selector: Selector) => string | undefined) =>
   (selector: Selector, context: z.RefinementCtx): void => {
     const message = findProblem(selector);
@@ -49,18 +49,18 @@ const reporting =
 
 /** The argument checks of each `TextKeys` method. Each throws an InvalidArgumentError. */
 export const keyChecks = {
-  create: signature('new TextKeys', {
+  create: createArgumentCheck('new TextKeys', {
     client: z.custom(
       value => typeof value === 'object' && value !== null && 'transact' in value,
       'expected the client that connect() returns',
     ),
     options: optionsSchema({ timeoutMs: durationSchema }),
   }),
-  get: signature('TextKeys.get', {
+  get: createArgumentCheck('TextKeys.get', {
     key,
     options: optionsSchema({ revision: revision.optional() }),
   }),
-  set: signature('TextKeys.set', {
+  set: createArgumentCheck('TextKeys.set', {
     key,
     value: stringSchema,
     options: optionsSchema({
@@ -69,16 +69,18 @@ export const keyChecks = {
       prev: z.boolean().optional(),
     }),
   }),
-  delete: signature('TextKeys.delete', { key }),
-  deleteRange: signature('TextKeys.deleteRange', {
+  delete: createArgumentCheck('TextKeys.delete', { key }),
+  deleteRange: createArgumentCheck('TextKeys.deleteRange', {
     range: optionsSchema(selectorFields)
-      .superRefine(reporting(findSelectorProblem))
-      .superRefine(reporting(findDeleteProblem)),
+      .superRefine(toRefinement(findSelectorProblem))
+      .superRefine(toRefinement(findDeleteProblem)),
   }),
-  compact: signature('TextKeys.compact', { revision }),
-  add: signature('TextKeys.add', { key, by: integerSchema(Number.MIN_SAFE_INTEGER) }),
-  list: signature('TextKeys.list', { prefix: z.string("expected a string; '' lists all keys") }),
-  read: signature('TextKeys.read', {
+  compact: createArgumentCheck('TextKeys.compact', { revision }),
+  add: createArgumentCheck('TextKeys.add', { key, by: integerSchema(Number.MIN_SAFE_INTEGER) }),
+  list: createArgumentCheck('TextKeys.list', {
+    prefix: z.string("expected a string; '' lists all keys"),
+  }),
+  read: createArgumentCheck('TextKeys.read', {
     options: optionsSchema({
       ...rangeQueryFields,
       ...selectorFields,
@@ -88,6 +90,6 @@ export const keyChecks = {
           'expected a positive integer',
         )
         .optional(),
-    }).superRefine(reporting(findSelectorProblem)),
+    }).superRefine(toRefinement(findSelectorProblem)),
   }),
 };

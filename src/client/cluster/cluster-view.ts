@@ -3,11 +3,11 @@ import { compareConfigIds } from '../../consensus/state/position.ts';
 import type { Config } from '../../consensus/state/types.ts';
 import type { ClusterClient, ServerDescription } from '../cluster-client.ts';
 import type { ServerAddress } from '../connection/server-connection.ts';
-import { type Judgement, judgeHealth } from './health.ts';
-import { type MemberView, memberView } from './member-view.ts';
+import { assessHealth, type HealthReport } from './health.ts';
+import { buildMemberView, type MemberView } from './member-view.ts';
 
-export type ForeignView = ServerDescription['foreigners'][number] & { readonly metBy: string };
-export type ClusterView = Judgement & {
+export type ForeignPeerView = ServerDescription['foreigners'][number] & { readonly metBy: string };
+export type ClusterView = HealthReport & {
   readonly term: number;
   readonly leader: string | undefined;
   readonly commitIndex: number;
@@ -15,7 +15,7 @@ export type ClusterView = Judgement & {
   /** Undefined while no server belongs to a cluster. */
   readonly clusterId: string | undefined;
   /** Recently seen servers of other clusters, which indicate a misconfigured address. */
-  readonly foreigners: readonly ForeignView[];
+  readonly foreigners: readonly ForeignPeerView[];
   /** Clients that currently write through the leader. */
   readonly callers: ServerDescription['callers'];
   /** From the leader, or else the most up-to-date server. Empty unless requested. */
@@ -32,7 +32,7 @@ export type ClusterView = Judgement & {
 const describeTimeoutMs = 1000;
 
 /** Requests the status of every server and merges the responses. */
-export async function viewCluster(
+export async function fetchClusterView(
   client: ClusterClient,
   options: { readonly wantsQueues?: boolean } = {},
 ): Promise<ClusterView> {
@@ -47,12 +47,12 @@ export async function viewCluster(
       ),
     );
   const known = client.servers;
-  const answers = await describeAll(known);
+  const responses = await describeAll(known);
   // The responses can reveal more members, which would otherwise be reported as unreachable.
   const discovered = client.servers.filter(({ id }) => !known.some(server => server.id === id));
-  answers.push(...(await describeAll(discovered)));
-  const descriptions = answers.flatMap(answer => (answer === undefined ? [] : [answer]));
-  const view = joinViews(client.servers, descriptions);
+  responses.push(...(await describeAll(discovered)));
+  const descriptions = responses.flatMap(response => (response === undefined ? [] : [response]));
+  const view = mergeViews(client.servers, descriptions);
   if (view.leader !== undefined || legacy.length === 0) return view;
   const names = legacy.sort().join(', ');
   const reason = `the cluster is being upgraded: waiting for ${names}, still running version 0.1`;
@@ -64,31 +64,31 @@ const isLegacyRejection = (error: unknown): boolean =>
   error instanceof ClusterError && error.message.startsWith('this is cluster "');
 
 /** Merges the servers' descriptions into one view of the cluster. */
-export function joinViews(
+export function mergeViews(
   servers: readonly ServerAddress[],
   descriptions: readonly ServerDescription[],
 ): ClusterView {
   const config = newestConfig(descriptions);
-  const leader = leaderOf(descriptions);
-  const members = servers.map(server => memberView(server, config, descriptions, leader));
+  const leader = findLeader(descriptions);
+  const members = servers.map(server => buildMemberView(server, config, descriptions, leader));
   const freshest = leader ?? descriptions.toSorted((a, b) => appliedIndex(b) - appliedIndex(a))[0];
   const outage = freshest?.upgradeOutage;
   return {
-    ...judgeHealth(members, leader?.server),
+    ...assessHealth(members, leader?.server),
     ...(outage === undefined ? {} : { health: 'RED', reason: outage, survives: 0 }),
     hasUpgradeOutage: outage !== undefined,
     term: Math.max(0, ...members.map(({ fact }) => fact?.term ?? 0)),
     leader: leader?.server,
     commitIndex: Math.max(0, ...members.map(({ fact }) => fact?.commit.index ?? 0)),
     members,
-    changes: [...changesOf(members), ...openChangesOf(descriptions)],
+    changes: [...describeChanges(members), ...listPendingChanges(descriptions)],
     clusterId: config?.clusterId,
     callers: leader?.callers ?? [],
     queues: freshest?.queues ?? [],
     omittedQueues: freshest?.omittedQueues ?? 0,
     staleJobTokens: freshest?.staleJobTokens ?? 0,
     foreigners: descriptions.flatMap(({ server, foreigners }) =>
-      foreigners.map(foreigner => ({ ...foreigner, metBy: server })),
+      foreigners.map(peer => ({ ...peer, metBy: server })),
     ),
   };
 }
@@ -101,27 +101,30 @@ const newestConfig = (descriptions: readonly ServerDescription[]): Config | unde
     .sort((a, b) => compareConfigIds(b.id, a.id))[0];
 
 /** Describes each member that is joining or leaving. */
-const changesOf = (members: readonly MemberView[]): string[] =>
+const describeChanges = (members: readonly MemberView[]): string[] =>
   members.flatMap(member => {
-    if (member.isLeaving) return [departureOf(member, members)];
-    if (member.standing === 'awaited') return [awaitingOf(member, members)];
-    return member.standing === 'learner' ? [catchUpOf(member, members)] : [];
+    if (member.isLeaving) return [describeRemoval(member, members)];
+    if (member.standing === 'awaited') return [describePendingJoin(member, members)];
+    return member.standing === 'learner' ? [describeCatchUp(member, members)] : [];
   });
 
-function departureOf({ id }: MemberView, members: readonly MemberView[]): string {
-  const arriving = members.filter(
+function describeRemoval({ id }: MemberView, members: readonly MemberView[]): string {
+  const joining = members.filter(
     ({ standing, isLeaving }) => !isLeaving && (standing === 'awaited' || standing === 'learner'),
   );
-  if (arriving.length > 0) return `${id} will be removed once ${namesOf(arriving)} can vote`;
-  const stayers = members.filter(
-    one => one.standing === 'voter' && !one.isLeaving && !one.isFollowing,
+  if (joining.length > 0) return `${id} will be removed once ${joinNames(joining)} can vote`;
+  const disconnected = members.filter(
+    member => member.standing === 'voter' && !member.isLeaving && !member.isFollowing,
   );
-  if (stayers.length > 0)
-    return `${id} will be removed once ${namesOf(stayers)} can reach the leader`;
+  if (disconnected.length > 0)
+    return `${id} will be removed once ${joinNames(disconnected)} can reach the leader`;
   return `${id} is leaving`;
 }
 
-function awaitingOf({ id, address, fact }: MemberView, members: readonly MemberView[]): string {
+function describePendingJoin(
+  { id, address, fact }: MemberView,
+  members: readonly MemberView[],
+): string {
   const level = Math.max(0, ...members.map(({ commandLevel }) => commandLevel ?? 0));
   if (fact === undefined || fact.commandLevel >= level) {
     return `${id} was added: waiting for it to start at ${address}`;
@@ -132,28 +135,29 @@ function awaitingOf({ id, address, fact }: MemberView, members: readonly MemberV
   );
 }
 
-function catchUpOf({ id, fact }: MemberView, members: readonly MemberView[]): string {
+function describeCatchUp({ id, fact }: MemberView, members: readonly MemberView[]): string {
   if (fact?.role === 'fresh')
     return `${id} started with another data directory: replace the member`;
-  const last = Math.max(0, ...members.map(one => one.fact?.last.index ?? 0));
+  const last = Math.max(0, ...members.map(member => member.fact?.last.index ?? 0));
   return `${id} is catching up: it has ${fact?.durable.index ?? 0} of ${last} entries`;
 }
 
-const namesOf = (members: readonly MemberView[]): string => members.map(({ id }) => id).join(', ');
+const joinNames = (members: readonly MemberView[]): string =>
+  members.map(({ id }) => id).join(', ');
 
 /** Returns the reachable server that reports being leader in the highest term. */
-const leaderOf = (descriptions: readonly ServerDescription[]): ServerDescription | undefined =>
+const findLeader = (descriptions: readonly ServerDescription[]): ServerDescription | undefined =>
   descriptions
     .filter(({ facts }) => facts[0]?.fact.role === 'leader')
-    .sort((a, b) => termOf(b) - termOf(a))[0];
+    .sort((a, b) => getTerm(b) - getTerm(a))[0];
 
-const termOf = ({ facts }: ServerDescription): number => facts[0]?.fact.term ?? 0;
+const getTerm = ({ facts }: ServerDescription): number => facts[0]?.fact.term ?? 0;
 
 /** Lists pending changes from the configuration files, merging identical reports. */
-function openChangesOf(descriptions: readonly ServerDescription[]): string[] {
-  const tellers = new Map<string, string[]>();
+function listPendingChanges(descriptions: readonly ServerDescription[]): string[] {
+  const reporters = new Map<string, string[]>();
   for (const { server, openChanges } of descriptions) {
-    for (const text of openChanges) tellers.set(text, [...(tellers.get(text) ?? []), server]);
+    for (const text of openChanges) reporters.set(text, [...(reporters.get(text) ?? []), server]);
   }
-  return [...tellers].map(([text, servers]) => `${text} (reported by ${servers.join(', ')})`);
+  return [...reporters].map(([text, servers]) => `${text} (reported by ${servers.join(', ')})`);
 }

@@ -4,7 +4,7 @@ import type { Config, Fact, GossipEntry, Member } from '../../consensus/state/ty
 import type { ServerDescription } from '../cluster-client.ts';
 import type { ServerAddress } from '../connection/server-connection.ts';
 
-export type Standing =
+export type MembershipStatus =
   | 'voter'
   /** Replicates the log and becomes a voter once it has caught up. */
   | 'learner'
@@ -20,7 +20,7 @@ export type MemberView = {
   /** `host:port` */
   readonly address: string;
   readonly reachable: boolean;
-  readonly standing: Standing;
+  readonly standing: MembershipStatus;
   /** The server is the leader, or recently acknowledged one of the leader's heartbeat rounds. */
   readonly isFollowing: boolean;
   /** The server lost log entries and does not vote until it has recovered them. */
@@ -47,37 +47,41 @@ export type MemberView = {
 };
 
 /** Builds a member's status from its own response and from the other servers' gossip. */
-export function memberView(
+export function buildMemberView(
   { id, ...endpoint }: ServerAddress,
   config: Config | undefined,
   descriptions: readonly ServerDescription[],
   leader: ServerDescription | undefined,
 ): MemberView {
-  const own = descriptions.find(({ server }) => server === id);
-  const heard = own?.facts[0] ?? newestHeard(id, descriptions);
-  const member = config?.members.find(one => one.id === id);
+  const description = descriptions.find(({ server }) => server === id);
+  const entry = description?.facts[0] ?? findNewestGossip(id, descriptions);
+  const member = config?.members.find(candidate => candidate.id === id);
   return {
     id,
     address: formatAddress(endpoint),
-    reachable: own !== undefined,
-    standing: config === undefined && own === undefined ? 'unknown' : standingOf(member),
+    reachable: description !== undefined,
+    standing:
+      config === undefined && description === undefined ? 'unknown' : getMembershipStatus(member),
     isFollowing: isFollowing(id, leader),
-    isRecovering: own?.isRecovering ?? false,
-    damagedFiles: own?.damagedFiles ?? [],
-    isDiskFull: own?.isDiskFull ?? false,
-    timingProblem: timingProblemOf(own?.facts[0]?.fact.timing, leader?.facts[0]?.fact.timing),
+    isRecovering: description?.isRecovering ?? false,
+    damagedFiles: description?.damagedFiles ?? [],
+    isDiskFull: description?.isDiskFull ?? false,
+    timingProblem: describeTimingMismatch(
+      description?.facts[0]?.fact.timing,
+      leader?.facts[0]?.fact.timing,
+    ),
     isLeaving: member?.isLeaving ?? false,
-    fact: heard?.fact,
-    ageMs: own === undefined ? Math.round(heard?.ageMs ?? 0) : 0,
-    counters: own?.counters,
-    leaseRemainingMs: own?.leaseRemainingMs ?? 0,
-    version: own?.version || undefined,
-    commandLevel: own?.commandLevel,
-    figures: own?.figures ?? [],
+    fact: entry?.fact,
+    ageMs: description === undefined ? Math.round(entry?.ageMs ?? 0) : 0,
+    counters: description?.counters,
+    leaseRemainingMs: description?.leaseRemainingMs ?? 0,
+    version: description?.version || undefined,
+    commandLevel: description?.commandLevel,
+    figures: description?.figures ?? [],
   };
 }
 
-function standingOf(member: Member | undefined): Standing {
+function getMembershipStatus(member: Member | undefined): MembershipStatus {
   if (member === undefined) return 'outside';
   if (member.isVoter) return 'voter';
   return member.directoryId === undefined ? 'awaited' : 'learner';
@@ -87,17 +91,17 @@ function standingOf(member: Member | undefined): Standing {
 function isFollowing(id: string, leader: ServerDescription | undefined): boolean {
   if (leader === undefined) return false;
   if (leader.server === id) return true;
-  const [own] = leader.facts;
-  const heard = leader.facts.find(({ fact }) => fact.owner === id);
-  if (own === undefined || heard === undefined) return false;
-  const { fact, ageMs } = heard;
-  if (fact.term !== own.fact.term) return false;
+  const [leaderEntry] = leader.facts;
+  const entry = leader.facts.find(({ fact }) => fact.owner === id);
+  if (leaderEntry === undefined || entry === undefined) return false;
+  const { fact, ageMs } = entry;
+  if (fact.term !== leaderEntry.fact.term) return false;
   // A server that has just voted has not seen a heartbeat round of the new term yet.
-  const seenAgeMs = fact.seen.term === own.fact.term ? fact.seenAgeMs : 0;
-  return ageMs + seenAgeMs <= own.fact.timing.electionTimeoutMs;
+  const seenAgeMs = fact.seen.term === leaderEntry.fact.term ? fact.seenAgeMs : 0;
+  return ageMs + seenAgeMs <= leaderEntry.fact.timing.electionTimeoutMs;
 }
 
-const newestHeard = (
+const findNewestGossip = (
   id: string,
   descriptions: readonly ServerDescription[],
 ): GossipEntry | undefined =>
@@ -106,11 +110,14 @@ const newestHeard = (
     .sort((a, b) => a.ageMs - b.ageMs)[0];
 
 /** Describes timing settings that differ from the leader's, which can reduce availability. */
-function timingProblemOf(own: Timing | undefined, leaders: Timing | undefined): string | undefined {
-  if (own === undefined || leaders === undefined) return undefined;
-  const other = timingNames.filter(name => own[name] !== leaders[name]);
-  if (other.length === 0) return undefined;
-  const parts = other.map(name => `${name} ${own[name]} instead of ${leaders[name]}`);
+function describeTimingMismatch(
+  timing: Timing | undefined,
+  leaderTiming: Timing | undefined,
+): string | undefined {
+  if (timing === undefined || leaderTiming === undefined) return undefined;
+  const differing = timingNames.filter(name => timing[name] !== leaderTiming[name]);
+  if (differing.length === 0) return undefined;
+  const parts = differing.map(name => `${name} ${timing[name]} instead of ${leaderTiming[name]}`);
   return `has different timing settings from the leader (${parts.join(', ')})`;
 }
 

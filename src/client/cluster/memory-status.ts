@@ -1,5 +1,5 @@
 import { mebibyte } from '../../common/types.ts';
-import { type Figure, figureIn } from '../../machines/runtime/metrics.ts';
+import { findMetric, type MachineMetric } from '../../machines/runtime/metrics.ts';
 
 const warningFraction = 0.8;
 
@@ -11,16 +11,16 @@ export type MemoryStatus = {
 };
 
 /** A server's memory usage. Undefined if it is unreachable or the cluster has no quota yet. */
-export function readMemoryStatus(figures: readonly Figure[]): MemoryStatus | undefined {
-  const quotaBytes = figureIn(figures, 'memory', 'quotaBytes');
+export function readMemoryStatus(metrics: readonly MachineMetric[]): MemoryStatus | undefined {
+  const quotaBytes = findMetric(metrics, 'memory', 'quotaBytes');
   if (quotaBytes === 0) return undefined;
-  const usedBytes = figureIn(figures, 'memory', 'usedBytes');
+  const usedBytes = findMetric(metrics, 'memory', 'usedBytes');
   return { usedBytes, quotaBytes, isNearQuota: usedBytes >= warningFraction * quotaBytes };
 }
 
 /** Health warnings about the quota, worded to follow the server's name. */
-export function quotaWarnings(figures: readonly Figure[]): string[] {
-  const status = readMemoryStatus(figures);
+export function quotaWarnings(metrics: readonly MachineMetric[]): string[] {
+  const status = readMemoryStatus(metrics);
   if (!status?.isNearQuota) return [];
   const percent = Math.floor((100 * status.usedBytes) / status.quotaBytes);
   const quota = `the memory quota of ${Math.round(status.quotaBytes / mebibyte)} MiB`;

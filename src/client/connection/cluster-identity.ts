@@ -7,7 +7,7 @@ export type NamedCluster = { readonly clusterName: string; readonly clusterId: s
  */
 export class ClusterIdentity {
   readonly #clusterName: string;
-  readonly #told = new Map<string, string>();
+  readonly #reportedIds = new Map<string, string>();
   #clusterId = '';
 
   constructor(clusterName: string) {
@@ -23,27 +23,27 @@ export class ClusterIdentity {
   }
 
   /** Records the cluster ID that a server reported. */
-  told(server: string, clusterId: string): void {
-    this.#told.set(server, clusterId);
+  record(server: string, clusterId: string): void {
+    this.#reportedIds.set(server, clusterId);
   }
 
   /** Adopts the ID that most of `servers` reported. Returns true if the ID changed. */
-  decide(servers: readonly string[], isLastWord: boolean): boolean {
-    for (const server of this.#told.keys()) {
-      if (!servers.includes(server)) this.#told.delete(server);
+  decide(servers: readonly string[], isFinal: boolean): boolean {
+    for (const server of this.#reportedIds.keys()) {
+      if (!servers.includes(server)) this.#reportedIds.delete(server);
     }
-    const [best] = [...this.#votes()].sort(([, a], [, b]) => b - a);
+    const [best] = [...this.#countVotes()].sort(([, a], [, b]) => b - a);
     if (best === undefined || best[0] === this.#clusterId) return false;
     const isMajority = best[1] > servers.length / 2;
     // A plurality suffices once all requests have finished, but only a majority changes a known ID.
-    const isEnough = isMajority || (isLastWord && !this.isKnown);
+    const isEnough = isMajority || (isFinal && !this.isKnown);
     if (isEnough) [this.#clusterId] = best;
     return isEnough;
   }
 
-  #votes(): ReadonlyMap<string, number> {
+  #countVotes(): ReadonlyMap<string, number> {
     const votes = new Map<string, number>();
-    for (const clusterId of this.#told.values()) {
+    for (const clusterId of this.#reportedIds.values()) {
       votes.set(clusterId, (votes.get(clusterId) ?? 0) + 1);
     }
     return votes;

@@ -2,34 +2,34 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { DescribeServerReply__Output as DescribeReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
 import { readFact } from '../../transport/wire/fact.ts';
-import { absenceError, type Search } from './no-leader-error.ts';
+import { createNoLeaderError, type LeaderSearch } from './no-leader-error.ts';
 import type { ServerConnection } from './server-connection.ts';
 import type { ServerDirectory } from './server-directory.ts';
 
 /** Timeout of the first search, which does not wait for an election. */
-const patienceMs = 300;
+const probeTimeoutMs = 300;
 /**
  * Extra wait after a server claims leadership, in case it is deposed and its successor responds.
  */
-const successorMs = 20;
+const successorWaitMs = 20;
 /** Minimum time for which a server holds a repeated probe open, in case it wins an election. */
-const electionMs = 500;
+const electionWaitMs = 500;
 /** Time allowed for the response after that long poll ends. */
-const lateMs = 100;
+const responseMarginMs = 100;
 /**
  * Exponential backoff between searches. Without it, probes from thousands of clients could keep the
  * servers too busy to elect a leader.
  */
-const pauseMs = { first: 50, growth: 1.25, most: 1000 };
+const backoffMs = { first: 50, growth: 1.25, max: 1000 };
 /** The backoff resets after this long without a search. */
-const quietMs = 5000;
+const backoffResetMs = 5000;
 
-type Answer = {
+type ProbeResult = {
   readonly connection: ServerConnection;
   /** The term in which the server claims to be leader; undefined if it is not the leader. */
   readonly leadsTerm: number | undefined;
   /** The server belongs to a bootstrapped cluster. */
-  readonly isFounded: boolean;
+  readonly isBootstrapped: boolean;
 };
 
 /**
@@ -42,8 +42,8 @@ export class LeaderFinder {
   /** Number of searches since the backoff was reset. */
   #searchCount = 0;
   #searchedAtMs = Number.NEGATIVE_INFINITY;
-  #turn = 0;
-  #seen: Search | undefined;
+  #fallbackIndex = 0;
+  #lastSearch: LeaderSearch | undefined;
 
   constructor(directory: ServerDirectory) {
     this.#directory = directory;
@@ -51,12 +51,12 @@ export class LeaderFinder {
 
   /** The leader found by the last search. */
   get leader(): string | undefined {
-    return this.#seen?.leader;
+    return this.#lastSearch?.leader;
   }
 
   /** The error for a request that no leader served, based on the last search. */
-  get absence(): ClusterError {
-    return absenceError(this.#seen);
+  get noLeaderError(): ClusterError {
+    return createNoLeaderError(this.#lastSearch);
   }
 
   /**
@@ -64,46 +64,46 @@ export class LeaderFinder {
    * term. Without a leader, returns another server, whose refusal will give the reason. Returns
    * undefined only if there are no servers or the search exceeds `remainingMs`.
    */
-  find(successor?: string, leftMs?: number): Promise<ServerConnection | undefined> {
-    const named = this.#directory.connections.find(({ id }) => id === successor);
-    if (named !== undefined) return Promise.resolve(named);
+  find(successor?: string, remainingMs?: number): Promise<ServerConnection | undefined> {
+    const hinted = this.#directory.connections.find(({ id }) => id === successor);
+    if (hinted !== undefined) return Promise.resolve(hinted);
     this.#search ??= this.#run().finally(() => {
       this.#search = undefined;
     });
-    if (leftMs === undefined) return this.#search;
-    return Promise.race([this.#search, wait(leftMs, undefined, { ref: false })]);
+    if (remainingMs === undefined) return this.#search;
+    return Promise.race([this.#search, wait(remainingMs, undefined, { ref: false })]);
   }
 
   async #run(): Promise<ServerConnection | undefined> {
     const { connections } = this.#directory;
-    const answers = await askAll(connections, this.#pauseMs());
-    const [leader] = answers
+    const results = await probeAll(connections, this.#nextBackoffMs());
+    const [leader] = results
       .filter(({ leadsTerm }) => leadsTerm !== undefined)
       .sort((a, b) => (b.leadsTerm ?? 0) - (a.leadsTerm ?? 0));
-    const heard = answers.map(({ connection }) => connection.id);
-    const silent = connections.map(({ id }) => id).filter(id => !heard.includes(id));
-    const isFounded = answers.some(answer => answer.isFounded);
-    this.#seen = { leader: leader?.connection.id, heard, silent, isFounded };
+    const responded = results.map(({ connection }) => connection.id);
+    const silent = connections.map(({ id }) => id).filter(id => !responded.includes(id));
+    const isBootstrapped = results.some(result => result.isBootstrapped);
+    this.#lastSearch = { leader: leader?.connection.id, responded, silent, isBootstrapped };
     if (leader !== undefined) {
       this.#searchCount = 0;
       return leader.connection;
     }
-    const alive = answers.map(({ connection }) => connection);
-    const others = alive.length > 0 ? alive : connections;
-    this.#turn += 1;
-    return others[this.#turn % others.length];
+    const alive = results.map(({ connection }) => connection);
+    const candidates = alive.length > 0 ? alive : connections;
+    this.#fallbackIndex += 1;
+    return candidates[this.#fallbackIndex % candidates.length];
   }
 
   /** Advances the backoff and returns the minimum duration of this search; 0 for the first. */
-  #pauseMs(): number {
+  #nextBackoffMs(): number {
     const nowMs = performance.now();
-    if (nowMs - this.#searchedAtMs > quietMs) this.#searchCount = 0;
+    if (nowMs - this.#searchedAtMs > backoffResetMs) this.#searchCount = 0;
     this.#searchCount += 1;
     this.#searchedAtMs = nowMs;
     if (this.#searchCount === 1) return 0;
-    const { first, growth, most } = pauseMs;
+    const { first, growth, max } = backoffMs;
     // Jitter spreads out clients that lost the same leader.
-    return Math.min(most, first * growth ** (this.#searchCount - 2)) * (0.5 + Math.random() / 2);
+    return Math.min(max, first * growth ** (this.#searchCount - 2)) * (0.5 + Math.random() / 2);
   }
 }
 
@@ -111,25 +111,25 @@ export class LeaderFinder {
  * Probes all servers. Resolves shortly after one claims leadership, or else after at least
  * `atLeastMs`. Repeated probes are long polls, so an election winner responds immediately.
  */
-function askAll(
+function probeAll(
   connections: readonly ServerConnection[],
   atLeastMs: number,
-): Promise<readonly Answer[]> {
-  const leadsWithinMs = atLeastMs === 0 ? 0 : Math.max(electionMs, atLeastMs);
-  const timeoutMs = leadsWithinMs === 0 ? patienceMs : leadsWithinMs + lateMs;
+): Promise<readonly ProbeResult[]> {
+  const leadsWithinMs = atLeastMs === 0 ? 0 : Math.max(electionWaitMs, atLeastMs);
+  const timeoutMs = leadsWithinMs === 0 ? probeTimeoutMs : leadsWithinMs + responseMarginMs;
   return new Promise(resolve => {
-    const answers: Answer[] = [];
-    const finish = (): void => resolve(answers);
+    const results: ProbeResult[] = [];
+    const finish = (): void => resolve(results);
     const timers = [setTimeout(finish, timeoutMs)];
     const options = { isBrief: true, leadsWithinMs };
-    const asked = connections.map(async connection => {
+    const probes = connections.map(async connection => {
       const reply = await connection.describe(timeoutMs, options);
-      const leadsTerm = termLed(reply);
-      const isFounded = Boolean(reply.description?.config);
-      answers.push({ connection, leadsTerm, isFounded });
-      if (leadsTerm !== undefined) timers.push(setTimeout(finish, successorMs));
+      const leadsTerm = getLeaderTerm(reply);
+      const isBootstrapped = Boolean(reply.description?.config);
+      results.push({ connection, leadsTerm, isBootstrapped });
+      if (leadsTerm !== undefined) timers.push(setTimeout(finish, successorWaitMs));
     });
-    Promise.allSettled([...asked, wait(atLeastMs)])
+    Promise.allSettled([...probes, wait(atLeastMs)])
       .finally(() => {
         for (const timer of timers) clearTimeout(timer);
       })
@@ -138,9 +138,9 @@ function askAll(
 }
 
 /** Returns the server's term if it is leader. Older servers report this only in their own fact. */
-function termLed({ description }: DescribeReply): number | undefined {
-  const [own] = description?.facts ?? [];
-  if (own === undefined || description?.leadsTerm !== undefined) return description?.leadsTerm;
-  const { role, term } = readFact(own.fact);
+function getLeaderTerm({ description }: DescribeReply): number | undefined {
+  const [ownEntry] = description?.facts ?? [];
+  if (ownEntry === undefined || description?.leadsTerm !== undefined) return description?.leadsTerm;
+  const { role, term } = readFact(ownEntry.fact);
   return role === 'leader' ? term : undefined;
 }

@@ -2,13 +2,13 @@ import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { quorumSize } from '../../consensus/state/quorum.ts';
 
 /** The result of a search for the leader. */
-export type Search = {
+export type LeaderSearch = {
   readonly leader: string | undefined;
   /** IDs of the servers that responded. */
-  readonly heard: readonly string[];
+  readonly responded: readonly string[];
   readonly silent: readonly string[];
   /** At least one responding server belongs to a bootstrapped cluster. */
-  readonly isFounded: boolean;
+  readonly isBootstrapped: boolean;
 };
 
 /** The error for a request that was made on, or interrupted by, a closed client. */
@@ -16,22 +16,22 @@ export const closedError = (): ClusterError =>
   new ClusterError('noLeader', 'the client was closed');
 
 /** Explains why no leader served a request in time. The request had no effect. */
-export function absenceError(search: Search | undefined): ClusterError {
-  if (search?.leader === undefined) return new ClusterError('noLeader', reasonOf(search));
+export function createNoLeaderError(search: LeaderSearch | undefined): ClusterError {
+  if (search?.leader === undefined) return new ClusterError('noLeader', explainNoLeader(search));
   return new ClusterError('overloaded', `the leader ${search.leader} did not respond in time`);
 }
 
-function reasonOf(search: Search | undefined): string {
+function explainNoLeader(search: LeaderSearch | undefined): string {
   if (search === undefined) return 'no server has responded yet';
-  const { heard, silent, isFounded } = search;
+  const { responded, silent, isBootstrapped } = search;
   const missing = silent.join(', ');
-  if (heard.length === 0) return `no leader was found in time: none of ${missing} responded`;
-  if (!isFounded) {
-    const awaited = silent.length === 0 ? '' : `: waiting for ${missing}`;
-    return `the cluster is not bootstrapped yet${awaited}`;
+  if (responded.length === 0) return `no leader was found in time: none of ${missing} responded`;
+  if (!isBootstrapped) {
+    const suffix = silent.length === 0 ? '' : `: waiting for ${missing}`;
+    return `the cluster is not bootstrapped yet${suffix}`;
   }
-  if (heard.length < quorumSize(heard.length + silent.length)) {
+  if (responded.length < quorumSize(responded.length + silent.length)) {
     return `no leader was found in time: no quorum, cannot reach ${missing}`;
   }
-  return `no leader was found in time: ${heard.join(', ')} responded but have not elected one`;
+  return `no leader was found in time: ${responded.join(', ')} responded but have not elected one`;
 }

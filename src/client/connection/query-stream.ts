@@ -1,5 +1,5 @@
 import type { ClientDuplexStream } from '@grpc/grpc-js';
-import { renewed } from '../../common/collections/copy-map.ts';
+import { copyMap } from '../../common/collections/copy-map.ts';
 import type { NumberedReply__Output as NumberedReply } from '../../transport/generated/gossipraft/NumberedReply.ts';
 import type { QueriesReply__Output as QueriesReply } from '../../transport/generated/gossipraft/QueriesReply.ts';
 import type { QueriesRequest } from '../../transport/generated/gossipraft/QueriesRequest.ts';
@@ -10,7 +10,7 @@ import { closedError } from './no-leader-error.ts';
 
 export type Query = Omit<QueryRequest, keyof NamedCluster>;
 type Call = ClientDuplexStream<QueriesRequest, QueriesReply>;
-type Asked = {
+type PendingQuery = {
   readonly query: Query;
   readonly deadlineMs: number;
   readonly timer: NodeJS.Timeout;
@@ -25,9 +25,9 @@ type Asked = {
 export class QueryStream {
   readonly #open: () => Call;
   readonly #cluster: () => NamedCluster;
-  #asked = new Map<number, Asked>();
+  #pending = new Map<number, PendingQuery>();
   #unsent: number[] = [];
-  #count = 0;
+  #lastId = 0;
   #call: Call | undefined;
   #isClosed = false;
 
@@ -37,15 +37,15 @@ export class QueryStream {
   }
 
   /** Rejects with a ServiceError when the stream is lost; with an Error when time runs out. */
-  ask(query: Query, timeoutMs: number): Promise<QueryReply> {
+  query(query: Query, timeoutMs: number): Promise<QueryReply> {
     if (this.#isClosed) return Promise.reject(closedError());
     return new Promise((resolve, reject) => {
-      this.#count += 1;
-      const id = this.#count;
+      this.#lastId += 1;
+      const id = this.#lastId;
       const expire = (): void => this.#take(id)?.reject(new Error('the query timed out'));
       const timer = setTimeout(expire, timeoutMs);
       const deadlineMs = Date.now() + timeoutMs;
-      this.#asked.set(id, { query, deadlineMs, timer, resolve, reject });
+      this.#pending.set(id, { query, deadlineMs, timer, resolve, reject });
       if (this.#unsent.push(id) === 1) setImmediate(() => this.#send());
     });
   }
@@ -54,15 +54,17 @@ export class QueryStream {
     this.#isClosed = true;
     const call = this.#call;
     this.#call = undefined;
-    for (const id of [...this.#asked.keys()]) this.#take(id)?.reject(closedError());
+    for (const id of [...this.#pending.keys()]) this.#take(id)?.reject(closedError());
     call?.cancel();
   }
 
   #send(): void {
     const nowMs = Date.now();
     const queries = this.#unsent.flatMap(id => {
-      const one = this.#asked.get(id);
-      return one === undefined ? [] : [{ id, leftMs: one.deadlineMs - nowMs, query: one.query }];
+      const pending = this.#pending.get(id);
+      return pending === undefined
+        ? []
+        : [{ id, leftMs: pending.deadlineMs - nowMs, query: pending.query }];
     });
     this.#unsent = [];
     if (queries.length === 0) return;
@@ -75,30 +77,30 @@ export class QueryStream {
     call.on('data', ({ replies }: QueriesReply) => {
       for (const reply of replies) this.#settle(reply);
     });
-    call.on('error', error => this.#lose(call, error));
-    call.on('end', () => this.#lose(call, new Error('the server has ended the stream')));
+    call.on('error', error => this.#onStreamFailure(call, error));
+    call.on('end', () => this.#onStreamFailure(call, new Error('the server has ended the stream')));
     return call;
   }
 
   #settle({ id, reply, failure }: NumberedReply): void {
-    const one = this.#take(id);
-    if (reply !== null) one?.resolve(reply);
-    else one?.reject(new Error(failure ?? 'no reply'));
+    const pending = this.#take(id);
+    if (reply !== null) pending?.resolve(reply);
+    else pending?.reject(new Error(failure ?? 'no reply'));
   }
 
-  #take(id: number): Asked | undefined {
-    const one = this.#asked.get(id);
-    clearTimeout(one?.timer);
-    this.#asked.delete(id);
-    if (this.#asked.size === 0) this.#asked = renewed(this.#asked);
-    return one;
+  #take(id: number): PendingQuery | undefined {
+    const pending = this.#pending.get(id);
+    clearTimeout(pending?.timer);
+    this.#pending.delete(id);
+    if (this.#pending.size === 0) this.#pending = copyMap(this.#pending);
+    return pending;
   }
 
   /** Rejects the queries that were sent on a failed stream. Unsent queries use the next stream. */
-  #lose(call: Call, error: Error): void {
+  #onStreamFailure(call: Call, error: Error): void {
     if (this.#call !== call) return;
     this.#call = undefined;
     const unsent = new Set(this.#unsent);
-    for (const id of [...this.#asked.keys()]) if (!unsent.has(id)) this.#take(id)?.reject(error);
+    for (const id of [...this.#pending.keys()]) if (!unsent.has(id)) this.#take(id)?.reject(error);
   }
 }

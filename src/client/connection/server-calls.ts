@@ -8,9 +8,9 @@ import type { ServerConnection } from './server-connection.ts';
 import type { ServerDirectory } from './server-directory.ts';
 
 const attemptTimeoutMs = 1000;
-const pauseMs = 50;
+const retryDelayMs = 50;
 /** An unresponsive server is tried last for this long. */
-const silentMs = 10_000;
+const deprioritizeMs = 10_000;
 
 /** Sends a request to one server, or with retries to any server or to the leader. */
 export class ServerCalls {
@@ -19,9 +19,9 @@ export class ServerCalls {
   /** The server that most recently responded as leader. */
   #leader: string | undefined;
   readonly #hint: () => string | undefined;
-  #turn = 0;
+  #nextIndex = 0;
   /** For each unresponsive server, the time until which it is tried last. */
-  readonly #silent = new Map<string, number>();
+  readonly #unresponsiveUntil = new Map<string, number>();
 
   /** `hint` returns the presumed leader, if one is known. */
   constructor(
@@ -34,9 +34,9 @@ export class ServerCalls {
     this.#hint = hint;
   }
 
-  async ask<Reply extends { refused?: Refused | null }>(
+  async callServer<Reply extends { refused?: Refused | null }>(
     server: string,
-    ask: (connection: ServerConnection) => Promise<Reply>,
+    send: (connection: ServerConnection) => Promise<Reply>,
   ): Promise<Reply> {
     const connection = this.#directory.connections.find(({ id }) => id === server);
     if (connection === undefined) {
@@ -44,30 +44,31 @@ export class ServerCalls {
       throw new ClusterError('unknownServer', `there is no server "${server}", only ${known}`);
     }
     await this.#directory.identify();
-    const reply = await ask(connection).catch(() => undefined);
-    if (reply === undefined) throw unreachableServer(server);
+    const reply = await send(connection).catch(() => undefined);
+    if (reply === undefined) throw unreachableError(server);
     if (reply.refused) throw refusalError(reply.refused);
     return reply;
   }
 
   /** Tries each server in turn until one serves the request. */
-  async askAny<Reply extends { refused?: Refused | null }>(
+  async callAny<Reply extends { refused?: Refused | null }>(
     timeoutMs: number,
-    ask: (connection: ServerConnection, attemptMs: number) => Promise<Reply>,
+    send: (connection: ServerConnection, attemptMs: number) => Promise<Reply>,
   ): Promise<Reply> {
     const deadline = Date.now() + timeoutMs;
     await this.#directory.identify();
     let refusal: Refused | undefined;
-    const servers = this.#inTurn();
-    for (const [place, connection] of servers.entries()) {
-      const leftMs = deadline - Date.now();
-      if (leftMs <= 0) break;
+    const servers = this.#rotateServers();
+    for (const [index, connection] of servers.entries()) {
+      const remainingMs = deadline - Date.now();
+      if (remainingMs <= 0) break;
       // Leave time for the remaining servers.
-      const isLast = place === servers.length - 1;
-      const attemptMs = Math.min(attemptTimeoutMs, isLast ? leftMs : leftMs / 2);
-      const reply = await ask(connection, attemptMs).catch(() => undefined);
-      if (reply === undefined) this.#silent.set(connection.id, performance.now() + silentMs);
-      else this.#silent.delete(connection.id);
+      const isLast = index === servers.length - 1;
+      const attemptMs = Math.min(attemptTimeoutMs, isLast ? remainingMs : remainingMs / 2);
+      const reply = await send(connection, attemptMs).catch(() => undefined);
+      if (reply === undefined)
+        this.#unresponsiveUntil.set(connection.id, performance.now() + deprioritizeMs);
+      else this.#unresponsiveUntil.delete(connection.id);
       if (reply !== undefined && !reply.refused) return reply;
       refusal = reply?.refused ?? refusal;
     }
@@ -76,90 +77,91 @@ export class ServerCalls {
   }
 
   /** Orders the servers round-robin to spread load, with unresponsive servers last. */
-  #inTurn(): readonly ServerConnection[] {
+  #rotateServers(): readonly ServerConnection[] {
     const { connections } = this.#directory;
-    this.#turn = (this.#turn + 1) % connections.length;
-    const all = [...connections.slice(this.#turn), ...connections.slice(0, this.#turn)];
-    if (this.#silent.size === 0) return all;
+    this.#nextIndex = (this.#nextIndex + 1) % connections.length;
+    const all = [...connections.slice(this.#nextIndex), ...connections.slice(0, this.#nextIndex)];
+    if (this.#unresponsiveUntil.size === 0) return all;
     const nowMs = performance.now();
-    const isSilent = ({ id }: ServerConnection): boolean => (this.#silent.get(id) ?? 0) > nowMs;
-    return [...all.filter(one => !isSilent(one)), ...all.filter(isSilent)];
+    const isUnresponsive = ({ id }: ServerConnection): boolean =>
+      (this.#unresponsiveUntil.get(id) ?? 0) > nowMs;
+    return [...all.filter(server => !isUnresponsive(server)), ...all.filter(isUnresponsive)];
   }
 
   /**
    * Retries until the leader serves the request or the timeout expires. With `isChange`, an attempt
    * that got no response may have taken effect, so a timeout is reported as `outcomeUnknown`.
    */
-  async askLeader<Reply extends { refused?: Refused | null }>(
+  async callLeader<Reply extends { refused?: Refused | null }>(
     timeoutMs: number,
-    ask: (connection: ServerConnection, attemptMs: number) => Promise<Reply>,
+    send: (connection: ServerConnection, attemptMs: number) => Promise<Reply>,
     { isChange = false } = {},
   ): Promise<Reply> {
     let mayHaveEffect = false;
-    let obstacle: Refused | undefined;
+    let lastRefusal: Refused | undefined;
     let hint = this.#hint() ?? this.#leader;
     const deadline = Date.now() + timeoutMs;
     await this.#directory.identify();
-    for (let leftMs = timeoutMs; leftMs > 0; leftMs = deadline - Date.now()) {
-      const connection = await this.#finder.find(hint, leftMs);
+    for (let remainingMs = timeoutMs; remainingMs > 0; remainingMs = deadline - Date.now()) {
+      const connection = await this.#finder.find(hint, remainingMs);
       if (this.#directory.isClosed) break;
       const attemptMs = Math.min(attemptTimeoutMs, deadline - Date.now());
       if (connection === undefined || attemptMs <= 0) break;
-      const reply = await ask(connection, attemptMs).catch((error: unknown) => {
+      const reply = await send(connection, attemptMs).catch((error: unknown) => {
         mayHaveEffect ||= isChange && wasSent(error);
         return undefined;
       });
-      this.#leader = reply !== undefined && isOfLeader(reply) ? connection.id : undefined;
+      this.#leader = reply !== undefined && isFromLeader(reply) ? connection.id : undefined;
       hint = this.#leader;
       if (reply !== undefined && !reply.refused) return reply;
-      obstacle = refusalForNow(reply) ?? obstacle;
-      await wait(Math.min(pauseMs, leftMs));
+      lastRefusal = requireRetryable(reply) ?? lastRefusal;
+      await wait(Math.min(retryDelayMs, remainingMs));
     }
-    const absence = this.#directory.isClosed ? closedError() : this.#finder.absence;
-    throw noAnswer(mayHaveEffect, obstacle, absence);
+    const fallbackError = this.#directory.isClosed ? closedError() : this.#finder.noLeaderError;
+    throw timeoutError(mayHaveEffect, lastRefusal, fallbackError);
   }
 }
 
-const isOfLeader = ({ refused }: { refused?: Refused | null }): boolean =>
+const isFromLeader = ({ refused }: { refused?: Refused | null }): boolean =>
   refused?.reason !== 'REFUSAL_NOT_LEADER';
 
 /** Throws if the refusal is permanent. Otherwise returns the refusal to report on a timeout. */
-function refusalForNow(reply: { refused?: Refused | null } | undefined): Refused | undefined {
+function requireRetryable(reply: { refused?: Refused | null } | undefined): Refused | undefined {
   const refusal = reply?.refused ?? undefined;
-  if (refusal !== undefined && !isForNow(refusal)) throw refusalError(refusal);
+  if (refusal !== undefined && !isRetryable(refusal)) throw refusalError(refusal);
   return refusal?.reason === 'REFUSAL_NOT_LEADER' ? undefined : refusal;
 }
 
-function noAnswer(
+function timeoutError(
   mayHaveEffect: boolean,
-  obstacle: Refused | undefined,
-  absence: ClusterError,
+  lastRefusal: Refused | undefined,
+  fallbackError: ClusterError,
 ): ClusterError {
   if (mayHaveEffect) {
-    const open = 'the leader did not confirm the change in time; it may still take effect';
-    return new ClusterError('outcomeUnknown', open);
+    const message = 'the leader did not confirm the change in time; it may still take effect';
+    return new ClusterError('outcomeUnknown', message);
   }
-  return obstacle === undefined ? absence : refusalError(obstacle);
+  return lastRefusal === undefined ? fallbackError : refusalError(lastRefusal);
 }
 
 /** A request may have reached the server unless the connection was never established. */
 const wasSent = (error: unknown): boolean =>
   !/No connection established/.test((error as Partial<ServiceError> | undefined)?.details ?? '');
 
-export const unreachableServer = (server: string): ClusterError =>
+export const unreachableError = (server: string): ClusterError =>
   new ClusterError('serverUnreachable', `the server ${server} cannot be reached`);
 
 /**
  * Whether a retry may succeed. For example, a lagging leader will soon apply the required index.
  */
-const isForNow = ({ reason }: Refused): boolean =>
+const isRetryable = ({ reason }: Refused): boolean =>
   reason === 'REFUSAL_NOT_LEADER' ||
   reason === 'REFUSAL_TRANSFERRING' ||
   reason === 'REFUSAL_EMPTYING' ||
   reason === 'REFUSAL_TOO_STALE';
 
 /** Whether the request reached a non-leader or a server of another cluster. */
-export const isElsewhere = (refused: Refused | null | undefined): boolean =>
+export const isWrongServer = (refused: Refused | null | undefined): boolean =>
   refused?.reason === 'REFUSAL_NOT_LEADER' || refused?.reason === 'REFUSAL_WRONG_CLUSTER';
 
 /** Maps refusal reasons to error codes. Unlisted reasons become `notUnderstood`. */

@@ -23,7 +23,7 @@ import type { TransferLeadershipReply__Output as TransferReply } from '../../tra
 import type { WatchReply__Output as WatchReply } from '../../transport/generated/gossipraft/WatchReply.ts';
 import type { WorkReply__Output as WorkReply } from '../../transport/generated/gossipraft/WorkReply.ts';
 import type { WorkRequest } from '../../transport/generated/gossipraft/WorkRequest.ts';
-import { addressOf, channelOptions, streamsMax } from '../../transport/grpc/channel-options.ts';
+import { channelOptions, streamsMax, toGrpcAddress } from '../../transport/grpc/channel-options.ts';
 import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
 import { writeMemberChange } from '../../transport/wire/members.ts';
 import type { NamedCluster } from './cluster-identity.ts';
@@ -34,7 +34,7 @@ export type ServerAddress = Endpoint & { readonly id: string };
 type Callback<Reply> = (error: ServiceError | null, reply?: Reply) => void;
 
 /** After this long, try the query stream again: the server may have been upgraded. */
-const singlyMs = 60_000;
+const unaryFallbackMs = 60_000;
 /** Work and backup streams per channel. The rest is reserved for reads and writes. */
 const longStreamsMax = streamsMax / 2;
 
@@ -44,13 +44,13 @@ export class ServerConnection {
   readonly #address: ServerAddress;
   readonly #client: ClientToServerClient;
   /** Watches have their own channel, so that they cannot use up the HTTP/2 streams of requests. */
-  #watches: ClientToServerClient | undefined;
+  #watchClient: ClientToServerClient | undefined;
   /** The channels that carry work and backup streams, starting with the main channel. */
   readonly #channels: { readonly client: ClientToServerClient; streamCount: number }[];
   readonly #cluster: () => NamedCluster;
   readonly #queries: QueryStream;
   /** Until this time, queries use unary calls, because servers before 0.3 have no query stream. */
-  #singlyUntilMs = 0;
+  #unaryUntilMs = 0;
 
   constructor(address: ServerAddress, cluster: () => NamedCluster) {
     this.id = address.id;
@@ -69,12 +69,12 @@ export class ServerConnection {
   }
 
   async query(query: Query, timeoutMs: number): Promise<QueryReply> {
-    if (performance.now() >= this.#singlyUntilMs) {
+    if (performance.now() >= this.#unaryUntilMs) {
       try {
-        return await this.#queries.ask(query, timeoutMs);
+        return await this.#queries.query(query, timeoutMs);
       } catch (error) {
         if ((error as Partial<ServiceError>).code !== status.UNIMPLEMENTED) throw error;
-        this.#singlyUntilMs = performance.now() + singlyMs;
+        this.#unaryUntilMs = performance.now() + unaryFallbackMs;
       }
     }
     const request = { ...this.#cluster(), ...query };
@@ -96,9 +96,9 @@ export class ServerConnection {
   }
 
   watch(machine: string, filter: Buffer, after?: number): ClientReadableStream<WatchReply> {
-    this.#watches ??= this.#connect();
+    this.#watchClient ??= this.#connect();
     const start = after === undefined ? {} : { after };
-    return this.#watches.watch({ ...this.#cluster(), machine, filter, ...start });
+    return this.#watchClient.watch({ ...this.#cluster(), machine, filter, ...start });
   }
 
   describe(
@@ -112,8 +112,8 @@ export class ServerConnection {
   }
 
   /** Opens the session's acknowledgement stream and advertises the gateway, if there is one. */
-  openAcks(sessionId: number, door?: Door): ClientReadableStream<AckReply> {
-    return this.#client.ackEntries({ ...this.#cluster(), sessionId, door: door ?? null });
+  openAcks(sessionId: number, gateway?: Door): ClientReadableStream<AckReply> {
+    return this.#client.ackEntries({ ...this.#cluster(), sessionId, door: gateway ?? null });
   }
 
   /** Streams a full backup from the leader or, with `range`, only those journal entries. */
@@ -134,7 +134,7 @@ export class ServerConnection {
   close(): void {
     this.#queries.close();
     for (const { client } of this.#channels) client.close();
-    this.#watches?.close();
+    this.#watchClient?.close();
   }
 
   /** Adds a channel when all are full, because HTTP/2 would queue the stream without an error. */
@@ -153,7 +153,7 @@ export class ServerConnection {
 
   #connect(): ClientToServerClient {
     return new ClientToServer(
-      addressOf(this.#address),
+      toGrpcAddress(this.#address),
       credentials.createInsecure(),
       channelOptions,
     );

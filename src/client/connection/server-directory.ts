@@ -1,17 +1,17 @@
-import { placeOf } from '../../common/addresses.ts';
+import { resolveMemberAddress } from '../../common/addresses.ts';
 import { compareConfigIds } from '../../consensus/state/position.ts';
 import type { Config } from '../../consensus/state/types.ts';
-import { addressOf } from '../../transport/grpc/channel-options.ts';
+import { toGrpcAddress } from '../../transport/grpc/channel-options.ts';
 import { readConfig } from '../../transport/wire/gossip.ts';
 import { ClusterIdentity, type NamedCluster } from './cluster-identity.ts';
 import { closedError } from './no-leader-error.ts';
 import { type ServerAddress, ServerConnection } from './server-connection.ts';
 
 /** Interval between membership polls. Each poll goes to one server. */
-const askIntervalMs = 1000;
-const askTimeoutMs = 1000;
+const pollIntervalMs = 1000;
+const pollTimeoutMs = 1000;
 /** Time that a removed connection stays open, so that requests in flight can finish. */
-const partingMs = 5000;
+const closeGraceMs = 5000;
 
 type DirectoryEntry = {
   readonly address: ServerAddress;
@@ -24,19 +24,19 @@ type DirectoryEntry = {
  */
 export class ServerDirectory {
   readonly #identity: ClusterIdentity;
-  #listed: readonly ServerAddress[];
+  #seeds: readonly ServerAddress[];
   #entries: readonly DirectoryEntry[];
   #config: Config | undefined;
-  #turn = 0;
+  #pollIndex = 0;
   #identifying: Promise<void> | undefined;
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
   readonly #streams = new Set<{ close(): void }>();
 
-  constructor(clusterName: string, listed: readonly ServerAddress[]) {
+  constructor(clusterName: string, seeds: readonly ServerAddress[]) {
     this.#identity = new ClusterIdentity(clusterName);
-    this.#listed = listed;
-    this.#entries = listed.map(address => this.#connect(address));
+    this.#seeds = seeds;
+    this.#entries = seeds.map(address => this.#connect(address));
   }
 
   get addresses(): readonly ServerAddress[] {
@@ -57,11 +57,11 @@ export class ServerDirectory {
   }
 
   /** Registers a stream to be closed together with the directory. */
-  keep(stream: { close(): void }): void {
+  register(stream: { close(): void }): void {
     this.#streams.add(stream);
   }
 
-  forget(stream: { close(): void }): void {
+  unregister(stream: { close(): void }): void {
     this.#streams.delete(stream);
   }
 
@@ -73,7 +73,7 @@ export class ServerDirectory {
   async identify(): Promise<void> {
     if (this.#isClosed) throw closedError();
     if (this.#identity.isKnown) return;
-    this.#identifying ??= this.#askAll().finally(() => {
+    this.#identifying ??= this.#pollAll().finally(() => {
       this.#identifying = undefined;
     });
     await this.#identifying;
@@ -88,8 +88,8 @@ export class ServerDirectory {
   start(): void {
     this.identify().catch(() => undefined);
     this.#timer = setInterval(() => {
-      this.#askNext().catch(() => undefined);
-    }, askIntervalMs);
+      this.#pollNext().catch(() => undefined);
+    }, pollIntervalMs);
     this.#timer.unref();
   }
 
@@ -101,7 +101,7 @@ export class ServerDirectory {
   }
 
   /** Adopts a configuration, unless it is outdated or belongs to another cluster. */
-  follow(config: Config): void {
+  updateConfig(config: Config): void {
     if ((config.clusterId ?? '') !== this.cluster.clusterId) return;
     if (this.#config !== undefined && compareConfigIds(config.id, this.#config.id) <= 0) return;
     this.#config = config;
@@ -109,75 +109,75 @@ export class ServerDirectory {
   }
 
   /** Replaces the seed servers and updates the connections. */
-  list(listed: readonly ServerAddress[]): void {
-    this.#listed = listed;
+  setSeeds(seeds: readonly ServerAddress[]): void {
+    this.#seeds = seeds;
     this.#reconnect();
   }
 
   #reconnect(): void {
-    const before = this.#entries;
-    this.#entries = this.#places().map(place => {
-      const known = before.find(entry => isSame(entry.address, place));
-      return known ?? this.#connect(place);
+    const previous = this.#entries;
+    this.#entries = this.#resolveAddresses().map(address => {
+      const known = previous.find(entry => isSameServer(entry.address, address));
+      return known ?? this.#connect(address);
     });
-    for (const entry of before) {
+    for (const entry of previous) {
       if (this.#entries.includes(entry)) continue;
-      setTimeout(() => entry.connection.close(), partingMs).unref();
+      setTimeout(() => entry.connection.close(), closeGraceMs).unref();
     }
   }
 
-  #places(): readonly ServerAddress[] {
-    if (this.#config === undefined) return this.#listed;
+  #resolveAddresses(): readonly ServerAddress[] {
+    if (this.#config === undefined) return this.#seeds;
     return this.#config.members.map(member => {
       const { id } = member;
       return {
         id,
-        ...placeOf(
+        ...resolveMemberAddress(
           member,
-          this.#listed.find(server => server.id === id),
+          this.#seeds.find(server => server.id === id),
         ),
       };
     });
   }
 
-  async #askNext(): Promise<void> {
+  async #pollNext(): Promise<void> {
     const { connections } = this;
-    this.#turn += 1;
-    const connection = connections[this.#turn % connections.length];
-    if (connection !== undefined) await this.#ask(connection);
+    this.#pollIndex += 1;
+    const connection = connections[this.#pollIndex % connections.length];
+    if (connection !== undefined) await this.#poll(connection);
   }
 
   /** Polls all servers. Resolves as soon as a majority agrees on the cluster ID. */
-  #askAll(): Promise<void> {
+  #pollAll(): Promise<void> {
     return new Promise(resolve => {
-      const asked = this.connections.map(connection =>
-        this.#ask(connection).then(
+      const polls = this.connections.map(connection =>
+        this.#poll(connection).then(
           () => this.#identity.isKnown && resolve(),
           () => undefined,
         ),
       );
-      Promise.all(asked).then(() => {
-        this.#decide(true);
+      Promise.all(polls).then(() => {
+        this.#updateClusterId(true);
         resolve();
       }, resolve);
     });
   }
 
-  async #ask(connection: ServerConnection): Promise<void> {
+  async #poll(connection: ServerConnection): Promise<void> {
     // A refusal of a request without an ID means that the cluster name differs, so the ID in that
     // refusal must not count.
     const hasIdentity = this.#identity.isKnown;
-    const { description, refused } = await connection.describe(askTimeoutMs, { isBrief: true });
+    const { description, refused } = await connection.describe(pollTimeoutMs, { isBrief: true });
     const config = description?.config ? readConfig(description.config) : undefined;
     const clusterId = config?.clusterId ?? (hasIdentity ? refused?.clusterId : undefined);
-    if (clusterId !== undefined) this.#identity.told(connection.id, clusterId);
-    this.#decide(false);
-    if (config !== undefined) this.follow(config);
+    if (clusterId !== undefined) this.#identity.record(connection.id, clusterId);
+    this.#updateClusterId(false);
+    if (config !== undefined) this.updateConfig(config);
   }
 
-  #decide(isLastWord: boolean): void {
+  #updateClusterId(isFinal: boolean): void {
     const servers = this.connections.map(({ id }) => id);
-    if (!this.#identity.decide(servers, isLastWord)) return;
+    if (!this.#identity.decide(servers, isFinal)) return;
     // The cluster ID changed, so the previous membership no longer applies.
     this.#config = undefined;
     this.#reconnect();
@@ -188,5 +188,5 @@ export class ServerDirectory {
   }
 }
 
-const isSame = (one: ServerAddress, two: ServerAddress): boolean =>
-  one.id === two.id && addressOf(one) === addressOf(two);
+const isSameServer = (a: ServerAddress, b: ServerAddress): boolean =>
+  a.id === b.id && toGrpcAddress(a) === toGrpcAddress(b);

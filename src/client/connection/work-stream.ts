@@ -4,7 +4,7 @@ import type { WorkRequest } from '../../transport/generated/gossipraft/WorkReque
 import type { LeaderFinder } from './leader-finder.ts';
 import type { ServerDirectory } from './server-directory.ts';
 
-export type WorkWord = Pick<WorkRequest, 'want' | 'settle'>;
+export type WorkMessage = Pick<WorkRequest, 'want' | 'settle'>;
 export type WorkListener = {
   /** Called on each new connection to a leader. The listener must resend its pending claims. */
   opened(): void;
@@ -13,7 +13,7 @@ export type WorkListener = {
 
 const retryMs = 50;
 /** The leader sends a keep-alive every second. */
-const silenceMs = 3500;
+const idleTimeoutMs = 3500;
 
 type Call = ClientDuplexStream<WorkRequest, WorkReply>;
 
@@ -46,19 +46,19 @@ export class WorkStream {
     this.#finder = finder;
     this.#successor = leader;
     this.#listener = listener;
-    directory.keep(this);
+    directory.register(this);
     this.#connect().catch(() => this.#retry());
   }
 
   /** Sends a message, or drops it if no leader is connected. */
-  send(word: WorkWord): void {
-    if (this.#isOpen) this.#call?.write({ ...this.#directory.cluster, ...word });
+  send(message: WorkMessage): void {
+    if (this.#isOpen) this.#call?.write({ ...this.#directory.cluster, ...message });
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#directory.forget(this);
-    this.#leave();
+    this.#directory.unregister(this);
+    this.#disconnect();
   }
 
   async #connect(): Promise<void> {
@@ -69,26 +69,26 @@ export class WorkStream {
     if (connection === undefined || this.#isClosed) return;
     const call = connection.openWork();
     this.#call = call;
-    const lost = (): void => {
+    const onDisconnect = (): void => {
       if (this.#call === call) this.#retry();
     };
     call.on('data', (reply: WorkReply) => {
-      if (this.#call === call) this.#hear(reply);
+      if (this.#call === call) this.#onReply(reply);
     });
-    call.on('error', lost);
-    call.on('end', lost);
+    call.on('error', onDisconnect);
+    call.on('end', onDisconnect);
     // The handshake identifies the cluster. The leader's reply opens the stream.
     call.write({ ...this.#directory.cluster });
-    this.#guard();
+    this.#resetIdleTimer();
   }
 
-  #hear({ id, jobs, ended }: WorkReply): void {
+  #onReply({ id, jobs, ended }: WorkReply): void {
     if (ended !== null) {
       this.#successor = ended.leader;
       this.#retry();
       return;
     }
-    this.#guard();
+    this.#resetIdleTimer();
     if (!this.#isOpen) {
       this.#isOpen = true;
       this.#listener.opened();
@@ -96,12 +96,12 @@ export class WorkStream {
     if (id !== '') this.#listener.replied(id, jobs);
   }
 
-  #guard(): void {
+  #resetIdleTimer(): void {
     clearTimeout(this.#timer);
-    this.#timer = setTimeout(() => this.#retry(), silenceMs);
+    this.#timer = setTimeout(() => this.#retry(), idleTimeoutMs);
   }
 
-  #leave(): void {
+  #disconnect(): void {
     clearTimeout(this.#timer);
     this.#isOpen = false;
     const call = this.#call;
@@ -111,7 +111,7 @@ export class WorkStream {
   }
 
   #retry(): void {
-    this.#leave();
+    this.#disconnect();
     if (this.#isClosed) return;
     this.#timer = setTimeout(() => {
       this.#connect().catch(() => this.#retry());

@@ -3,13 +3,13 @@ import { EventEmitter, once } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
 import { encode } from '../../common/codec/codec.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { idOf } from '../../machines/jobs/job.ts';
-import { type TakerWanting, takerShape } from '../../machines/jobs/worker-operations.ts';
-import { decodeAnswer } from '../../machines/runtime/query.ts';
-import type { ClaimedJob, QueryAnswer } from '../../machines/runtime/registry.ts';
-import { only } from '../../machines/runtime/transaction.ts';
+import { getJobId } from '../../machines/jobs/job.ts';
+import { type ClaimRequest, claimRequestCodec } from '../../machines/jobs/worker-operations.ts';
+import { decodeQueryResult } from '../../machines/runtime/query.ts';
+import type { ClaimedJob, QueryResult } from '../../machines/runtime/registry.ts';
+import { singleOperation } from '../../machines/runtime/transaction.ts';
 import type { ClusterClient } from '../cluster-client.ts';
-import { understood } from '../connection/decode-reply.ts';
+import { decodeOrThrow } from '../connection/decode-reply.ts';
 import { closedError } from '../connection/no-leader-error.ts';
 import type { WorkStream } from '../connection/work-stream.ts';
 
@@ -17,37 +17,37 @@ import type { WorkStream } from '../connection/work-stream.ts';
 export type Claim = readonly ClaimedJob[];
 
 /** Time that the leader has to report the result of a cancelled claim request. */
-const settlingMs = 3000;
+const settleTimeoutMs = 3000;
 const releaseTimeoutMs = 10_000;
 const retryMs = 100;
 const abandonedMax = 10_000;
 
-type Word =
+type ClaimAction =
   | { readonly type: 'release' }
   | { readonly type: 'heartbeat'; readonly progress: undefined };
 
-type Want = {
-  readonly taker: TakerWanting;
+type PendingClaim = {
+  readonly request: ClaimRequest;
   readonly resolve: (claim: Claim | Promise<Claim>) => void;
   readonly reject: (error: ClusterError) => void;
   isSettling: boolean;
   /** The request was resent after a reconnect, so an earlier response may have been lost. */
-  isRepeated: boolean;
+  wasResent: boolean;
   timer: NodeJS.Timeout;
 };
 
 /** Multiplexes the claim requests of a client's workers over one stream to the leader. */
 export class JobClaims {
   readonly #client: ClusterClient;
-  readonly #wants = new Map<string, Want>();
+  readonly #pending = new Map<string, PendingClaim>();
   /** Requests whose callers have stopped waiting. Jobs granted to them are released. */
-  readonly #abandoned = new Map<string, TakerWanting>();
+  readonly #abandoned = new Map<string, ClaimRequest>();
   /** Emits `answered` after each response from the leader. */
   readonly #events = new EventEmitter();
   #stream: WorkStream | undefined;
   #wasOpen = false;
   #isClosing = false;
-  #unansweredCount = 0;
+  #inFlightCount = 0;
 
   constructor(client: ClusterClient) {
     this.#client = client;
@@ -55,7 +55,7 @@ export class JobClaims {
 
   /** Number of pending claim requests. */
   get waitingCount(): number {
-    return this.#wants.size;
+    return this.#pending.size;
   }
 
   /**
@@ -64,38 +64,40 @@ export class JobClaims {
    * reports the result.
    */
   claim(
-    wanted: Omit<TakerWanting, 'id'>,
+    options: Omit<ClaimRequest, 'id'>,
     { waitMs, signal }: { readonly waitMs: number; readonly signal: AbortSignal },
   ): Promise<Claim> {
     if (this.#isClosing) return Promise.reject(closedError());
-    const taker = { ...wanted, id: randomUUID() };
-    const giveUp = (): void => this.#settle(taker.id);
+    const request = { ...options, id: randomUUID() };
+    const cancel = (): void => this.#settle(request.id);
     const claimed = new Promise<Claim>((resolve, reject) => {
-      const timer = setTimeout(giveUp, waitMs);
-      this.#wants.set(taker.id, {
-        taker,
+      const timer = setTimeout(cancel, waitMs);
+      this.#pending.set(request.id, {
+        request,
         resolve,
         reject,
         isSettling: false,
-        isRepeated: false,
+        wasResent: false,
         timer,
       });
-      signal.addEventListener('abort', giveUp);
+      signal.addEventListener('abort', cancel);
       this.#stream ??= this.#client.openWork({
-        opened: () => this.#tellAll(),
-        replied: (id, jobs) => this.#replied(id, jobs),
+        opened: () => this.#resendAll(),
+        replied: (id, jobs) => this.#onReply(id, jobs),
       });
-      this.#want(taker);
+      this.#sendClaim(request);
       // A signal that is already aborted fires no event.
-      if (signal.aborted) giveUp();
+      if (signal.aborted) cancel();
     });
-    return claimed.finally(() => signal.removeEventListener('abort', giveUp));
+    return claimed.finally(() => signal.removeEventListener('abort', cancel));
   }
 
   /** Requeues jobs that never reached their worker. */
-  giveBack(claim: Claim): void {
+  release(claim: Claim): void {
     // If the release fails, the jobs are recovered when their leases expire.
-    this.#track(this.#say({ type: 'release' }, claim, releaseTimeoutMs)).catch(() => undefined);
+    this.#track(this.#applyAction({ type: 'release' }, claim, releaseTimeoutMs)).catch(
+      () => undefined,
+    );
   }
 
   /**
@@ -103,9 +105,9 @@ export class JobClaims {
    * client. Otherwise their leases would expire and each would lose an attempt without running.
    */
   async drain(timeoutMs: number): Promise<void> {
-    this.dismissAll();
+    this.rejectAll();
     const signal = AbortSignal.timeout(timeoutMs);
-    while (this.#abandoned.size + this.#unansweredCount > 0 && !signal.aborted) {
+    while (this.#abandoned.size + this.#inFlightCount > 0 && !signal.aborted) {
       await once(this.#events, 'answered', { signal }).catch(() => undefined);
     }
     this.close();
@@ -113,65 +115,66 @@ export class JobClaims {
 
   close(): void {
     this.#stream?.close();
-    this.dismissAll();
+    this.rejectAll();
   }
 
   /** Rejects all pending and future claim requests. */
-  dismissAll(): void {
+  rejectAll(): void {
     this.#isClosing = true;
-    for (const want of this.#wants.values()) {
-      this.#abandon(want, closedError());
-      this.#stream?.send({ settle: want.taker.id });
+    for (const pending of this.#pending.values()) {
+      this.#abandon(pending, closedError());
+      this.#stream?.send({ settle: pending.request.id });
     }
   }
 
-  #want(taker: TakerWanting): void {
-    this.#stream?.send({ want: encode(takerShape, taker) });
+  #sendClaim(request: ClaimRequest): void {
+    this.#stream?.send({ want: encode(claimRequestCodec, request) });
   }
 
-  #tellAll(): void {
-    for (const want of this.#wants.values()) {
-      want.isRepeated = this.#wasOpen;
-      this.#want(want.taker);
-      if (want.isSettling) this.#stream?.send({ settle: want.taker.id });
+  #resendAll(): void {
+    for (const pending of this.#pending.values()) {
+      pending.wasResent = this.#wasOpen;
+      this.#sendClaim(pending.request);
+      if (pending.isSettling) this.#stream?.send({ settle: pending.request.id });
     }
     this.#wasOpen = true;
-    for (const taker of this.#abandoned.values()) {
-      this.#want(taker);
-      this.#stream?.send({ settle: taker.id });
+    for (const request of this.#abandoned.values()) {
+      this.#sendClaim(request);
+      this.#stream?.send({ settle: request.id });
     }
   }
 
   #settle(id: string): void {
-    const want = this.#wants.get(id);
-    if (want === undefined || want.isSettling) return;
-    want.isSettling = true;
-    clearTimeout(want.timer);
-    want.timer = setTimeout(() => this.#abandon(want, noAnswerError()), settlingMs);
+    const pending = this.#pending.get(id);
+    if (pending === undefined || pending.isSettling) return;
+    pending.isSettling = true;
+    clearTimeout(pending.timer);
+    pending.timer = setTimeout(() => this.#abandon(pending, claimTimeoutError()), settleTimeoutMs);
     this.#stream?.send({ settle: id });
   }
 
-  #abandon({ taker, timer, reject }: Want, error: ClusterError): void {
+  #abandon({ request, timer, reject }: PendingClaim, error: ClusterError): void {
     clearTimeout(timer);
-    this.#wants.delete(taker.id);
+    this.#pending.delete(request.id);
     // Beyond this limit, lease expiry recovers the jobs instead.
-    if (this.#abandoned.size < abandonedMax) this.#abandoned.set(taker.id, taker);
+    if (this.#abandoned.size < abandonedMax) this.#abandoned.set(request.id, request);
     reject(error);
   }
 
-  #replied(id: string, bytes: Uint8Array | undefined): void {
-    const want = this.#wants.get(id);
-    this.#wants.delete(id);
-    clearTimeout(want?.timer);
+  #onReply(id: string, bytes: Uint8Array | undefined): void {
+    const pending = this.#pending.get(id);
+    this.#pending.delete(id);
+    clearTimeout(pending?.timer);
     try {
-      const read = (): QueryAnswer<'jobs.claimed'> => decodeAnswer('jobs.claimed', bytes ?? none);
-      const claim = bytes === undefined ? [] : understood(read).jobs;
-      if (want !== undefined)
-        want.resolve(want.isRepeated ? this.#track(this.#renew(claim)) : claim);
-      else if (this.#abandoned.delete(id)) this.giveBack(claim);
+      const read = (): QueryResult<'jobs.claimed'> =>
+        decodeQueryResult('jobs.claimed', bytes ?? emptyBytes);
+      const claim = bytes === undefined ? [] : decodeOrThrow(read).jobs;
+      if (pending !== undefined)
+        pending.resolve(pending.wasResent ? this.#track(this.#renew(claim)) : claim);
+      else if (this.#abandoned.delete(id)) this.release(claim);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      want?.reject(error);
+      pending?.reject(error);
     }
     this.#events.emit('answered');
   }
@@ -183,46 +186,54 @@ export class JobClaims {
    */
   async #renew(claim: Claim): Promise<Claim> {
     try {
-      const held = await this.#say({ type: 'heartbeat', progress: undefined }, claim, settlingMs);
+      const held = await this.#applyAction(
+        { type: 'heartbeat', progress: undefined },
+        claim,
+        settleTimeoutMs,
+      );
       if (this.#isClosing) throw closedError();
       return held;
     } catch (error) {
-      this.giveBack(claim);
+      this.release(claim);
       throw error;
     }
   }
 
   /** Applies the same action to all jobs and returns those for which it was accepted. */
-  async #say(word: Word, claim: Claim, timeoutMs: number): Promise<Claim> {
+  async #applyAction(action: ClaimAction, claim: Claim, timeoutMs: number): Promise<Claim> {
     if (claim.length === 0) return claim;
     const deadlineMs = performance.now() + timeoutMs;
-    const words = claim.map(job => ({ id: idOf(job), token: job.run.token, ...word }));
+    const requests = claim.map(job => ({ id: getJobId(job), token: job.run.token, ...action }));
     try {
-      const transaction = only({ op: 'jobs.settle', words });
+      const transaction = singleOperation({ op: 'jobs.settle', words: requests });
       const { result } = await this.#client.transact(transaction, { timeoutMs });
       const [answer] = result.type === 'aborted' ? [] : result.answers;
       const outcomes = answer?.op === 'jobs.settle' ? answer.outcomes : [];
-      return claim.filter((_, place) => outcomes[place]?.type === 'accepted');
+      return claim.filter((_, index) => outcomes[index]?.type === 'accepted');
     } catch (error) {
       // Right after a partition, queued writes may still fill the client's buffer.
       const isFull = error instanceof ClusterError && error.code === 'overloaded';
       if (!isFull || performance.now() + retryMs >= deadlineMs) throw error;
       await wait(retryMs);
-      return this.#say(word, claim, Math.max(1, Math.floor(deadlineMs - performance.now())));
+      return this.#applyAction(
+        action,
+        claim,
+        Math.max(1, Math.floor(deadlineMs - performance.now())),
+      );
     }
   }
 
   /** Counts the request as in flight, so that `drain` waits for it. */
-  #track(saying: Promise<Claim>): Promise<Claim> {
-    this.#unansweredCount += 1;
-    return saying.finally(() => {
-      this.#unansweredCount -= 1;
+  #track(request: Promise<Claim>): Promise<Claim> {
+    this.#inFlightCount += 1;
+    return request.finally(() => {
+      this.#inFlightCount -= 1;
       this.#events.emit('answered');
     });
   }
 }
 
-const noAnswerError = (): ClusterError =>
+const claimTimeoutError = (): ClusterError =>
   new ClusterError('noLeader', 'no leader responded to the claim request in time');
 
-const none = new Uint8Array(0);
+const emptyBytes = new Uint8Array(0);

@@ -1,27 +1,27 @@
 import pLimit from 'p-limit';
-import { idOf, isAtRest } from '../../machines/jobs/job.ts';
-import type { QueryAnswer, WatchChange } from '../../machines/runtime/registry.ts';
+import { getJobId, isTerminal } from '../../machines/jobs/job.ts';
+import type { QueryResult, WatchChange } from '../../machines/runtime/registry.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import type { ClusterWatch } from '../watch/cluster-watch.ts';
 
 /** A job with all its details, as `jobs.get` returns it. */
-export type FoundJob = NonNullable<QueryAnswer<'jobs.get'>['found']>;
+export type FoundJob = NonNullable<QueryResult<'jobs.get'>['found']>;
 /** `wake` makes the waiter read its job again. */
-type Waiter = { look: () => void };
+type Waiter = { wake: () => void };
 
-const byLease = { consistency: 'lease' } as const;
-const askTimeoutMs = 5000;
+const leaseRead = { consistency: 'lease' } as const;
+const queryTimeoutMs = 5000;
 /** Limits concurrent reads, because thousands of awaited jobs can finish at the same time. */
-const looksMax = 50;
+const concurrentReadsMax = 50;
 /** Delay before reopening a failed watch, to avoid a tight retry loop. */
-const anewMs = 300;
+const reopenDelayMs = 300;
 
 /** Waits for jobs to reach a terminal state. All waiters share one watch. */
-export class RestingJobs {
+export class CompletionWaiters {
   readonly #client: ClusterClient;
   /** Keyed by job ID. */
   readonly #waiters = new Map<string, Set<Waiter>>();
-  readonly #limitReads = pLimit(looksMax);
+  readonly #limitReads = pLimit(concurrentReadsMax);
   #watch: ClusterWatch<'jobs'> | undefined;
   /** Resolves once the watch covers all future changes. */
   #watching: Promise<void> | undefined;
@@ -36,46 +36,46 @@ export class RestingJobs {
    */
   async wait(
     id: string,
-    over: AbortSignal,
+    signal: AbortSignal,
   ): Promise<{ readonly job: FoundJob | undefined } | undefined> {
-    const waiter: Waiter = { look: () => undefined };
-    const stop = (): void => waiter.look();
-    over.addEventListener('abort', stop);
-    this.#join(id, waiter);
+    const waiter: Waiter = { wake: () => undefined };
+    const stop = (): void => waiter.wake();
+    signal.addEventListener('abort', stop);
+    this.#addWaiter(id, waiter);
     try {
-      while (!over.aborted) {
-        const news = new Promise<void>(resolve => {
-          waiter.look = resolve;
+      while (!signal.aborted) {
+        const woken = new Promise<void>(resolve => {
+          waiter.wake = resolve;
         });
         this.#watching ??= this.#open();
         await this.#watching;
-        const job = await this.#limitReads(() => this.#look(id));
-        if (job === undefined || isAtRest(job)) return { job };
-        await news;
+        const job = await this.#limitReads(() => this.#readJob(id));
+        if (job === undefined || isTerminal(job)) return { job };
+        await woken;
       }
       return undefined;
     } finally {
-      over.removeEventListener('abort', stop);
-      this.#leave(id, waiter);
+      signal.removeEventListener('abort', stop);
+      this.#removeWaiter(id, waiter);
     }
   }
 
-  async #look(id: string): Promise<FoundJob | undefined> {
-    const { answer } = await this.#client.query('jobs.get', { id }, byLease, askTimeoutMs);
+  async #readJob(id: string): Promise<FoundJob | undefined> {
+    const { answer } = await this.#client.query('jobs.get', { id }, leaseRead, queryTimeoutMs);
     return answer.found;
   }
 
   async #open(): Promise<void> {
     try {
-      const { answer } = await this.#client.query('jobs.newest', {}, byLease, askTimeoutMs);
+      const { answer } = await this.#client.query('jobs.newest', {}, leaseRead, queryTimeoutMs);
       this.#watch = this.#client.watch({
         machine: 'jobs',
         filter: { queue: undefined, id: undefined },
         after: answer.revision,
         onChanges: changes => {
-          for (const change of changes) this.#hear(change);
+          for (const change of changes) this.#onChange(change);
         },
-        onEnd: () => setTimeout(() => this.#beginAnew(), anewMs),
+        onEnd: () => setTimeout(() => this.#restart(), reopenDelayMs),
       });
       // All waiters may have left during the query.
       if (this.#waiters.size === 0) this.#close();
@@ -86,9 +86,9 @@ export class RestingJobs {
   }
 
   /** Changes may have been missed while the watch was down, so every waiter reads its job again. */
-  #beginAnew(): void {
+  #restart(): void {
     this.#close();
-    for (const id of [...this.#waiters.keys()]) this.#tell(id);
+    for (const id of [...this.#waiters.keys()]) this.#wake(id);
   }
 
   #close(): void {
@@ -97,21 +97,21 @@ export class RestingJobs {
     this.#watching = undefined;
   }
 
-  #hear(change: WatchChange<'jobs'>): void {
+  #onChange(change: WatchChange<'jobs'>): void {
     const { state } = change;
-    if (state === undefined || isAtRest({ state })) this.#tell(idOf(change));
+    if (state === undefined || isTerminal({ state })) this.#wake(getJobId(change));
   }
 
-  #tell(id: string): void {
-    for (const { look } of this.#waiters.get(id) ?? []) look();
+  #wake(id: string): void {
+    for (const { wake } of this.#waiters.get(id) ?? []) wake();
   }
 
-  #join(id: string, waiter: Waiter): void {
+  #addWaiter(id: string, waiter: Waiter): void {
     const waiters = this.#waiters.get(id) ?? new Set();
     this.#waiters.set(id, waiters.add(waiter));
   }
 
-  #leave(id: string, waiter: Waiter): void {
+  #removeWaiter(id: string, waiter: Waiter): void {
     const waiters = this.#waiters.get(id);
     waiters?.delete(waiter);
     if (waiters?.size === 0) this.#waiters.delete(id);

@@ -1,11 +1,11 @@
 import type { z } from 'zod';
 import {
   type ByteString,
-  utf8BytesOf as uncheckedEncodeUtf8,
+  encodeUtf8 as uncheckedEncodeUtf8,
   endOfKey as uncheckedEndOfKey,
   endOfPrefix as uncheckedEndOfPrefix,
-  bytesOf as uncheckedToBuffer,
-  byteStringOf as uncheckedToByteString,
+  toBuffer as uncheckedToBuffer,
+  toByteString as uncheckedToByteString,
 } from '../../common/codec/byte-string.ts';
 import { byteString, bytes } from '../../common/codec/codecs.ts';
 import { assertArgument, optionsSchema, stringSchema } from '../../common/errors/arguments.ts';
@@ -22,35 +22,35 @@ const rangeSchema = optionsSchema(
   { prefix: 'pass { start: prefix, end: endOfPrefix(prefix) }' },
 );
 
-function checked<Value>(call: string, schema: z.ZodType, value: Value): Value {
+function requireValid<Value>(call: string, schema: z.ZodType, value: Value): Value {
   assertArgument(call, 'the argument', schema, value);
   return value;
 }
 
 /** Converts bytes to a ByteString. */
-export const byteStringOf = (bytes: Uint8Array): ByteString =>
-  uncheckedToByteString(checked('toByteString', bytesSchema, bytes));
+export const toByteString = (bytes: Uint8Array): ByteString =>
+  uncheckedToByteString(requireValid('toByteString', bytesSchema, bytes));
 
 /** Converts a ByteString to bytes. */
-export const bytesOf = (text: ByteString): Buffer =>
-  uncheckedToBuffer(checked('toBuffer', byteStringSchema, text));
+export const toBuffer = (text: ByteString): Buffer =>
+  uncheckedToBuffer(requireValid('toBuffer', byteStringSchema, text));
 
 /** Encodes a string as UTF-8. */
-export const utf8BytesOf = (text: string): ByteString =>
-  uncheckedEncodeUtf8(checked('encodeUtf8', stringSchema, text));
+export const encodeUtf8 = (text: string): ByteString =>
+  uncheckedEncodeUtf8(requireValid('encodeUtf8', stringSchema, text));
 
 /** The exclusive end of the range that contains only `key`. */
 export const endOfKey = (key: ByteString): ByteString =>
-  uncheckedEndOfKey(checked('endOfKey', byteStringSchema, key));
+  uncheckedEndOfKey(requireValid('endOfKey', byteStringSchema, key));
 
 /** The exclusive end of the range of keys with `prefix`; empty if the range is unbounded. */
 export const endOfPrefix = (prefix: ByteString): ByteString =>
-  uncheckedEndOfPrefix(checked('endOfPrefix', byteStringSchema, prefix));
+  uncheckedEndOfPrefix(requireValid('endOfPrefix', byteStringSchema, prefix));
 
 /** Builds a `keys.range` query. Defaults: all keys, current revision, with values, ascending. */
 export const keyRange = (
-  wanted: Partial<KeyRangeQuery> & Pick<KeyRangeQuery, 'limit'>,
+  options: Partial<KeyRangeQuery> & Pick<KeyRangeQuery, 'limit'>,
 ): KeyRangeQuery => {
-  assertArgument('keyRange', 'options', rangeSchema, wanted);
-  return uncheckedKeyRange(wanted);
+  assertArgument('keyRange', 'options', rangeSchema, options);
+  return uncheckedKeyRange(options);
 };

@@ -1,27 +1,27 @@
 import {
   type ByteString,
-  bytesOf,
+  encodeUtf8,
   endOfPrefix,
-  utf8BytesOf,
+  toBuffer,
 } from '../../common/codec/byte-string.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
 import { type KeyRangeQuery, keyRange } from '../../machines/kv/key-range.ts';
 import { endOfStoredKey, isLongMigratedKey } from '../../machines/kv/migrated-key.ts';
-import type { Answer, Operation, QueryAnswer } from '../../machines/runtime/registry.ts';
-import { only } from '../../machines/runtime/transaction.ts';
+import type { Operation, OperationResult, QueryResult } from '../../machines/runtime/registry.ts';
+import { singleOperation } from '../../machines/runtime/transaction.ts';
 import { keyChecks } from '../arguments/key-arguments.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 
 /** The operation is not valid for this key, value, lease or revision. Nothing was changed. */
-export class UnfitKey extends Error {
+export class KeyValueError extends Error {
   override readonly name = 'UnfitKey';
 }
 
-type Page = QueryAnswer<'keys.range'>;
+type Page = QueryResult<'keys.range'>;
 const pageLimit = 10_000;
 
 /** Selects keys by `prefix`, or from `start` up to `end`. `{ start: '', end: '' }` is all keys. */
-export type KeyRangeChoice = {
+export type KeySelector = {
   /** Selects the keys with this prefix. Cannot be combined with `start` or `end`. */
   readonly prefix?: string | undefined;
   /** Inclusive lower bound. Defaults to the first key. */
@@ -54,7 +54,7 @@ export class TextKeys {
     const { revision = 0 } = options;
     const start = parseStoredKey(key);
     const page = await this.#read({ start, end: endOfStoredKey(start), limit: 1, revision });
-    return textOf(page.items[0]?.value);
+    return decodeValue(page.items[0]?.value);
   }
 
   /** Stores a value. Returns the previous value if `prev` is set. */
@@ -72,10 +72,10 @@ export class TextKeys {
   ): Promise<string | undefined> {
     keyChecks.set(key, value, options);
     const { ttlMs, lease, prev: wantsPrevious = false } = options;
-    const place = { key: keyOf(key), value: utf8BytesOf(value), type: 'text/plain' };
-    const life = { ttlMs, lease, wantsPrevious };
-    const answer = await this.#change({ op: 'keys.put', ...place, ...life });
-    return answer?.op === 'keys.put' ? textOf(answer.previous?.value) : undefined;
+    const item = { key: parseKey(key), value: encodeUtf8(value), type: 'text/plain' };
+    const putOptions = { ttlMs, lease, wantsPrevious };
+    const result = await this.#write({ op: 'keys.put', ...item, ...putOptions });
+    return result?.op === 'keys.put' ? decodeValue(result.previous?.value) : undefined;
   }
 
   /** Deletes a key and returns whether it existed. */
@@ -83,36 +83,36 @@ export class TextKeys {
     keyChecks.delete(key);
     const start = parseStoredKey(key);
     const range = { start, end: endOfStoredKey(start), wantsPrevious: false };
-    const answer = await this.#change({ op: 'keys.delete', ...range });
-    return answer?.op === 'keys.delete' && answer.deleted > 0;
+    const result = await this.#write({ op: 'keys.delete', ...range });
+    return result?.op === 'keys.delete' && result.deleted > 0;
   }
 
   /**
    * Deletes a range atomically and returns the number of deleted keys. A missing, undefined or
    * empty selector is an InvalidArgumentError; only `{ start: '', end: '' }` deletes all keys.
    */
-  async deleteRange(range: KeyRangeChoice): Promise<number> {
+  async deleteRange(range: KeySelector): Promise<number> {
     keyChecks.deleteRange(range);
-    const answer = await this.#change({
+    const result = await this.#write({
       op: 'keys.delete',
-      ...boundsOf(range),
+      ...toBounds(range),
       wantsPrevious: false,
     });
-    return answer?.op === 'keys.delete' ? answer.deleted : 0;
+    return result?.op === 'keys.delete' ? result.deleted : 0;
   }
 
   /** Discards the history before `revision` and returns the oldest remaining revision. */
   async compact(revision: number): Promise<number> {
     keyChecks.compact(revision);
-    const answer = await this.#change({ op: 'keys.compact', revision });
-    return answer?.op === 'keys.compact' ? answer.oldest : 0;
+    const result = await this.#write({ op: 'keys.compact', revision });
+    return result?.op === 'keys.compact' ? result.oldest : 0;
   }
 
   /** Atomically increments an integer value (0 if missing). Returns the sum as a decimal string. */
   async add(key: string, by: number): Promise<string> {
     keyChecks.add(key, by);
-    const answer = await this.#change({ op: 'keys.add', key: keyOf(key), by });
-    return answer?.op === 'keys.add' ? (answer.item.value ?? '') : '';
+    const result = await this.#write({ op: 'keys.add', key: parseKey(key), by });
+    return result?.op === 'keys.add' ? (result.item.value ?? '') : '';
   }
 
   /** Lists all keys with the prefix, in byte order. */
@@ -124,7 +124,7 @@ export class TextKeys {
 
   /** Reads up to `limit` keys (default: all) at one revision. `count` covers the whole range. */
   async read(
-    options: KeyRangeChoice & { readonly limit?: number | undefined } & Partial<
+    options: KeySelector & { readonly limit?: number | undefined } & Partial<
         Omit<KeyRangeQuery, 'start' | 'end' | 'limit'>
       >,
   ): Promise<{
@@ -134,18 +134,24 @@ export class TextKeys {
     readonly isMore: boolean;
   }> {
     keyChecks.read(options);
-    const { prefix, start: from, end: to, limit = Number.POSITIVE_INFINITY, ...wanted } = options;
-    const { start, end } = boundsOf({ prefix, start: from, end: to });
+    const { prefix, start: from, end: to, limit = Number.POSITIVE_INFINITY, ...fields } = options;
+    const { start, end } = toBounds({ prefix, start: from, end: to });
     const items: TextItem[] = [];
-    const read = (place: ByteString, revision: number | undefined): Promise<Page> => {
-      const most = Math.min(pageLimit, limit - items.length);
-      return this.#read({ ...wanted, start: place, end, limit: most, revision: revision ?? 0 });
+    const read = (cursor: ByteString, revision: number | undefined): Promise<Page> => {
+      const pageSize = Math.min(pageLimit, limit - items.length);
+      return this.#read({
+        ...fields,
+        start: cursor,
+        end,
+        limit: pageSize,
+        revision: revision ?? 0,
+      });
     };
-    let page = await read(start, wanted.revision);
+    let page = await read(start, fields.revision);
     const { count, revision } = page;
     for (;;) {
       for (const { key, value } of page.items) {
-        items.push({ key: bytesOf(key).toString(), value: textOf(value) });
+        items.push({ key: toBuffer(key).toString(), value: decodeValue(value) });
       }
       const { next, isMore } = page;
       if (next === undefined || items.length >= limit) return { items, count, isMore };
@@ -153,29 +159,33 @@ export class TextKeys {
     }
   }
 
-  async #read(wanted: Partial<KeyRangeQuery> & { readonly limit: number }): Promise<Page> {
-    const query = keyRange(wanted);
-    const demand = { consistency: 'lease' } as const;
-    return (await this.#client.query('keys.range', query, demand, this.#timeoutMs)).answer;
+  async #read(fields: Partial<KeyRangeQuery> & { readonly limit: number }): Promise<Page> {
+    const query = keyRange(fields);
+    const options = { consistency: 'lease' } as const;
+    return (await this.#client.query('keys.range', query, options, this.#timeoutMs)).answer;
   }
 
-  async #change(operation: Operation): Promise<Answer | undefined> {
-    const { result } = await this.#client.transact(only(operation), { timeoutMs: this.#timeoutMs });
+  async #write(operation: Operation): Promise<OperationResult | undefined> {
+    const { result } = await this.#client.transact(singleOperation(operation), {
+      timeoutMs: this.#timeoutMs,
+    });
     if (result.type === 'done') return result.answers[0];
-    throw new UnfitKey(problems[result.reason] ?? `the operation was aborted: ${result.reason}`);
+    throw new KeyValueError(
+      abortMessages[result.reason] ?? `the operation was aborted: ${result.reason}`,
+    );
   }
 }
 
-const textOf = (value: ByteString | undefined): string | undefined =>
-  value === undefined ? undefined : bytesOf(value).toString();
+const decodeValue = (value: ByteString | undefined): string | undefined =>
+  value === undefined ? undefined : toBuffer(value).toString();
 
-function boundsOf({ prefix, start = '', end = '' }: KeyRangeChoice) {
-  if (prefix === undefined) return { start: utf8BytesOf(start), end: utf8BytesOf(end) };
-  const first = utf8BytesOf(prefix);
+function toBounds({ prefix, start = '', end = '' }: KeySelector) {
+  if (prefix === undefined) return { start: encodeUtf8(start), end: encodeUtf8(end) };
+  const first = encodeUtf8(prefix);
   return { start: first, end: prefix === '' ? first : endOfPrefix(first) };
 }
 
-const problems: Readonly<Record<string, string>> = {
+const abortMessages: Readonly<Record<string, string>> = {
   notANumber: 'the value is not an integer',
   outOfRange: 'the sum does not fit into 64 bits',
   leaseNotFound: 'the lease does not exist or has expired',
@@ -188,12 +198,12 @@ const problems: Readonly<Record<string, string>> = {
 
 /** Reads and deletes also accept a key that an upgrade has lengthened. */
 function parseStoredKey(text: string): ByteString {
-  const key = utf8BytesOf(text);
-  return isLongMigratedKey(key) ? key : keyOf(text);
+  const key = encodeUtf8(text);
+  return isLongMigratedKey(key) ? key : parseKey(text);
 }
 
-function keyOf(text: string): ByteString {
-  const key = utf8BytesOf(text);
+function parseKey(text: string): ByteString {
+  const key = encodeUtf8(text);
   if (key.length > 0 && key.length <= keyMaxBytes) return key;
-  throw new UnfitKey(`a key must have 1 to ${keyMaxBytes} bytes, but has ${key.length}`);
+  throw new KeyValueError(`a key must have 1 to ${keyMaxBytes} bytes, but has ${key.length}`);
 }

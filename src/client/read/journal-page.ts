@@ -13,7 +13,7 @@ export type JournalPage = {
   readonly firstKept: number;
 } & ReadView;
 
-export const pageOf = ({ answer, view }: Read<'journal.entries'>): JournalPage => ({
+export const toJournalPage = ({ answer, view }: Read<'journal.entries'>): JournalPage => ({
   ...answer,
   ...view,
 });
@@ -23,15 +23,15 @@ export const pageOf = ({ answer, view }: Read<'journal.entries'>): JournalPage =
  * may end early. It must start at `from`, or later only if retention dropped the skipped entries,
  * which can also happen while the page is being read.
  */
-export function gapIn(
+export function findGap(
   { entries, firstKept, lastSeq }: Pick<JournalPage, 'entries' | 'firstKept' | 'lastSeq'>,
   from: number,
 ): number | undefined {
   const [first] = entries;
   const expected = Math.max(from, firstKept);
   if (first === undefined) return expected <= lastSeq ? expected : undefined;
-  const beginsRight = first.seq === from || (first.seq > from && first.seq <= firstKept);
-  if (!beginsRight) return expected;
-  const place = entries.findIndex(({ seq }, at) => seq !== first.seq + at);
-  return place < 0 ? undefined : first.seq + place;
+  const hasValidStart = first.seq === from || (first.seq > from && first.seq <= firstKept);
+  if (!hasValidStart) return expected;
+  const gapIndex = entries.findIndex(({ seq }, index) => seq !== first.seq + index);
+  return gapIndex < 0 ? undefined : first.seq + gapIndex;
 }

@@ -1,17 +1,17 @@
-import { decodeAnswer, encodeQuery } from '../../machines/runtime/query.ts';
-import type { QueryAnswer, QueryFields, QueryName } from '../../machines/runtime/registry.ts';
+import { decodeQueryResult, encodeQuery } from '../../machines/runtime/query.ts';
+import type { QueryFields, QueryName, QueryResult } from '../../machines/runtime/registry.ts';
 import type { QueryReply__Output as QueryReply } from '../../transport/generated/gossipraft/QueryReply.ts';
 import {
   type ConsistencyName,
   readConsistency,
   writeConsistency,
 } from '../../transport/wire/consistency.ts';
-import { count, MalformedMessage } from '../../transport/wire/validate.ts';
-import { understood } from '../connection/decode-reply.ts';
+import { MalformedMessage, requireCount } from '../../transport/wire/validate.ts';
+import { decodeOrThrow } from '../connection/decode-reply.ts';
 import type { ServerCalls } from '../connection/server-calls.ts';
 import type { ServerConnection } from '../connection/server-connection.ts';
 
-export type ReadDemand = {
+export type ReadOptions = {
   /**
    * Required. `lease` and `quorum` (ReadIndex) are linearizable; `lease` saves a round trip but
    * assumes bounded clock drift. `bounded` allows `maxStalenessMs` of lag; `local` allows any lag.
@@ -39,7 +39,7 @@ export type ReadView = {
 };
 
 export type Read<Name extends QueryName> = {
-  readonly answer: QueryAnswer<Name>;
+  readonly answer: QueryResult<Name>;
   readonly view: ReadView;
 };
 
@@ -47,14 +47,14 @@ export type Read<Name extends QueryName> = {
  * Runs a query on `server` if one is given. Otherwise `lease` and `quorum` reads go to the leader,
  * and other reads go to any server that is current enough. Rejects with a ClusterError.
  */
-export async function ask<Name extends QueryName>(
+export async function sendQuery<Name extends QueryName>(
   calls: ServerCalls,
   name: Name,
   query: QueryFields<Name>,
-  demand: ReadDemand,
+  options: ReadOptions,
   timeoutMs: number,
 ): Promise<Read<Name>> {
-  const { consistency, maxStalenessMs = 0, minIndex = 0, server } = demand;
+  const { consistency, maxStalenessMs = 0, minIndex = 0, server } = options;
   const request = {
     name,
     fields: encodeQuery(name, query),
@@ -64,16 +64,16 @@ export async function ask<Name extends QueryName>(
   };
   const call = (connection: ServerConnection, attemptMs: number): Promise<QueryReply> =>
     connection.query(request, attemptMs);
-  const isAnywhere = consistency === 'bounded' || consistency === 'local';
+  const allowsFollower = consistency === 'bounded' || consistency === 'local';
   const reply =
     server !== undefined
-      ? await calls.ask(server, connection => call(connection, timeoutMs))
-      : await (isAnywhere ? calls.askAny(timeoutMs, call) : calls.askLeader(timeoutMs, call));
-  return understood(() => readOf(name, reply));
+      ? await calls.callServer(server, connection => call(connection, timeoutMs))
+      : await (allowsFollower ? calls.callAny(timeoutMs, call) : calls.callLeader(timeoutMs, call));
+  return decodeOrThrow(() => parseQueryReply(name, reply));
 }
 
 /** Decodes and validates a reply, which may come from a server of another version. */
-function readOf<Name extends QueryName>(name: Name, { answer }: QueryReply): Read<Name> {
+function parseQueryReply<Name extends QueryName>(name: Name, { answer }: QueryReply): Read<Name> {
   const { view } = answer ?? {};
   if (!answer || !view) throw new MalformedMessage('the reply has no result and no refusal');
   const consistency = readConsistency(answer.consistency);
@@ -81,13 +81,13 @@ function readOf<Name extends QueryName>(name: Name, { answer }: QueryReply): Rea
     throw new MalformedMessage(`consistency is ${answer.consistency}, which is unknown`);
   }
   return {
-    answer: decodeAnswer(name, answer.fields),
+    answer: decodeQueryResult(name, answer.fields),
     view: {
       server: view.server,
-      term: count(view.term, 'term'),
+      term: requireCount(view.term, 'term'),
       leader: view.leader,
-      appliedIndex: count(view.appliedIndex, 'applied_index'),
-      knownCommitIndex: count(view.knownCommitIndex, 'known_commit_index'),
+      appliedIndex: requireCount(view.appliedIndex, 'applied_index'),
+      knownCommitIndex: requireCount(view.knownCommitIndex, 'known_commit_index'),
       consistency,
       leaseRemainingMs: answer.leaseRemainingMs,
       staleMs: answer.staleMs,

@@ -1,75 +1,78 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { ServerCalls } from '../connection/server-calls.ts';
-import { gapIn, type JournalPage, pageOf } from './journal-page.ts';
-import { ask } from './query.ts';
+import { findGap, type JournalPage, toJournalPage } from './journal-page.ts';
+import { sendQuery } from './query.ts';
 
-export type ObjectRange = { readonly from: number; readonly limit: number };
+export type JournalRange = { readonly from: number; readonly limit: number };
 
 /** A range past the end of the journal, used to read only its bounds. */
-const beyondAll = { from: Number.MAX_SAFE_INTEGER, limit: 1 };
+const pastEndRange = { from: Number.MAX_SAFE_INTEGER, limit: 1 };
 
 /**
  * Reads a linearizable page of journal entries. If the leader has a corrupt or missing file, it
  * supplies only the bounds and another server supplies the entries, which is safe because entries
  * are immutable. Rejects rather than returning a page with a gap.
  */
-export async function readObjects(
+export async function readJournal(
   calls: ServerCalls,
   servers: readonly string[],
-  range: ObjectRange,
+  range: JournalRange,
   timeoutMs: number,
 ): Promise<JournalPage> {
   const deadline = Date.now() + timeoutMs;
-  const leftMs = (): number => Math.max(1, deadline - Date.now());
-  const problems: string[] = [];
+  const remainingMs = (): number => Math.max(1, deadline - Date.now());
+  const errors: string[] = [];
   try {
-    return wholePage(await askLeader(calls, range, timeoutMs), range.from);
+    return requireNoGap(await readFromLeader(calls, range, timeoutMs), range.from);
   } catch (error) {
-    noteUnreadable(error, problems);
+    recordOrRethrow(error, errors);
   }
-  const known = await askLeader(calls, beyondAll, leftMs());
-  const from = Math.max(range.from, known.firstKept);
-  if (from > known.lastSeq) return known;
-  for (const server of servers.filter(id => id !== known.server)) {
+  const bounds = await readFromLeader(calls, pastEndRange, remainingMs());
+  const from = Math.max(range.from, bounds.firstKept);
+  if (from > bounds.lastSeq) return bounds;
+  for (const server of servers.filter(id => id !== bounds.server)) {
     try {
-      const page = await readObjectsAt(calls, server, { ...range, from }, leftMs());
-      const entries = page.entries.filter(({ seq }) => seq <= known.lastSeq);
-      if (entries[0]?.seq === from) return { ...known, entries };
+      const page = await readJournalAt(calls, server, { ...range, from }, remainingMs());
+      const entries = page.entries.filter(({ seq }) => seq <= bounds.lastSeq);
+      if (entries[0]?.seq === from) return { ...bounds, entries };
     } catch (error) {
-      noteUnreadable(error, problems);
+      recordOrRethrow(error, errors);
     }
   }
-  throw new ClusterError('unreadable', problems.join('; '));
+  throw new ClusterError('unreadable', errors.join('; '));
 }
 
 /** Reads a page without gaps from one server, whose data may be stale. */
-export async function readObjectsAt(
+export async function readJournalAt(
   calls: ServerCalls,
   server: string,
-  range: ObjectRange,
+  range: JournalRange,
   timeoutMs: number,
 ): Promise<JournalPage> {
-  const demand = { consistency: 'local', server } as const;
-  const page = await ask(calls, 'journal.entries', range, demand, timeoutMs);
-  return wholePage(pageOf(page), range.from);
+  const options = { consistency: 'local', server } as const;
+  const page = await sendQuery(calls, 'journal.entries', range, options, timeoutMs);
+  return requireNoGap(toJournalPage(page), range.from);
 }
 
-const askLeader = async (
+const readFromLeader = async (
   calls: ServerCalls,
-  range: ObjectRange,
+  range: JournalRange,
   timeoutMs: number,
 ): Promise<JournalPage> =>
-  pageOf(await ask(calls, 'journal.entries', range, { consistency: 'quorum' }, timeoutMs));
+  toJournalPage(
+    await sendQuery(calls, 'journal.entries', range, { consistency: 'quorum' }, timeoutMs),
+  );
 
-function wholePage(page: JournalPage, from: number): JournalPage {
-  const gap = gapIn(page, from);
+function requireNoGap(page: JournalPage, from: number): JournalPage {
+  const gap = findGap(page, from);
   if (gap === undefined) return page;
   throw new ClusterError('unreadable', `${page.server} is missing journal entry ${gap}`);
 }
 
-function noteUnreadable(error: unknown, problems: string[]): void {
-  const isOne = error instanceof ClusterError;
-  const isElsewhere = isOne && (error.code === 'unreadable' || error.code === 'serverUnreachable');
-  if (!isElsewhere) throw error;
-  problems.push(error.message);
+function recordOrRethrow(error: unknown, errors: string[]): void {
+  const isClusterError = error instanceof ClusterError;
+  const canFailOver =
+    isClusterError && (error.code === 'unreadable' || error.code === 'serverUnreachable');
+  if (!canFailOver) throw error;
+  errors.push(error.message);
 }

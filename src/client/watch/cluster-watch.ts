@@ -40,6 +40,6 @@ function getMultiplexer(directory: ServerDirectory): WatchMultiplexer {
   if (existing !== undefined) return existing;
   const multiplexer = new WatchMultiplexer(spec => new GrpcWatchStream({ ...spec, directory }));
   multiplexers.set(directory, multiplexer);
-  directory.keep(multiplexer);
+  directory.register(multiplexer);
   return multiplexer;
 }

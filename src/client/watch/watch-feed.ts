@@ -50,7 +50,9 @@ export class WatchFeed {
     this.#subscribers.add(subscriber);
     this.#index.add(this.#routing.topicPrefix(subscriber.spec.filter), subscriber);
     const lastSeen = this.#buffer.findLastIndex(change => !this.#isNew(subscriber, change));
-    const missed = this.#buffer.slice(lastSeen + 1).filter(one => this.#wants(subscriber, one));
+    const missed = this.#buffer
+      .slice(lastSeen + 1)
+      .filter(change => this.#shouldDeliver(subscriber, change));
     deliver(subscriber, missed, this.#through);
   }
 
@@ -84,7 +86,7 @@ export class WatchFeed {
     const batches = new Map<FeedSubscriber, AnyChange[]>();
     for (const change of changes) {
       for (const subscriber of this.#index.find(this.#routing.topics(change))) {
-        if (!this.#wants(subscriber, change)) continue;
+        if (!this.#shouldDeliver(subscriber, change)) continue;
         const batch = batches.get(subscriber);
         if (batch === undefined) batches.set(subscriber, [change]);
         else batch.push(change);
@@ -93,7 +95,7 @@ export class WatchFeed {
     return batches;
   }
 
-  #wants(subscriber: FeedSubscriber, change: AnyChange): boolean {
+  #shouldDeliver(subscriber: FeedSubscriber, change: AnyChange): boolean {
     return this.#isNew(subscriber, change) && this.#routing.matches(subscriber.spec.filter, change);
   }
 

@@ -1,6 +1,6 @@
 import { type ByteString, endOfPrefix } from '../../common/codec/byte-string.ts';
-import { idOf } from '../../machines/jobs/job.ts';
-import { isWithin, type KeyBounds, rangeOf } from '../../machines/kv/reserved.ts';
+import { getJobId } from '../../machines/jobs/job.ts';
+import { isWithin, type KeyBounds, toKeyRange } from '../../machines/kv/reserved.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
 
 /** Describes how to distribute the changes of one state machine from a shared stream. */
@@ -27,7 +27,7 @@ export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } 
     topicPrefix: findCommonPrefix,
     topics: ({ key }) => [key],
     matches: (filter, { key, item }) =>
-      (item === undefined ? filter.deletes : filter.puts) && isWithin(rangeOf(filter), key),
+      (item === undefined ? filter.deletes : filter.puts) && isWithin(toKeyRange(filter), key),
     revision: ({ revision }) => revision,
     sizeBytes: ({ key, item, previous }) =>
       changeOverheadBytes + key.length + (item?.bytes ?? 0) + (previous?.bytes ?? 0),
@@ -35,9 +35,9 @@ export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } 
   jobs: {
     widen: () => ({ queue: undefined, id: undefined }),
     topicPrefix: ({ queue = '', id }) => (id === undefined ? `queue:${queue}` : `id:${id}`),
-    topics: job => [`queue:${job.queue}`, `id:${idOf(job)}`],
+    topics: job => [`queue:${job.queue}`, `id:${getJobId(job)}`],
     matches: ({ queue, id }, job) =>
-      (queue === undefined || queue === job.queue) && (id === undefined || id === idOf(job)),
+      (queue === undefined || queue === job.queue) && (id === undefined || id === getJobId(job)),
     revision: ({ place }) => place,
     sizeBytes: () => changeOverheadBytes,
   },

@@ -4,8 +4,8 @@ import { decodeChange, encodeFilter } from '../../machines/runtime/query.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { WatchReply__Output as WatchReply } from '../../transport/generated/gossipraft/WatchReply.ts';
-import { count } from '../../transport/wire/validate.ts';
-import { understood } from '../connection/decode-reply.ts';
+import { requireCount } from '../../transport/wire/validate.ts';
+import { decodeOrThrow } from '../connection/decode-reply.ts';
 import { refusalError } from '../connection/server-calls.ts';
 import type { ServerDirectory } from '../connection/server-directory.ts';
 
@@ -42,7 +42,7 @@ const finalRefusals: ReadonlySet<Refused['reason']> = new Set([
 ]);
 const retryMs = 100;
 /** A server that sends nothing for this long may be partitioned, so the watch fails over. */
-const silenceMs = 5000;
+const idleTimeoutMs = 5000;
 
 /**
  * A watch stream with failover. If its server fails or goes silent, it resumes on the next server
@@ -51,18 +51,18 @@ const silenceMs = 5000;
 export class GrpcWatchStream<Name extends WatchName> {
   readonly #options: StreamOptions<Name>;
   #through: number | undefined;
-  #place: number;
+  #serverIndex: number;
   #stream: ClientReadableStream<WatchReply> | undefined;
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
   #isPaused = false;
   /** Number of consecutive servers that turned out to belong to another cluster. */
-  #foreignCount = 0;
+  #wrongClusterCount = 0;
 
   constructor(options: StreamOptions<Name>) {
     this.#options = options;
     this.#through = options.after;
-    this.#place = Math.floor(Math.random() * options.directory.connections.length);
+    this.#serverIndex = Math.floor(Math.random() * options.directory.connections.length);
     this.#open();
   }
 
@@ -87,57 +87,57 @@ export class GrpcWatchStream<Name extends WatchName> {
     if (this.#stream === undefined) this.#open();
     else {
       this.#stream.resume();
-      this.#guard();
+      this.#resetIdleTimer();
     }
   }
 
   #open(): void {
     const { directory, machine, filter } = this.#options;
     const { connections } = directory;
-    const connection = connections[this.#place % connections.length];
+    const connection = connections[this.#serverIndex % connections.length];
     if (connection === undefined || this.#isClosed || this.#isPaused || directory.isClosed) return;
     const stream = connection.watch(machine, encodeFilter(machine, filter), this.#through);
     this.#stream = stream;
     stream.on('data', (reply: WatchReply) => {
-      if (this.#stream === stream) this.#hear(reply);
+      if (this.#stream === stream) this.#onReply(reply);
     });
-    const isOver = (): void => {
-      if (this.#stream === stream) this.#moveOn();
+    const onDisconnect = (): void => {
+      if (this.#stream === stream) this.#failOver();
     };
     stream.on('error', (error: ServiceError) => {
-      if (this.#stream !== stream || !isMessageTooLarge(error)) return isOver();
+      if (this.#stream !== stream || !isMessageTooLarge(error)) return onDisconnect();
       this.close();
       const detail = `one revision has too many changes for this watch (${error.details})`;
       this.#options.onEnd(new ClusterError('tooMuch', `${detail}; watch a smaller range`));
     });
-    stream.on('end', isOver);
-    this.#guard();
+    stream.on('end', onDisconnect);
+    this.#resetIdleTimer();
   }
 
-  #hear({ changes, through, ended }: WatchReply): void {
-    this.#guard();
+  #onReply({ changes, through, ended }: WatchReply): void {
+    this.#resetIdleTimer();
     if (ended) {
       if (!this.#isFinal(ended)) return;
       this.close();
       this.#options.onEnd(refusalError(ended));
       return;
     }
-    this.#foreignCount = 0;
-    const told = this.#understand(changes, through);
-    if (told === undefined) return;
-    const before = this.#through ?? -1;
-    if (told.through <= before && told.changes.length === 0) return;
-    this.#through = Math.max(before, told.through);
-    this.#options.onChanges(told.changes, this.#through);
+    this.#wrongClusterCount = 0;
+    const decoded = this.#decode(changes, through);
+    if (decoded === undefined) return;
+    const previous = this.#through ?? -1;
+    if (decoded.through <= previous && decoded.changes.length === 0) return;
+    this.#through = Math.max(previous, decoded.through);
+    this.#options.onChanges(decoded.changes, this.#through);
   }
 
   /** Decodes a reply. If it is malformed, ends the watch and returns undefined. */
-  #understand(changes: readonly Uint8Array[], through: number) {
+  #decode(changes: readonly Uint8Array[], through: number) {
     const { machine } = this.#options;
     try {
-      return understood(() => ({
+      return decodeOrThrow(() => ({
         changes: changes.map(change => decodeChange(machine, change)),
-        through: count(through, 'through'),
+        through: requireCount(through, 'through'),
       }));
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
@@ -149,22 +149,22 @@ export class GrpcWatchStream<Name extends WatchName> {
 
   /** Whether a refusal ends the watch. "Wrong cluster" does so only if all servers report it. */
   #isFinal({ reason }: Refused): boolean {
-    if (reason === 'REFUSAL_WRONG_CLUSTER') this.#foreignCount += 1;
+    if (reason === 'REFUSAL_WRONG_CLUSTER') this.#wrongClusterCount += 1;
     const { connections } = this.#options.directory;
-    return finalRefusals.has(reason) || this.#foreignCount >= connections.length;
+    return finalRefusals.has(reason) || this.#wrongClusterCount >= connections.length;
   }
 
-  #guard(): void {
+  #resetIdleTimer(): void {
     clearTimeout(this.#timer);
     // A paused stream receives nothing, so silence does not indicate a failure.
     if (this.#isClosed || this.#isPaused) return;
-    this.#timer = setTimeout(() => this.#moveOn(), silenceMs);
+    this.#timer = setTimeout(() => this.#failOver(), idleTimeoutMs);
   }
 
-  #moveOn(): void {
+  #failOver(): void {
     this.#stream?.cancel();
     this.#stream = undefined;
-    this.#place += 1;
+    this.#serverIndex += 1;
     clearTimeout(this.#timer);
     if (!this.#isClosed) this.#timer = setTimeout(() => this.#open(), retryMs);
   }

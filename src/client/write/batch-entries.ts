@@ -1,4 +1,4 @@
-import { endOfFit } from '../../common/collections/take-by-size.ts';
+import { findBatchEnd } from '../../common/collections/take-by-size.ts';
 import { itemsMax } from '../../machines/runtime/command.ts';
 
 /** Size limit for batching requests into a log entry. A larger request gets its own entry. */
@@ -14,12 +14,12 @@ export function countThatFit(
     countMax = waiting.length,
   }: { readonly bytesMax: number; readonly countMax?: number },
 ): number {
-  const end = endOfFit(waiting, 0, bytesMax, ({ request }) => request.length);
+  const end = findBatchEnd(waiting, 0, bytesMax, ({ request }) => request.length);
   return Math.min(end, Math.max(1, countMax));
 }
 
 /** Groups the requests of one message into log entries. */
-export function entriesOf<Request extends Sized>(batch: readonly Request[]): Request[][] {
+export function groupIntoEntries<Request extends Sized>(batch: readonly Request[]): Request[][] {
   const entries: Request[][] = [];
   for (let rest = batch; rest.length > 0; ) {
     const count = countThatFit(rest, { bytesMax: entryMaxBytes, countMax: itemsMax });

@@ -10,7 +10,7 @@ export async function changeMembers(
   changes: readonly MemberChange[],
   timeoutMs: number,
 ): Promise<void> {
-  await calls.askLeader(
+  await calls.callLeader(
     timeoutMs,
     (connection, attemptMs) => connection.changeMembers(changes, attemptMs),
     { isChange: true },

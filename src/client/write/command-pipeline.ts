@@ -14,31 +14,36 @@ import type { Door } from '../../transport/generated/gossipraft/Door.ts';
 import type { PutEntriesReply__Output as PutReply } from '../../transport/generated/gossipraft/PutEntriesReply.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { writeCommands } from '../../transport/wire/commands.ts';
-import { understood } from '../connection/decode-reply.ts';
+import { decodeOrThrow } from '../connection/decode-reply.ts';
 import type { LeaderFinder } from '../connection/leader-finder.ts';
 import { closedError } from '../connection/no-leader-error.ts';
-import { isElsewhere } from '../connection/server-calls.ts';
+import { isWrongServer } from '../connection/server-calls.ts';
 import type { ServerConnection } from '../connection/server-connection.ts';
 import type { ServerDirectory } from '../connection/server-directory.ts';
-import { countThatFit, entriesOf } from './batch-entries.ts';
+import { countThatFit, groupIntoEntries } from './batch-entries.ts';
 import { GroupCommit } from './group-commit.ts';
-import { type Flight, UnderWay } from './in-flight.ts';
+import { InFlightCommands, type SendAttempt } from './in-flight.ts';
 import { LeaderStreams } from './leader-streams.ts';
-import { lateError, type Obstacle, rejectionError, unknownOutcome } from './pending-command.ts';
-import { StallGuard } from './stall-detector.ts';
+import {
+  type BlockReason,
+  commandTimeoutError,
+  rejectionError,
+  unknownOutcome,
+} from './pending-command.ts';
+import { StallDetector } from './stall-detector.ts';
 
 /** The result of an applied command, its log position, and the leader that acknowledged it. */
-export type CommandAnswer = {
+export type CommandResponse = {
   readonly result: Result;
   readonly term: number;
   readonly index: number;
   readonly leader: string;
 };
 
-type Pending = {
+type PendingCommand = {
   /** The encoded transaction. The pipeline adds the session when it sends it. */
   readonly request: Uint8Array;
-  readonly resolve: (answer: CommandAnswer) => void;
+  readonly resolve: (response: CommandResponse) => void;
   readonly reject: (error: ClusterError) => void;
   readonly timer: NodeJS.Timeout;
   /** Sequence number within the session, assigned on the first send. */
@@ -46,13 +51,13 @@ type Pending = {
   /** The command was sent and not refused, so it may have committed. */
   mayHaveEffect: boolean;
   /** The most recent attempt to send the command. */
-  flight: Flight | undefined;
-  obstacle: Obstacle;
+  attempt: SendAttempt | undefined;
+  blockedBy: BlockReason;
 };
 
 const messageMaxBytes = mebibyte;
 const attemptTimeoutMs = 1000;
-const pauseMs = 50;
+const retryDelayMs = 50;
 
 /**
  * Sends commands to the leader over one session and one stream, batching those that arrive while a
@@ -64,8 +69,8 @@ export class CommandPipeline {
   readonly #finder: LeaderFinder;
   /** Backpressure limit: commands beyond this many pending bytes are rejected. */
   readonly #pendingMaxBytes: number;
-  readonly #guard: StallGuard;
-  #door: Door | undefined;
+  readonly #stallDetector: StallDetector;
+  #gateway: Door | undefined;
   #session: number | undefined;
   /**
    * The cluster that issued the session. In another cluster, the ID may belong to another client.
@@ -73,9 +78,9 @@ export class CommandPipeline {
   #sessionCluster = '';
   #lastSequence = 0;
   /** Commands waiting to be sent, in sequence order. */
-  #waiting: Pending[] = [];
+  #waiting: PendingCommand[] = [];
   /** Commands sent on the current streams and not yet acknowledged. */
-  readonly #outstanding = new UnderWay<Pending>();
+  readonly #outstanding = new InFlightCommands<PendingCommand>();
   #pendingBytes = 0;
   #requestCount = 0;
   #commandCount = 0;
@@ -85,8 +90,8 @@ export class CommandPipeline {
   #refusal: Refused | undefined;
   readonly #closed = new AbortController();
   #isPaused = false;
-  #isPumpPlanned = false;
-  readonly #groups = new GroupCommit(() => this.#pump());
+  #isFlushScheduled = false;
+  readonly #groupCommit = new GroupCommit(() => this.#flush());
 
   constructor(options: {
     readonly directory: ServerDirectory;
@@ -98,7 +103,7 @@ export class CommandPipeline {
     this.#directory = options.directory;
     this.#finder = options.finder;
     this.#pendingMaxBytes = options.pendingMaxBytes;
-    this.#guard = new StallGuard(options, successor => this.#lost(successor));
+    this.#stallDetector = new StallDetector(options, successor => this.#reconnect(successor));
   }
 
   /** The server that commands are currently sent to. */
@@ -118,79 +123,79 @@ export class CommandPipeline {
    * Connects ahead of the first write, which appends a session entry to the log. If `gateway` is
    * given, it is advertised to each leader.
    */
-  start(door?: Door): void {
-    this.#door = door;
+  start(gateway?: Door): void {
+    this.#gateway = gateway;
     this.#connect().catch(() => undefined);
   }
 
   /** Resolves when the transaction is committed and applied. Rejects with a ClusterError. */
-  submit(transaction: TransactRequest, timeoutMs: number): Promise<CommandAnswer> {
+  submit(transaction: TransactRequest, timeoutMs: number): Promise<CommandResponse> {
     if (this.#closed.signal.aborted) return Promise.reject(closedError());
     const request = encodeRequest(transaction);
     if (this.#pendingBytes + request.length > this.#pendingMaxBytes) {
-      const text = 'too many uncommitted writes are pending in this client or gateway';
-      return Promise.reject(new ClusterError('overloaded', text));
+      const message = 'too many uncommitted writes are pending in this client or gateway';
+      return Promise.reject(new ClusterError('overloaded', message));
     }
     this.#pendingBytes += request.length;
     return new Promise((resolve, reject) => {
-      const pending: Pending = {
+      const pending: PendingCommand = {
         request,
         resolve,
         reject,
         timer: setTimeout(() => this.#expire(pending), timeoutMs),
         sequence: undefined,
         mayHaveEffect: false,
-        flight: undefined,
-        obstacle: 'noLeader',
+        attempt: undefined,
+        blockedBy: 'noLeader',
       };
       this.#waiting.push(pending);
-      this.#pumpSoon();
+      this.#scheduleFlush();
     });
   }
 
   close(): void {
     this.#closed.abort();
-    this.#guard.stop();
-    this.#groups.close();
+    this.#stallDetector.stop();
+    this.#groupCommit.close();
     this.#streams?.close();
     for (const pending of [...this.#outstanding.all(), ...this.#waiting]) this.#expire(pending);
   }
 
   /** Defers sending, so that the commands of one event-loop iteration form one batch. */
-  #pumpSoon(): void {
-    if (this.#isPumpPlanned) return;
-    this.#isPumpPlanned = true;
+  #scheduleFlush(): void {
+    if (this.#isFlushScheduled) return;
+    this.#isFlushScheduled = true;
     setImmediate(() => {
-      this.#isPumpPlanned = false;
-      this.#pump();
+      this.#isFlushScheduled = false;
+      this.#flush();
     });
   }
 
-  #pump(): void {
+  #flush(): void {
     if (this.#closed.signal.aborted) return;
     if (this.#streams === undefined) {
       this.#connect().catch(() => undefined);
       return;
     }
     if (this.#streams.isWriting || this.#isPaused || this.#waiting.length === 0) return;
-    if (!this.#groups.isDue(this.#waiting.length, this.#outstanding)) return;
+    if (!this.#groupCommit.isDue(this.#waiting.length, this.#outstanding)) return;
     const batch = this.#takeBatch();
-    this.#groups.sent();
+    this.#groupCommit.markSent();
     this.#requestCount += 1;
     this.#commandCount += batch.length;
     const requestId = this.#requestCount;
-    for (const [place, pending] of batch.entries()) {
-      pending.flight = { requestId, place, wasOpen: pending.mayHaveEffect };
+    for (const [index, pending] of batch.entries()) {
+      pending.attempt = { requestId, index, mayHaveCommitted: pending.mayHaveEffect };
       pending.mayHaveEffect = true;
       this.#outstanding.add(pending);
     }
-    const commands = entriesOf(batch).map(entry => this.#encode(entry));
+    const commands = groupIntoEntries(batch).map(entry => this.#encode(entry));
     const request = { requestId, refusalsOnly: true, ...this.#directory.cluster };
     this.#streams.write(writeCommands(request, commands));
-    this.#expectAnswer();
+    this.#expectAck();
   }
 
-  #takeBatch(): Pending[] {
+  #takeBatch(): PendingCommand[] {
     // Retries go without new requests: a steady stream of rejected ones would starve them.
     const firstNew = this.#waiting.findIndex(({ sequence }) => sequence === undefined);
     const countMax = firstNew > 0 ? firstNew : this.#waiting.length;
@@ -204,49 +209,49 @@ export class CommandPipeline {
     return batch;
   }
 
-  #encode(entry: readonly Pending[]): Uint8Array {
+  #encode(entry: readonly PendingCommand[]): Uint8Array {
     const items = entry.map(({ sequence = 0, request }) => ({ sequence, request }));
     const ackedBelow = this.#oldestSequence(items[0]?.sequence ?? 0);
     return encodeTransact({ session: this.#session ?? 0, ackedBelow }, items);
   }
 
   /** Returns the lowest sequence number that still awaits a result. */
-  #oldestSequence(own: number): number {
-    const waiting = this.#waiting[0]?.sequence ?? own;
-    return Math.min(own, waiting, this.#outstanding.oldestSequence());
+  #oldestSequence(sequence: number): number {
+    const waiting = this.#waiting[0]?.sequence ?? sequence;
+    return Math.min(sequence, waiting, this.#outstanding.oldestSequence());
   }
 
   /** Handles refusals. Older servers also confirm accepted messages, which needs no action. */
-  #replied({ requestId, accepted, refused }: PutReply): void {
+  #onReply({ requestId, accepted, refused }: PutReply): void {
     if (accepted !== undefined && accepted !== null) return;
-    const puts = this.#outstanding.ofMessage(requestId);
-    if (puts.length > 0) this.#refused(puts, refused);
-    this.#pump();
+    const commands = this.#outstanding.findByRequest(requestId);
+    if (commands.length > 0) this.#onRefused(commands, refused);
+    this.#flush();
   }
 
   /**
    * Handles refused commands. This attempt had no effect, but an earlier one may have committed.
    */
-  #refused(puts: readonly Pending[], refused: Refused | null | undefined): void {
-    for (const pending of puts) {
-      pending.mayHaveEffect = pending.flight?.wasOpen === true;
-      pending.obstacle = refused?.reason === 'REFUSAL_OVERLOADED' ? 'overloaded' : 'noLeader';
+  #onRefused(commands: readonly PendingCommand[], refused: Refused | null | undefined): void {
+    for (const pending of commands) {
+      pending.mayHaveEffect = pending.attempt?.mayHaveCommitted === true;
+      pending.blockedBy = refused?.reason === 'REFUSAL_OVERLOADED' ? 'overloaded' : 'noLeader';
     }
-    this.#requeue(puts);
-    const isForNow =
+    this.#requeue(commands);
+    const isRetryable =
       refused?.reason === 'REFUSAL_OVERLOADED' || refused?.reason === 'REFUSAL_TRANSFERRING';
-    if (isForNow) this.#pause();
-    else if (isElsewhere(refused)) this.#lost(refused?.leader);
-    else this.#reject(puts, refused);
+    if (isRetryable) this.#pause();
+    else if (isWrongServer(refused)) this.#reconnect(refused?.leader);
+    else this.#reject(commands, refused);
   }
 
-  #reject(puts: readonly Pending[], refused: Refused | null | undefined): void {
-    const named = refused?.transactions ?? [];
-    for (const pending of puts) {
+  #reject(commands: readonly PendingCommand[], refused: Refused | null | undefined): void {
+    const rejected = refused?.transactions ?? [];
+    for (const pending of commands) {
       // If the refusal names specific commands, the others are resent.
-      if (named.length > 0 && !named.includes(pending.flight?.place ?? 0)) continue;
-      this.#forget(pending);
-      const error = rejectionError(refused, pending.flight?.place ?? 0);
+      if (rejected.length > 0 && !rejected.includes(pending.attempt?.index ?? 0)) continue;
+      this.#remove(pending);
+      const error = rejectionError(refused, pending.attempt?.index ?? 0);
       pending.reject(pending.mayHaveEffect ? unknownOutcome(error.message) : error);
     }
   }
@@ -255,26 +260,26 @@ export class CommandPipeline {
     this.#isPaused = true;
     setTimeout(() => {
       this.#isPaused = false;
-      this.#pump();
-    }, pauseMs);
+      this.#flush();
+    }, retryDelayMs);
   }
 
-  #acked({ acks }: AckReply): void {
+  #onAck({ acks }: AckReply): void {
     for (const ack of acks) {
       const pending = this.#outstanding.get(ack.sequence);
       if (pending !== undefined) this.#settle(pending, ack);
     }
-    this.#guard.stop();
-    this.#expectAnswer();
-    this.#pump();
+    this.#stallDetector.stop();
+    this.#expectAck();
+    this.#flush();
   }
 
-  #settle(pending: Pending, { position, result: bytes }: Ack): void {
-    this.#forget(pending);
+  #settle(pending: PendingCommand, { position, result: bytes }: Ack): void {
+    this.#remove(pending);
     try {
-      const result = understood(() => decodeResult(bytes));
+      const result = decodeOrThrow(() => decodeResult(bytes));
       const { term, index } = position ?? { term: 0, index: 0 };
-      if (result.type === 'sessionExpired') this.#sessionExpired(pending);
+      if (result.type === 'sessionExpired') this.#onSessionExpired(pending);
       else pending.resolve({ result, term, index, leader: this.#streams?.server ?? '' });
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
@@ -283,45 +288,46 @@ export class CommandPipeline {
   }
 
   /** Once the session has expired, the outcome of commands sent in it cannot be determined. */
-  #sessionExpired(pending: Pending): void {
+  #onSessionExpired(pending: PendingCommand): void {
     pending.reject(unknownOutcome('the client session has expired'));
     this.#session = undefined;
-    this.#lost(this.#streams?.server);
+    this.#reconnect(this.#streams?.server);
   }
 
-  #expire(pending: Pending): void {
-    this.#forget(pending);
+  #expire(pending: PendingCommand): void {
+    this.#remove(pending);
     const [refusal, finder] = [this.#refusal, this.#finder];
-    pending.reject(lateError(pending, { leader: this.leader, refusal, finder }));
+    pending.reject(commandTimeoutError(pending, { leader: this.leader, refusal, finder }));
   }
 
-  #forget(pending: Pending): void {
+  #remove(pending: PendingCommand): void {
     clearTimeout(pending.timer);
     this.#pendingBytes -= pending.request.length;
     // A command is either in flight or queued, so the linear search can usually be skipped.
     if (this.#outstanding.delete(pending)) return;
-    const place = this.#waiting.indexOf(pending);
-    if (place >= 0) this.#waiting.splice(place, 1);
+    const index = this.#waiting.indexOf(pending);
+    if (index >= 0) this.#waiting.splice(index, 1);
   }
 
   /** Moves unacknowledged commands back to the queue, in sequence order. */
-  #requeue(puts: readonly Pending[]): void {
-    for (const pending of puts) this.#outstanding.delete(pending);
-    this.#waiting = [...puts, ...this.#waiting].sort(
+  #requeue(commands: readonly PendingCommand[]): void {
+    for (const pending of commands) this.#outstanding.delete(pending);
+    this.#waiting = [...commands, ...this.#waiting].sort(
       (a, b) => (a.sequence ?? Number.MAX_VALUE) - (b.sequence ?? Number.MAX_VALUE),
     );
   }
 
-  #lost(leaderHint: string | undefined): void {
+  #reconnect(leaderHint: string | undefined): void {
     this.#streams?.close();
     this.#streams = undefined;
-    this.#guard.stop();
+    this.#stallDetector.stop();
     this.#requeue(this.#outstanding.all());
     this.#connect(leaderHint).catch(() => undefined);
   }
 
-  #expectAnswer(): void {
-    if (this.#outstanding.size > 0 && this.leader !== undefined) this.#guard.expect(this.leader);
+  #expectAck(): void {
+    if (this.#outstanding.size > 0 && this.leader !== undefined)
+      this.#stallDetector.expect(this.leader);
   }
 
   async #connect(successor?: string): Promise<void> {
@@ -337,20 +343,20 @@ export class CommandPipeline {
       // ID.
       await this.#directory.identify();
       if (connection === undefined || this.#closed.signal.aborted) break;
-      this.#note(await this.#tryServer(connection).catch(() => undefined));
-      if (this.#streams === undefined) await wait(pauseMs);
+      this.#recordRefusal(await this.#tryServer(connection).catch(() => undefined));
+      if (this.#streams === undefined) await wait(retryDelayMs);
     }
     this.#isConnecting = false;
     if (this.#closed.signal.aborted) this.#streams?.close();
-    else this.#pump();
+    else this.#flush();
   }
 
   /** Keeps a leader's refusal until a connection succeeds, and other refusals for one attempt. */
-  #note(refusal: Refused | undefined): void {
-    const isOfLeader = this.#refusal !== undefined && !isElsewhere(this.#refusal);
+  #recordRefusal(refusal: Refused | undefined): void {
+    const isFromLeader = this.#refusal !== undefined && !isWrongServer(this.#refusal);
     if (this.#streams !== undefined) this.#refusal = undefined;
     else if (refusal?.reason === 'REFUSAL_NOT_LEADER' || refusal === undefined) {
-      if (!isOfLeader) this.#refusal = undefined;
+      if (!isFromLeader) this.#refusal = undefined;
     } else this.#refusal = refusal;
   }
 
@@ -364,20 +370,20 @@ export class CommandPipeline {
     }
     const streams = await LeaderStreams.open(connection, {
       session: this.#session ?? 0,
-      door: this.#door,
+      gateway: this.#gateway,
       timeoutMs: attemptTimeoutMs,
       closed: this.#closed.signal,
     });
     if (!(streams instanceof LeaderStreams)) return streams;
     this.#streams = streams;
     streams.listen({
-      replied: reply => this.#replied(reply),
-      acked: reply => this.#acked(reply),
-      progressed: () => {
-        this.#guard.progressed();
-        this.#pump();
+      onReply: reply => this.#onReply(reply),
+      onAck: reply => this.#onAck(reply),
+      onProgress: () => {
+        this.#stallDetector.recordProgress();
+        this.#flush();
       },
-      lost: hint => this.#lost(hint),
+      onDisconnect: hint => this.#reconnect(hint),
     });
     return undefined;
   }
@@ -391,7 +397,7 @@ export class CommandPipeline {
     this.#lastSequence = 0;
     for (const pending of [...this.#waiting]) {
       if (pending.mayHaveEffect) {
-        this.#forget(pending);
+        this.#remove(pending);
         pending.reject(unknownOutcome('the client session has ended'));
       }
       pending.sequence = undefined;

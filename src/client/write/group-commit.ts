@@ -1,20 +1,20 @@
 /** Two batches in flight keep the disks busy while the next one fills. */
-const groupsUnderWayMax = 2;
+const batchesInFlightMax = 2;
 /** Longest delay of a batch. On high-latency links, waiting longer for an ack gains nothing. */
-const gatherMaxMs = 20;
+const lingerMaxMs = 20;
 
 /**
  * Decides when to send the next batch of commands. A short delay costs less than many small
  * messages.
  */
 export class GroupCommit {
-  readonly #look: () => void;
+  readonly #onDue: () => void;
   #sentAtMs = Number.NEGATIVE_INFINITY;
   #timer: NodeJS.Timeout | undefined;
 
   /** `onDue` is called when a delayed batch may be sent. */
-  constructor(look: () => void) {
-    this.#look = look;
+  constructor(onDue: () => void) {
+    this.#onDue = onDue;
   }
 
   /** Whether to send the queued commands now, given the commands and messages in flight. */
@@ -22,17 +22,17 @@ export class GroupCommit {
     waitingCount: number,
     { size, messageCount }: { readonly size: number; readonly messageCount: number },
   ): boolean {
-    if (messageCount < groupsUnderWayMax && waitingCount >= size) return true;
-    const leftMs = this.#sentAtMs + gatherMaxMs - performance.now();
-    if (leftMs <= 0) return true;
+    if (messageCount < batchesInFlightMax && waitingCount >= size) return true;
+    const remainingMs = this.#sentAtMs + lingerMaxMs - performance.now();
+    if (remainingMs <= 0) return true;
     this.#timer ??= setTimeout(() => {
       this.#timer = undefined;
-      this.#look();
-    }, leftMs);
+      this.#onDue();
+    }, remainingMs);
     return false;
   }
 
-  sent(): void {
+  markSent(): void {
     this.#sentAtMs = performance.now();
   }
 

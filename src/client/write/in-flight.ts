@@ -1,18 +1,21 @@
-import { renewed } from '../../common/collections/copy-map.ts';
+import { copyMap } from '../../common/collections/copy-map.ts';
 
 /** One attempt to send a command. */
-export type Flight = {
+export type SendAttempt = {
   readonly requestId: number;
   /** Index of the command in its message. */
-  readonly place: number;
+  readonly index: number;
   /** An earlier attempt may already have committed. */
-  readonly wasOpen: boolean;
+  readonly mayHaveCommitted: boolean;
 };
 
-type Sent = { readonly sequence: number | undefined; readonly flight: Flight | undefined };
+type SentCommand = {
+  readonly sequence: number | undefined;
+  readonly attempt: SendAttempt | undefined;
+};
 
 /** Tracks commands that were sent but not yet acknowledged. */
-export class UnderWay<Command extends Sent> {
+export class InFlightCommands<Command extends SentCommand> {
   #bySequence = new Map<number, Command>();
   /** Number of unacknowledged commands per request ID. */
   readonly #messages = new Map<number, number>();
@@ -33,21 +36,21 @@ export class UnderWay<Command extends Sent> {
     return this.#bySequence.get(sequence);
   }
 
-  ofMessage(requestId: number): readonly Command[] {
-    return this.all().filter(({ flight }) => flight?.requestId === requestId);
+  findByRequest(requestId: number): readonly Command[] {
+    return this.all().filter(({ attempt }) => attempt?.requestId === requestId);
   }
 
   add(command: Command): void {
-    const { sequence = 0, flight } = command;
+    const { sequence = 0, attempt } = command;
     this.#bySequence.set(sequence, command);
-    this.#count(flight, 1);
+    this.#adjustCount(attempt, 1);
   }
 
   /** Returns false if the command was not in flight. */
-  delete({ sequence = 0, flight }: Command): boolean {
+  delete({ sequence = 0, attempt }: Command): boolean {
     if (!this.#bySequence.delete(sequence)) return false;
-    this.#count(flight, -1);
-    if (this.size === 0) this.#bySequence = renewed(this.#bySequence);
+    this.#adjustCount(attempt, -1);
+    if (this.size === 0) this.#bySequence = copyMap(this.#bySequence);
     return true;
   }
 
@@ -58,10 +61,10 @@ export class UnderWay<Command extends Sent> {
     return oldest;
   }
 
-  #count(flight: Flight | undefined, by: number): void {
-    if (flight === undefined) return;
-    const count = (this.#messages.get(flight.requestId) ?? 0) + by;
-    if (count > 0) this.#messages.set(flight.requestId, count);
-    else this.#messages.delete(flight.requestId);
+  #adjustCount(attempt: SendAttempt | undefined, delta: number): void {
+    if (attempt === undefined) return;
+    const count = (this.#messages.get(attempt.requestId) ?? 0) + delta;
+    if (count > 0) this.#messages.set(attempt.requestId, count);
+    else this.#messages.delete(attempt.requestId);
   }
 }

@@ -5,29 +5,29 @@ import type { PutEntriesReply__Output as PutReply } from '../../transport/genera
 import type { PutEntriesRequest } from '../../transport/generated/gossipraft/PutEntriesRequest.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { CountedWriter } from '../../transport/grpc/counted-writer.ts';
-import { pieceMaxBytes } from '../../transport/wire/chunks.ts';
+import { chunkMaxBytes } from '../../transport/wire/chunks.ts';
 import type { ServerConnection } from '../connection/server-connection.ts';
 
 export type LeaderListener = {
-  replied(reply: PutReply): void;
+  onReply(reply: PutReply): void;
   /** Called with acknowledgements. An empty reply is a keep-alive. */
-  acked(reply: AckReply): void;
+  onAck(reply: AckReply): void;
   /** Called when a chunk of the current write has been flushed. */
-  progressed(): void;
+  onProgress(): void;
   /** Called once, when the server loses leadership or becomes unreachable. */
-  lost(leaderHint: string | undefined): void;
+  onDisconnect(leaderHint: string | undefined): void;
 };
 
 type OpeningOptions = {
   readonly session: number;
   /** The gateway address to advertise to the leader. */
-  readonly door: Door | undefined;
+  readonly gateway: Door | undefined;
   readonly timeoutMs: number;
   /** Aborts when the client is closed. */
   readonly closed: AbortSignal;
 };
 
-const underWayMaxBytes = 2 * pieceMaxBytes;
+const bufferedMaxBytes = 2 * chunkMaxBytes;
 const messageOverheadBytes = 64;
 
 /** The open streams to the leader: commands go out, acknowledgements come in. */
@@ -53,10 +53,10 @@ export class LeaderStreams {
   /** Resolves with the streams, or with the refusal when the server does not lead. */
   static async open(
     connection: ServerConnection,
-    { session, door, timeoutMs, closed }: OpeningOptions,
+    { session, gateway, timeoutMs, closed }: OpeningOptions,
   ): Promise<LeaderStreams | Refused> {
-    const acks = connection.openAcks(session, door);
-    const ended = await firstWord(acks, timeoutMs, closed);
+    const acks = connection.openAcks(session, gateway);
+    const ended = await awaitFirstReply(acks, timeoutMs, closed);
     if (ended !== undefined) return ended;
     if (closed.aborted) {
       acks.cancel();
@@ -68,14 +68,14 @@ export class LeaderStreams {
   listen(listener: LeaderListener): void {
     this.#listener = listener;
     this.#acks.on('data', (reply: AckReply) => {
-      this.#listener?.acked(reply);
-      if (reply.ended !== null) this.#lose(reply.ended.leader);
+      this.#listener?.onAck(reply);
+      if (reply.ended !== null) this.#disconnect(reply.ended.leader);
     });
     this.#acks.resume();
-    this.#puts.on('data', (reply: PutReply) => this.#listener?.replied(reply));
+    this.#puts.on('data', (reply: PutReply) => this.#listener?.onReply(reply));
     for (const stream of [this.#acks, this.#puts]) {
-      stream.on('error', () => this.#lose(undefined));
-      stream.on('end', () => this.#lose(undefined));
+      stream.on('error', () => this.#disconnect(undefined));
+      stream.on('end', () => this.#disconnect(undefined));
     }
   }
 
@@ -87,7 +87,7 @@ export class LeaderStreams {
   /** Sends the messages in order, respecting the stream's backpressure. */
   write(messages: Iterator<PutEntriesRequest>): void {
     this.#unsent = messages;
-    this.#pump();
+    this.#flush();
   }
 
   close(): void {
@@ -99,57 +99,57 @@ export class LeaderStreams {
     this.#puts.cancel();
   }
 
-  #pump(): void {
-    while (this.#writer.isOpen && this.#writer.waitingBytes < underWayMaxBytes) {
+  #flush(): void {
+    while (this.#writer.isOpen && this.#writer.waitingBytes < bufferedMaxBytes) {
       const next = this.#unsent?.next();
       if (next === undefined || next.done === true) {
         this.#unsent = undefined;
         return;
       }
-      this.#writer.write(next.value, sizeOf(next.value), () => {
-        this.#pump();
-        this.#listener?.progressed();
+      this.#writer.write(next.value, estimateBytes(next.value), () => {
+        this.#flush();
+        this.#listener?.onProgress();
       });
     }
   }
 
-  #lose(leaderHint: string | undefined): void {
+  #disconnect(leaderHint: string | undefined): void {
     const listener = this.#listener;
     this.close();
-    listener?.lost(leaderHint);
+    listener?.onDisconnect(leaderHint);
   }
 }
 
 /** Waits for the first reply: empty if the leader accepted the subscription, or else a refusal. */
-function firstWord(
+function awaitFirstReply(
   acks: ClientReadableStream<AckReply>,
   timeoutMs: number,
   closed: AbortSignal,
 ): Promise<Refused | undefined> {
   return new Promise((resolve, reject) => {
-    const settle = (): void => {
+    const cleanUp = (): void => {
       clearTimeout(timer);
-      closed.removeEventListener('abort', giveUp);
+      closed.removeEventListener('abort', cancel);
       acks.removeAllListeners('data');
     };
-    const giveUp = (): void => {
-      settle();
+    const cancel = (): void => {
+      cleanUp();
       acks.cancel();
       reject(new Error('no response on the acknowledgement stream'));
     };
-    const timer = setTimeout(giveUp, timeoutMs);
-    closed.addEventListener('abort', giveUp);
+    const timer = setTimeout(cancel, timeoutMs);
+    closed.addEventListener('abort', cancel);
     acks.once('data', ({ ended }: AckReply) => {
-      settle();
+      cleanUp();
       acks.pause();
       resolve(ended ?? undefined);
     });
     acks.on('error', error => {
-      settle();
+      cleanUp();
       reject(error);
     });
   });
 }
 
-const sizeOf = ({ commands }: PutEntriesRequest): number =>
+const estimateBytes = ({ commands }: PutEntriesRequest): number =>
   (commands ?? []).reduce((sum, { length }) => sum + length, messageOverheadBytes);

@@ -4,26 +4,29 @@ import type { LeaderFinder } from '../connection/leader-finder.ts';
 import { refusalError } from '../connection/server-calls.ts';
 
 /** The last known reason why a command has not been accepted. */
-export type Obstacle = 'noLeader' | 'overloaded';
+export type BlockReason = 'noLeader' | 'overloaded';
 
 /** The error for a command that may have committed, or still can. */
-export const unknownOutcome = (text: string): ClusterError =>
-  new ClusterError('outcomeUnknown', `${text}; the write may still take effect`);
+export const unknownOutcome = (message: string): ClusterError =>
+  new ClusterError('outcomeUnknown', `${message}; the write may still take effect`);
 
 /** The error for the transaction at `index` of a message that the leader refused. */
 export function rejectionError(refused: Refused | null | undefined, index: number): ClusterError {
   const violation = refused?.violations[refused.transactions.indexOf(index)];
   if (violation !== undefined) return new ClusterError('invalidOperation', violation);
-  const text = `the leader refused the request: ${refused?.detail ?? 'it gave no reason'}`;
-  return new ClusterError(refused ? refusalError(refused).code : 'notUnderstood', text);
+  const message = `the leader refused the request: ${refused?.detail ?? 'it gave no reason'}`;
+  return new ClusterError(refused ? refusalError(refused).code : 'notUnderstood', message);
 }
 
 /**
  * Returns the error for a command that timed out. `refusal` is the reason why connecting failed. If
  * `leader` is set, the client was connected, so an unsent command means overload.
  */
-export function lateError(
-  { mayHaveEffect, obstacle }: { readonly mayHaveEffect: boolean; readonly obstacle: Obstacle },
+export function commandTimeoutError(
+  {
+    mayHaveEffect,
+    blockedBy,
+  }: { readonly mayHaveEffect: boolean; readonly blockedBy: BlockReason },
   {
     leader,
     refusal,
@@ -37,8 +40,8 @@ export function lateError(
   if (mayHaveEffect) {
     return unknownOutcome('the cluster did not confirm the commit in time');
   }
-  if (obstacle === 'overloaded' || leader !== undefined) {
+  if (blockedBy === 'overloaded' || leader !== undefined) {
     return new ClusterError('overloaded', 'too many uncommitted writes are pending at the leader');
   }
-  return refusal === undefined ? finder.absence : refusalError(refusal);
+  return refusal === undefined ? finder.noLeaderError : refusalError(refusal);
 }

@@ -6,49 +6,49 @@ import type { LeaderFinder } from '../connection/leader-finder.ts';
  * is ambiguous: the link may be slow, or buffers may be filling in front of a dead machine. In that
  * case the connection is dropped only if leader discovery finds a different leader.
  */
-export class StallGuard {
+export class StallDetector {
   readonly #finder: LeaderFinder;
   readonly #stallMs: number;
-  readonly #lost: (successor: string | undefined) => void;
-  #standstill: NodeJS.Timeout | undefined;
-  #silence: NodeJS.Timeout | undefined;
+  readonly #onStall: (successor: string | undefined) => void;
+  #progressTimer: NodeJS.Timeout | undefined;
+  #responseTimer: NodeJS.Timeout | undefined;
 
   constructor(
     { finder, stallMs }: { readonly finder: LeaderFinder; readonly stallMs: number },
-    lost: (successor: string | undefined) => void,
+    onStall: (successor: string | undefined) => void,
   ) {
     this.#finder = finder;
     this.#stallMs = stallMs;
-    this.#lost = lost;
+    this.#onStall = onStall;
   }
 
   /** Starts waiting for a response from `server`. Running timers are not reset. */
   expect(server: string): void {
-    this.#standstill ??= setTimeout(() => this.#lost(undefined), this.#stallMs);
-    this.#silence ??= this.#searchAfter(this.#stallMs, server);
+    this.#progressTimer ??= setTimeout(() => this.#onStall(undefined), this.#stallMs);
+    this.#responseTimer ??= this.#searchAfter(this.#stallMs, server);
   }
 
   /** Records that outgoing data was flushed. */
-  progressed(): void {
-    this.#standstill?.refresh();
+  recordProgress(): void {
+    this.#progressTimer?.refresh();
   }
 
   stop(): void {
-    clearTimeout(this.#standstill);
-    clearTimeout(this.#silence);
-    this.#standstill = undefined;
-    this.#silence = undefined;
+    clearTimeout(this.#progressTimer);
+    clearTimeout(this.#responseTimer);
+    this.#progressTimer = undefined;
+    this.#responseTimer = undefined;
   }
 
   #searchAfter(delayMs: number, server: string): NodeJS.Timeout {
     const timer = setTimeout(async () => {
       await this.#finder.find();
-      if (this.#silence !== timer) return;
+      if (this.#responseTimer !== timer) return;
       const { leader } = this.#finder;
       // Without a leader, search again at once; the finder applies its own backoff.
-      if (leader === undefined) this.#silence = this.#searchAfter(0, server);
-      else if (leader === server) this.#silence = this.#searchAfter(this.#stallMs, server);
-      else this.#lost(leader);
+      if (leader === undefined) this.#responseTimer = this.#searchAfter(0, server);
+      else if (leader === server) this.#responseTimer = this.#searchAfter(this.#stallMs, server);
+      else this.#onStall(leader);
     }, delayMs);
     return timer;
   }

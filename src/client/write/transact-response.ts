@@ -2,9 +2,9 @@ import { unreachable } from '../../common/assert.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { parseQuotaError } from '../../common/errors/quota-error.ts';
 import type { TransactionResult } from '../../machines/runtime/transaction.ts';
-import type { CommandAnswer } from './command-pipeline.ts';
+import type { CommandResponse } from './command-pipeline.ts';
 
-export type TransactAnswer = {
+export type TransactResponse = {
   readonly result: TransactionResult;
   readonly leader: string;
   /** Term and index of the log entry that applied the transaction. */
@@ -17,7 +17,12 @@ export type TransactAnswer = {
 };
 
 /** Converts a command's result to the public response, or throws its ClusterError. */
-export function transactAnswerOf({ result, leader, term, index }: CommandAnswer): TransactAnswer {
+export function toTransactResponse({
+  result,
+  leader,
+  term,
+  index,
+}: CommandResponse): TransactResponse {
   const quotaError = result.type === 'aborted' ? parseQuotaError(result.reason) : undefined;
   if (quotaError !== undefined) throw quotaError;
   switch (result.type) {
@@ -25,14 +30,14 @@ export function transactAnswerOf({ result, leader, term, index }: CommandAnswer)
     case 'aborted':
       return { result, leader, term, index, isReplay: false, windowMs: undefined };
     case 'remembered': {
-      const { type: _, ...remembered } = result;
-      return { ...remembered, leader };
+      const { type: _, ...stored } = result;
+      return { ...stored, leader };
     }
     case 'keyReused':
       throw new ClusterError('keyConflict', 'the Idempotency-Key was used for another request');
     case 'idempotencyFull': {
-      const text = 'the storage for idempotency keys is full, and none can be evicted yet';
-      throw new ClusterError('idempotencyFull', text);
+      const message = 'the storage for idempotency keys is full, and none can be evicted yet';
+      throw new ClusterError('idempotencyFull', message);
     }
     case 'sessionExpired':
       throw new ClusterError('outcomeUnknown', 'the client session has expired');

@@ -35,10 +35,10 @@ export class ByteReader {
 
   count(): number {
     const first = this.byte();
-    return first < 0x80 ? first : this.#longCount(first);
+    return first < 0x80 ? first : this.#readMultiByteVarint(first);
   }
 
-  #longCount(first: number): number {
+  #readMultiByteVarint(first: number): number {
     let value = first & 0x7f;
     let factor = 0x80;
     for (;;) {
@@ -57,7 +57,7 @@ export class ByteReader {
   }
 
   float(): number {
-    this.#demand(8);
+    this.#requireBytes(8);
     const value = this.#bytes.readDoubleLE(this.#offset);
     this.#offset += 8;
     return value;
@@ -65,7 +65,7 @@ export class ByteReader {
 
   /** A view of the next bytes, not a copy. */
   raw(sizeBytes: number): Uint8Array {
-    this.#demand(sizeBytes);
+    this.#requireBytes(sizeBytes);
     const { buffer, byteOffset } = this.#bytes;
     const view = new Uint8Array(buffer, byteOffset + this.#offset, sizeBytes);
     this.#offset += sizeBytes;
@@ -73,7 +73,7 @@ export class ByteReader {
   }
 
   latin1(sizeBytes: number): string {
-    this.#demand(sizeBytes);
+    this.#requireBytes(sizeBytes);
     this.#offset += sizeBytes;
     return this.#bytes.toString('latin1', this.#offset - sizeBytes, this.#offset);
   }
@@ -82,7 +82,7 @@ export class ByteReader {
     const sizeBytes = this.count();
     if (sizeBytes > maxBytes)
       throw this.#malformed(`oversized string (${sizeBytes} bytes, limit ${maxBytes})`);
-    this.#demand(sizeBytes);
+    this.#requireBytes(sizeBytes);
     if (sizeBytes <= shortMaxBytes && this.#isAscii(sizeBytes)) return this.latin1(sizeBytes);
     try {
       return decoder.decode(this.raw(sizeBytes));
@@ -98,17 +98,17 @@ export class ByteReader {
   }
 
   #isAscii(sizeBytes: number): boolean {
-    for (let place = this.#offset; place < this.#offset + sizeBytes; place += 1) {
-      if ((this.#bytes[place] ?? 0) >= 0x80) return false;
+    for (let offset = this.#offset; offset < this.#offset + sizeBytes; offset += 1) {
+      if ((this.#bytes[offset] ?? 0) >= 0x80) return false;
     }
     return true;
   }
 
-  #demand(sizeBytes: number): void {
+  #requireBytes(sizeBytes: number): void {
     if (sizeBytes > this.remainingBytes) throw this.#malformed('unexpected end of input');
   }
 
-  #malformed(what: string): MalformedBytes {
-    return new MalformedBytes(`${what} at byte ${this.#offset} of ${this.#bytes.length}`);
+  #malformed(problem: string): MalformedBytes {
+    return new MalformedBytes(`${problem} at byte ${this.#offset} of ${this.#bytes.length}`);
   }
 }

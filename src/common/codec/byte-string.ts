@@ -8,22 +8,22 @@ export type ByteString = string & { readonly __bytes: never };
 export const asBuffer = (bytes: Uint8Array): Buffer =>
   Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
-export const byteStringOf = (bytes: Uint8Array): ByteString =>
+export const toByteString = (bytes: Uint8Array): ByteString =>
   asBuffer(bytes).toString('latin1') as ByteString;
 
-export const bytesOf = (text: ByteString): Buffer => Buffer.from(text, 'latin1');
+export const toBuffer = (text: ByteString): Buffer => Buffer.from(text, 'latin1');
 
 /** Encodes a string as UTF-8. ASCII strings need no conversion. */
-export const utf8BytesOf = (text: string): ByteString =>
+export const encodeUtf8 = (text: string): ByteString =>
   Buffer.byteLength(text) === text.length
     ? (text as ByteString)
-    : byteStringOf(Buffer.from(text, 'utf8'));
+    : toByteString(Buffer.from(text, 'utf8'));
 
 /** Decodes UTF-8 bytes without an intermediate copy. */
-export const textInUtf8 = (bytes: Uint8Array): string => asBuffer(bytes).toString('utf8');
+export const decodeUtf8Bytes = (bytes: Uint8Array): string => asBuffer(bytes).toString('utf8');
 
 /** Returns the longest prefix of `text` that fits into `maxBytes` of UTF-8. */
-export function cutText(text: string, maxBytes: number): string {
+export function truncateUtf8(text: string, maxBytes: number): string {
   const bytes = Buffer.from(text, 'utf8');
   if (bytes.length <= maxBytes) return text;
   // A split character decodes to U+FFFD, whose three bytes could exceed the limit.
@@ -31,7 +31,7 @@ export function cutText(text: string, maxBytes: number): string {
 }
 
 /** Returns the longest suffix of `text` that fits into `maxBytes` of UTF-8. */
-export function textEnd(text: string, maxBytes: number): string {
+export function tailUtf8(text: string, maxBytes: number): string {
   const bytes = Buffer.from(text, 'utf8');
   if (bytes.length <= maxBytes) return text;
   // The continuation bytes of a split character decode to U+FFFD.
@@ -39,8 +39,8 @@ export function textEnd(text: string, maxBytes: number): string {
 }
 
 /** Decodes a ByteString as UTF-8. Invalid sequences become U+FFFD. */
-export const textOf = (bytes: ByteString): string =>
-  Buffer.byteLength(bytes) === bytes.length ? bytes : bytesOf(bytes).toString('utf8');
+export const decodeUtf8 = (bytes: ByteString): string =>
+  Buffer.byteLength(bytes) === bytes.length ? bytes : toBuffer(bytes).toString('utf8');
 
 /** Whether `value` is a string of at most `lengthMax` characters, all below 256. */
 export const isByteString = (value: unknown, lengthMax: number): value is ByteString =>

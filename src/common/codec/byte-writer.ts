@@ -6,7 +6,7 @@ const reusedMaxBytes = 1024 * 1024;
 const shortMaxLength = 24;
 
 /** A value cannot be encoded because it violates the codec's constraints. */
-export class UnfitValue extends RangeError {
+export class EncodeError extends RangeError {
   override readonly name = 'EncodeError';
 }
 
@@ -30,14 +30,14 @@ export class ByteWriter {
 
   /** Returns a copy of the written bytes and resets the writer. */
   take(): Buffer {
-    return this.takeBehind(noBytes);
+    return this.takeWithPrefix(noBytes);
   }
 
   /** Like `take`, but prepends `prefix`. */
-  takeBehind(front: Uint8Array): Buffer {
-    const copy = Buffer.allocUnsafe(front.length + this.#length);
-    if (front.length > 0) copy.set(front);
-    this.#bytes.copy(copy, front.length, 0, this.#length);
+  takeWithPrefix(prefix: Uint8Array): Buffer {
+    const copy = Buffer.allocUnsafe(prefix.length + this.#length);
+    if (prefix.length > 0) copy.set(prefix);
+    this.#bytes.copy(copy, prefix.length, 0, this.#length);
     this.#length = 0;
     if (this.#bytes.length > reusedMaxBytes) this.#bytes = Buffer.allocUnsafe(initialBytes);
     return copy;
@@ -58,7 +58,7 @@ export class ByteWriter {
   count(value: number): void {
     // Other numbers would not survive a round trip.
     if (!(value >= 0 && Number.isSafeInteger(value)))
-      throw new UnfitValue(`cannot encode ${value}: expected a non-negative safe integer`);
+      throw new EncodeError(`cannot encode ${value}: expected a non-negative safe integer`);
     this.#reserve(8);
     let rest = value;
     while (rest >= 0x80) {
@@ -89,8 +89,8 @@ export class ByteWriter {
     this.#reserve(length);
     if (length > shortMaxLength) this.#bytes.write(text, this.#length, 'latin1');
     else {
-      for (let place = 0; place < length; place += 1) {
-        this.#bytes[this.#length + place] = text.charCodeAt(place);
+      for (let index = 0; index < length; index += 1) {
+        this.#bytes[this.#length + index] = text.charCodeAt(index);
       }
     }
     this.#length += length;
@@ -98,14 +98,14 @@ export class ByteWriter {
 
   /** Writes a length-prefixed UTF-8 string of at most `maxBytes`. */
   utf8(text: string, maxBytes = Number.MAX_SAFE_INTEGER): void {
-    const isPlain = text.length <= shortMaxLength && isAscii(text);
-    const sizeBytes = isPlain ? text.length : Buffer.byteLength(text);
+    const isShortAscii = text.length <= shortMaxLength && isAscii(text);
+    const sizeBytes = isShortAscii ? text.length : Buffer.byteLength(text);
     if (sizeBytes > maxBytes)
-      throw new UnfitValue(
+      throw new EncodeError(
         `cannot encode a string of ${sizeBytes} bytes: the limit is ${maxBytes}`,
       );
     this.count(sizeBytes);
-    if (isPlain) {
+    if (isShortAscii) {
       this.latin1(text);
       return;
     }
@@ -124,8 +124,8 @@ export class ByteWriter {
 }
 
 function isAscii(text: string): boolean {
-  for (let place = 0; place < text.length; place += 1) {
-    if (text.charCodeAt(place) >= 0x80) return false;
+  for (let index = 0; index < text.length; index += 1) {
+    if (text.charCodeAt(index) >= 0x80) return false;
   }
   return true;
 }

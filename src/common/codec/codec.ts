@@ -1,5 +1,5 @@
 import { ByteReader, MalformedBytes } from './byte-reader.ts';
-import { ByteWriter, UnfitValue } from './byte-writer.ts';
+import { ByteWriter, EncodeError } from './byte-writer.ts';
 import type { Layout } from './layout.ts';
 
 /**
@@ -10,7 +10,7 @@ import type { Layout } from './layout.ts';
  * not validate again. `write` rejects whatever `read` would, because an undecodable entry would
  * permanently stop every server.
  */
-export type Shape<Value> = {
+export type Codec<Value> = {
   readonly layout?: Layout;
   /** Throws an EncodeError for an invalid value. */
   write(writer: ByteWriter, value: Value): void;
@@ -19,39 +19,39 @@ export type Shape<Value> = {
 };
 
 /** The type of the values that a codec encodes. */
-export type ValueOf<S> = S extends Shape<infer Value> ? Value : never;
+export type ValueOf<S> = S extends Codec<infer Value> ? Value : never;
 
-export type FieldShapes = Readonly<Record<string, Shape<unknown>>>;
+export type FieldCodecs = Readonly<Record<string, Codec<unknown>>>;
 /** The object type that a record of field codecs describes. */
 export type ValuesOf<Fields> = { readonly [Name in keyof Fields]: ValueOf<Fields[Name]> };
 
 /** Reused between calls, so that its buffer does not have to grow for every value. */
-let spare: ByteWriter | undefined;
+let spareWriter: ByteWriter | undefined;
 
-export function encode<Value>(shape: Shape<Value>, value: Value): Buffer {
-  const writer = spare ?? new ByteWriter();
+export function encode<Value>(codec: Codec<Value>, value: Value): Buffer {
+  const writer = spareWriter ?? new ByteWriter();
   // A nested call gets its own writer, and a partly filled writer is discarded after a throw.
-  spare = undefined;
-  shape.write(writer, value);
+  spareWriter = undefined;
+  codec.write(writer, value);
   const bytes = writer.take();
-  spare = writer;
+  spareWriter = writer;
   return bytes;
 }
 
 /** Decodes a value that spans all of `bytes`. Throws MalformedBytes. */
-export function decode<Value>(shape: Shape<Value>, bytes: Uint8Array): Value {
+export function decode<Value>(codec: Codec<Value>, bytes: Uint8Array): Value {
   const reader = new ByteReader(bytes);
-  const value = shape.read(reader);
+  const value = codec.read(reader);
   reader.end();
   return value;
 }
 
 /** Throws an EncodeError unless the value to encode is valid. */
-export function demandFit(isFit: boolean, what: string): void {
-  if (!isFit) throw new UnfitValue(`cannot encode the value: ${what}`);
+export function requireEncodable(isValid: boolean, problem: string): void {
+  if (!isValid) throw new EncodeError(`cannot encode the value: ${problem}`);
 }
 
 /** Throws MalformedBytes unless the decoded value is valid. */
-export function demand(isFit: boolean, what: string): void {
-  if (!isFit) throw new MalformedBytes(what);
+export function requireWellFormed(isValid: boolean, problem: string): void {
+  if (!isValid) throw new MalformedBytes(problem);
 }

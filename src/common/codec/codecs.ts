@@ -1,13 +1,19 @@
 import { type ByteReader, MalformedBytes } from './byte-reader.ts';
 import type { ByteString } from './byte-string.ts';
-import { demand, demandFit, type FieldShapes, type Shape, type ValuesOf } from './codec.ts';
-import { bytesOfUuid, readUuid } from './uuid.ts';
+import {
+  type Codec,
+  type FieldCodecs,
+  requireEncodable,
+  requireWellFormed,
+  type ValuesOf,
+} from './codec.ts';
+import { parseUuid, readUuid } from './uuid.ts';
 
 /** Codec for an unsigned integer from `min` to `max` (by default 0 to 2^53 - 1). */
-export const count = ({ min = 0, max = Number.MAX_SAFE_INTEGER } = {}): Shape<number> => ({
+export const count = ({ min = 0, max = Number.MAX_SAFE_INTEGER } = {}): Codec<number> => ({
   layout: { type: 'integer', min, max },
   write: (writer, value) => {
-    demandFit(value >= min && value <= max, 'integer out of range');
+    requireEncodable(value >= min && value <= max, 'integer out of range');
     writer.count(value);
   },
   read: reader => {
@@ -19,7 +25,7 @@ export const count = ({ min = 0, max = Number.MAX_SAFE_INTEGER } = {}): Shape<nu
 });
 
 /** Codec for a signed safe integer. */
-export const integer: Shape<number> = {
+export const integer: Codec<number> = {
   layout: { type: 'integer', min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER },
   write: (writer, value) => {
     writer.byte(value < 0 ? 1 : 0);
@@ -28,65 +34,65 @@ export const integer: Shape<number> = {
   read: reader => {
     const sign = reader.byte();
     const size = reader.count();
-    demand(sign === 0 || (sign === 1 && size > 0), 'invalid sign byte');
+    requireWellFormed(sign === 0 || (sign === 1 && size > 0), 'invalid sign byte');
     return sign === 1 ? -size : size;
   },
 };
 
 /** Codec for a finite double. */
-export const float: Shape<number> = {
+export const float: Codec<number> = {
   layout: { type: 'float' },
   write: (writer, value) => {
-    demandFit(Number.isFinite(value), 'non-finite number');
+    requireEncodable(Number.isFinite(value), 'non-finite number');
     writer.float(value);
   },
   read: reader => {
     const value = reader.float();
-    demand(Number.isFinite(value), 'non-finite number');
+    requireWellFormed(Number.isFinite(value), 'non-finite number');
     return value;
   },
 };
 
-export const flag: Shape<boolean> = {
+export const flag: Codec<boolean> = {
   layout: { type: 'boolean' },
   write: (writer, value) => writer.byte(value ? 1 : 0),
   read: reader => {
     const value = reader.byte();
-    demand(value <= 1, 'boolean byte is neither 0 nor 1');
+    requireWellFormed(value <= 1, 'boolean byte is neither 0 nor 1');
     return value === 1;
   },
 };
 
 /** Codec for a string of at least `min` characters and at most `max` bytes of UTF-8. */
-export const text = ({ min = 0, max }: { min?: number; max: number }): Shape<string> => ({
+export const text = ({ min = 0, max }: { min?: number; max: number }): Codec<string> => ({
   layout: { type: 'string', min, max },
   write: (writer, value) => {
-    demandFit(value.length >= min, 'string too short');
+    requireEncodable(value.length >= min, 'string too short');
     writer.utf8(value, max);
   },
   read: reader => {
     const value = reader.utf8(max);
-    demand(value.length >= min, 'string too short');
+    requireWellFormed(value.length >= min, 'string too short');
     return value;
   },
 });
 
 /** Codec for a user-supplied ID. A lowercase UUID is packed into 17 bytes. */
-export const identifier = ({ max }: { readonly max: number }): Shape<string> => {
-  const any = text({ min: 1, max });
+export const identifier = ({ max }: { readonly max: number }): Codec<string> => {
+  const stringCodec = text({ min: 1, max });
   return {
     layout: { type: 'string', min: 1, max },
     write: (writer, value) => {
-      const uuid = bytesOfUuid(value);
+      const uuid = parseUuid(value);
       writer.byte(uuid === undefined ? 0 : 1);
-      if (uuid === undefined) any.write(writer, value);
+      if (uuid === undefined) stringCodec.write(writer, value);
       else writer.raw(uuid);
     },
     read: reader => {
       if (flag.read(reader)) return readUuid(reader);
-      const value = any.read(reader);
-      demand(
-        bytesOfUuid(value) === undefined,
+      const value = stringCodec.read(reader);
+      requireWellFormed(
+        parseUuid(value) === undefined,
         'non-canonical identifier: UUID encoded as a string',
       );
       return value;
@@ -101,11 +107,11 @@ function readSize(reader: ByteReader, minBytes: number, maxBytes: number): numbe
 }
 
 /** Codec for bytes that are compared or stored, decoded as a ByteString. */
-export const byteString = ({ min = 0, max = Number.MAX_SAFE_INTEGER } = {}): Shape<ByteString> => ({
+export const byteString = ({ min = 0, max = Number.MAX_SAFE_INTEGER } = {}): Codec<ByteString> => ({
   layout: { type: 'byteString', min, max },
   write: (writer, value) => {
     const sizeBytes = value.length;
-    demandFit(sizeBytes >= min && sizeBytes <= max, 'byte length out of range');
+    requireEncodable(sizeBytes >= min && sizeBytes <= max, 'byte length out of range');
     writer.count(sizeBytes);
     writer.latin1(value);
   },
@@ -113,10 +119,10 @@ export const byteString = ({ min = 0, max = Number.MAX_SAFE_INTEGER } = {}): Sha
 });
 
 /** Codec for opaque bytes. Decoding returns a view of the input, not a copy. */
-export const bytes = ({ max = Number.MAX_SAFE_INTEGER } = {}): Shape<Uint8Array> => ({
+export const bytes = ({ max = Number.MAX_SAFE_INTEGER } = {}): Codec<Uint8Array> => ({
   layout: { type: 'bytes', min: 0, max },
   write: (writer, value) => {
-    demandFit(value.length <= max, 'byte length out of range');
+    requireEncodable(value.length <= max, 'byte length out of range');
     writer.count(value.length);
     writer.raw(value);
   },
@@ -124,40 +130,40 @@ export const bytes = ({ max = Number.MAX_SAFE_INTEGER } = {}): Shape<Uint8Array>
 });
 
 /** Codec for a string enum. A value is stored as its index, so the order must never change. */
-export const word = <Word extends string>(...words: readonly Word[]): Shape<Word> => ({
-  layout: { type: 'enum', values: words },
+export const enumeration = <Value extends string>(...values: readonly Value[]): Codec<Value> => ({
+  layout: { type: 'enum', values },
   write: (writer, value) => {
-    const place = words.indexOf(value);
-    demandFit(place >= 0, 'unknown enum value');
-    writer.byte(place);
+    const index = values.indexOf(value);
+    requireEncodable(index >= 0, 'unknown enum value');
+    writer.byte(index);
   },
   read: reader => {
-    const value = words[reader.byte()];
+    const value = values[reader.byte()];
     if (value === undefined) throw new MalformedBytes('unknown enum value');
     return value;
   },
 });
 
 /** Codec for a value that may be undefined. */
-export const optional = <Value>(shape: Shape<Value>): Shape<Value | undefined> => ({
-  layout: { type: 'optional', inner: shape },
+export const optional = <Value>(codec: Codec<Value>): Codec<Value | undefined> => ({
+  layout: { type: 'optional', inner: codec },
   write: (writer, value) => {
     writer.byte(value === undefined ? 0 : 1);
-    if (value !== undefined) shape.write(writer, value);
+    if (value !== undefined) codec.write(writer, value);
   },
-  read: reader => (flag.read(reader) ? shape.read(reader) : undefined),
+  read: reader => (flag.read(reader) ? codec.read(reader) : undefined),
 });
 
 /** Codec for a length-prefixed array of at most `max` elements. */
 export const list = <Value>(
-  shape: Shape<Value>,
+  codec: Codec<Value>,
   { max = Number.MAX_SAFE_INTEGER } = {},
-): Shape<readonly Value[]> => ({
-  layout: { type: 'list', element: shape, max },
+): Codec<readonly Value[]> => ({
+  layout: { type: 'list', element: codec, max },
   write: (writer, values) => {
-    demandFit(values.length <= max, 'list too long');
+    requireEncodable(values.length <= max, 'list too long');
     writer.count(values.length);
-    for (const value of values) shape.write(writer, value);
+    for (const value of values) codec.write(writer, value);
   },
   read: reader => {
     const length = reader.count();
@@ -166,7 +172,7 @@ export const list = <Value>(
       throw new MalformedBytes(`list length ${length} exceeds the limit or the remaining input`);
     }
     const values = new Array<Value>(length);
-    for (let place = 0; place < length; place += 1) values[place] = shape.read(reader);
+    for (let index = 0; index < length; index += 1) values[index] = codec.read(reader);
     return values;
   },
 });
@@ -177,42 +183,42 @@ export const list = <Value>(
  * Each codec is compiled to its own functions, as in protobuf.js and Zod, because V8 cannot
  * optimise a shared, megamorphic loop. Only the quoted field names enter the generated source.
  */
-export function fields<Fields extends FieldShapes>(shapes: Fields): Shape<ValuesOf<Fields>> {
-  const names = Object.keys(shapes).map(name => JSON.stringify(name));
-  const parameters = names.map((_, place) => `shape${place}`);
-  const writes = names.map((name, place) => `shape${place}.write(writer, value[${name}]);`);
-  const reads = names.map((name, place) => `${name}: shape${place}.read(reader),`);
+export function fields<Fields extends FieldCodecs>(codecs: Fields): Codec<ValuesOf<Fields>> {
+  const names = Object.keys(codecs).map(name => JSON.stringify(name));
+  const parameters = names.map((_, index) => `shape${index}`);
+  const writes = names.map((name, index) => `shape${index}.write(writer, value[${name}]);`);
+  const reads = names.map((name, index) => `${name}: shape${index}.read(reader),`);
   const source = `return {
     write: (writer, value) => { ${writes.join(' ')} },
     read: reader => ({ ${reads.join(' ')} }),
   };`;
-  const { write, read } = new Function(...parameters, source)(...Object.values(shapes));
-  return { layout: { type: 'object', fields: shapes }, write, read };
+  const { write, read } = new Function(...parameters, source)(...Object.values(codecs));
+  return { layout: { type: 'object', fields: codecs }, write, read };
 }
 
 /** Adds a validity check to a codec, for both encoding and decoding. */
 export const refined = <Value>(
-  shape: Shape<Value>,
-  isFit: (value: Value) => boolean,
-  what: string,
-): Shape<Value> => ({
-  layout: { type: 'refined', inner: shape, isValid: isFit, violation: what },
+  codec: Codec<Value>,
+  isValid: (value: Value) => boolean,
+  violation: string,
+): Codec<Value> => ({
+  layout: { type: 'refined', inner: codec, isValid, violation },
   write: (writer, value) => {
-    demandFit(isFit(value), what);
-    shape.write(writer, value);
+    requireEncodable(isValid(value), violation);
+    codec.write(writer, value);
   },
   read: reader => {
-    const value = shape.read(reader);
-    demand(isFit(value), what);
+    const value = codec.read(reader);
+    requireWellFormed(isValid(value), violation);
     return value;
   },
 });
 
 /** A variant of a tagged union. `code` is stored before the value and must never change. */
-export type Variant = { readonly code: number; readonly shape: Shape<unknown> };
+export type Variant = { readonly code: number; readonly shape: Codec<unknown> };
 
 /** The input has an unknown variant code, probably written by a newer version. */
-export class UnknownKind extends MalformedBytes {
+export class UnknownVariant extends MalformedBytes {
   override readonly name = 'UnknownVariant';
 }
 
@@ -220,12 +226,12 @@ export class UnknownKind extends MalformedBytes {
 export function oneOf<Value extends object>(
   tag: keyof Value & string,
   variants: Readonly<Record<string, Variant>>,
-): Shape<Value> {
+): Codec<Value> {
   const byName = new Map(Object.entries(variants));
-  const byCode = new Map<number, { readonly name: string; readonly shape: Shape<unknown> }>();
-  for (const [name, { code, shape }] of byName) {
+  const byCode = new Map<number, { readonly name: string; readonly shape: Codec<unknown> }>();
+  for (const [name, { code, shape: codec }] of byName) {
     if (byCode.has(code)) throw new Error(`two ${tag} variants share the code ${code}`);
-    byCode.set(code, { name, shape });
+    byCode.set(code, { name, shape: codec });
   }
   return {
     layout: { type: 'union', tag, variants: byName },
@@ -238,7 +244,7 @@ export function oneOf<Value extends object>(
     read: reader => {
       const code = reader.count();
       const variant = byCode.get(code);
-      if (variant === undefined) throw new UnknownKind(`unknown ${tag} code ${code}`);
+      if (variant === undefined) throw new UnknownVariant(`unknown ${tag} code ${code}`);
       const value = variant.shape.read(reader) as Record<string, unknown>;
       value[tag] = variant.name;
       return value as Value;

@@ -5,9 +5,9 @@ const c4 = 0xa1e38b93;
 /** UTF-16 units in a block of 16 bytes. */
 const blockUnits = 8;
 
-const rotated = (word: number, bits: number): number => (word << bits) | (word >>> (32 - bits));
+const rotateLeft = (word: number, bits: number): number => (word << bits) | (word >>> (32 - bits));
 
-function finished(word: number): number {
+function finalMix(word: number): number {
   let mixed = word ^ (word >>> 16);
   mixed = Math.imul(mixed, 0x85ebca6b);
   mixed ^= mixed >>> 13;
@@ -20,30 +20,30 @@ function finished(word: number): number {
  * collisions are negligible. A deliberate collision only confuses two inputs that the client could
  * have sent anyway.
  */
-export function hashOf(text: string): readonly [number, number, number, number] {
+export function murmur3(text: string): readonly [number, number, number, number] {
   let h1 = 0;
   let h2 = 0;
   let h3 = 0;
   let h4 = 0;
   const { length } = text;
-  const unit = (at: number): number => (at < length ? text.charCodeAt(at) : 0);
-  const word = (at: number): number => unit(at) | (unit(at + 1) << 16);
-  let at = 0;
-  for (; at + blockUnits <= length; at += blockUnits) {
-    h1 ^= Math.imul(rotated(Math.imul(word(at), c1), 15), c2);
-    h1 = (Math.imul(rotated(h1, 19) + h2, 5) + 0x561ccd1b) | 0;
-    h2 ^= Math.imul(rotated(Math.imul(word(at + 2), c2), 16), c3);
-    h2 = (Math.imul(rotated(h2, 17) + h3, 5) + 0x0bcaa747) | 0;
-    h3 ^= Math.imul(rotated(Math.imul(word(at + 4), c3), 17), c4);
-    h3 = (Math.imul(rotated(h3, 15) + h4, 5) + 0x96cd1c35) | 0;
-    h4 ^= Math.imul(rotated(Math.imul(word(at + 6), c4), 18), c1);
-    h4 = (Math.imul(rotated(h4, 13) + h1, 5) + 0x32ac3b17) | 0;
+  const unit = (offset: number): number => (offset < length ? text.charCodeAt(offset) : 0);
+  const word = (offset: number): number => unit(offset) | (unit(offset + 1) << 16);
+  let offset = 0;
+  for (; offset + blockUnits <= length; offset += blockUnits) {
+    h1 ^= Math.imul(rotateLeft(Math.imul(word(offset), c1), 15), c2);
+    h1 = (Math.imul(rotateLeft(h1, 19) + h2, 5) + 0x561ccd1b) | 0;
+    h2 ^= Math.imul(rotateLeft(Math.imul(word(offset + 2), c2), 16), c3);
+    h2 = (Math.imul(rotateLeft(h2, 17) + h3, 5) + 0x0bcaa747) | 0;
+    h3 ^= Math.imul(rotateLeft(Math.imul(word(offset + 4), c3), 17), c4);
+    h3 = (Math.imul(rotateLeft(h3, 15) + h4, 5) + 0x96cd1c35) | 0;
+    h4 ^= Math.imul(rotateLeft(Math.imul(word(offset + 6), c4), 18), c1);
+    h4 = (Math.imul(rotateLeft(h4, 13) + h1, 5) + 0x32ac3b17) | 0;
   }
   // Mix in the final partial block. Zero padding does not affect the hash.
-  h4 ^= Math.imul(rotated(Math.imul(word(at + 6), c4), 18), c1);
-  h3 ^= Math.imul(rotated(Math.imul(word(at + 4), c3), 17), c4);
-  h2 ^= Math.imul(rotated(Math.imul(word(at + 2), c2), 16), c3);
-  h1 ^= Math.imul(rotated(Math.imul(word(at), c1), 15), c2);
+  h4 ^= Math.imul(rotateLeft(Math.imul(word(offset + 6), c4), 18), c1);
+  h3 ^= Math.imul(rotateLeft(Math.imul(word(offset + 4), c3), 17), c4);
+  h2 ^= Math.imul(rotateLeft(Math.imul(word(offset + 2), c2), 16), c3);
+  h1 ^= Math.imul(rotateLeft(Math.imul(word(offset), c1), 15), c2);
   const bytes = 2 * length;
   h1 ^= bytes;
   h2 ^= bytes;
@@ -53,10 +53,10 @@ export function hashOf(text: string): readonly [number, number, number, number] 
   h2 = (h2 + h1) | 0;
   h3 = (h3 + h1) | 0;
   h4 = (h4 + h1) | 0;
-  h1 = finished(h1);
-  h2 = finished(h2);
-  h3 = finished(h3);
-  h4 = finished(h4);
+  h1 = finalMix(h1);
+  h2 = finalMix(h2);
+  h3 = finalMix(h3);
+  h4 = finalMix(h4);
   h1 = (h1 + h2 + h3 + h4) | 0;
   return [h1 >>> 0, (h2 + h1) >>> 0, (h3 + h1) >>> 0, (h4 + h1) >>> 0];
 }

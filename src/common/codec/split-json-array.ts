@@ -13,39 +13,39 @@ const isSpace = (byte: number | undefined): boolean =>
  * duplicate keys and inner whitespace.
  */
 export function splitJsonArray(bytes: Uint8Array): Uint8Array[] {
-  const bounds = separators(bytes);
-  return bounds.slice(1).flatMap((end, place) => {
-    const element = trimJson(bytes.subarray((bounds[place] ?? 0) + 1, end));
+  const bounds = findSeparators(bytes);
+  return bounds.slice(1).flatMap((end, index) => {
+    const element = trimJson(bytes.subarray((bounds[index] ?? 0) + 1, end));
     return element.length > 0 ? [element] : [];
   });
 }
 
 /** Returns the offsets of the outermost array's brackets and commas. */
-function separators(text: Uint8Array): number[] {
+function findSeparators(text: Uint8Array): number[] {
   // `Buffer.indexOf` uses memchr and is faster than `Uint8Array.indexOf`.
   const bytes = asBuffer(text);
-  const places: number[] = [];
+  const offsets: number[] = [];
   let depth = 0;
-  for (let place = 0; place < bytes.length; place += 1) {
-    const byte = bytes[place] ?? 0;
-    if (byte === quote) place = endOfString(bytes, place);
+  for (let offset = 0; offset < bytes.length; offset += 1) {
+    const byte = bytes[offset] ?? 0;
+    if (byte === quote) offset = endOfString(bytes, offset);
     else if (isOpening(byte)) depth += 1;
-    const isSeparator = depth === 1 && (byte === comma || places.length === 0 || isClosing(byte));
-    if (isSeparator) places.push(place);
+    const isSeparator = depth === 1 && (byte === comma || offsets.length === 0 || isClosing(byte));
+    if (isSeparator) offsets.push(offset);
     if (isClosing(byte)) depth -= 1;
   }
-  return places;
+  return offsets;
 }
 
 /** Beyond this many bytes, `indexOf` finds a quote faster than a loop does. */
-const nearBytes = 32;
+const loopMaxBytes = 32;
 
 /** Returns the offset of the closing quote of the string that opens at `start`. */
 export function endOfString(bytes: Uint8Array, start: number): number {
-  const near = Math.min(bytes.length, start + nearBytes);
-  let place = start + 1;
-  while (place < near && bytes[place] !== quote) place += bytes[place] === backslash ? 2 : 1;
-  return place < near ? place : endOfLongString(bytes, place);
+  const loopEnd = Math.min(bytes.length, start + loopMaxBytes);
+  let offset = start + 1;
+  while (offset < loopEnd && bytes[offset] !== quote) offset += bytes[offset] === backslash ? 2 : 1;
+  return offset < loopEnd ? offset : endOfLongString(bytes, offset);
 }
 
 /** Finds the closing quote with `indexOf`. `from` must not be inside an escape sequence. */
@@ -53,10 +53,10 @@ function endOfLongString(bytes: Uint8Array, from: number): number {
   for (let begin = from; begin < bytes.length; ) {
     const end = bytes.indexOf(quote, begin);
     if (end < 0) break;
-    let place = end;
-    while (place > begin && bytes[place - 1] === backslash) place -= 1;
+    let offset = end;
+    while (offset > begin && bytes[offset - 1] === backslash) offset -= 1;
     // The quote is escaped only if an odd number of backslashes precedes it.
-    if ((end - place) % 2 === 0) return end;
+    if ((end - offset) % 2 === 0) return end;
     begin = end + 1;
   }
   return bytes.length;

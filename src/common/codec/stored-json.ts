@@ -1,4 +1,4 @@
-import { asBuffer, type ByteString, bytesOf, textInUtf8, textOf } from './byte-string.ts';
+import { asBuffer, type ByteString, decodeUtf8, decodeUtf8Bytes, toBuffer } from './byte-string.ts';
 import { scanJson } from './scan-json.ts';
 import { splitJsonArray } from './split-json-array.ts';
 
@@ -9,8 +9,8 @@ import { splitJsonArray } from './split-json-array.ts';
 
 /** A stored job payload, result or progress as valid JSON. */
 export function readStoredJson(stored: ByteString): string {
-  const bytes = bytesOf(stored);
-  return scanJson(bytes).isValid ? textOf(stored) : textInUtf8(wrapMalformed(bytes));
+  const bytes = toBuffer(stored);
+  return scanJson(bytes).isValid ? decodeUtf8(stored) : decodeUtf8Bytes(wrapMalformed(bytes));
 }
 
 /**
@@ -38,7 +38,7 @@ export const storedBatchText = (data: Uint8Array): string =>
   decodeExactly(data) ?? joinJsonArray(readStoredBatch(data));
 
 export const joinJsonArray = (elements: readonly Uint8Array[]): string =>
-  `[${elements.map(textInUtf8).join(',')}]`;
+  `[${elements.map(decodeUtf8Bytes).join(',')}]`;
 
 /** `{"malformed": text}`, or `{"malformed_base64": text}` if the bytes are not UTF-8. */
 export function wrapMalformed(bytes: Uint8Array): Uint8Array {
@@ -48,9 +48,9 @@ export function wrapMalformed(bytes: Uint8Array): Uint8Array {
 }
 
 function decodeExactly(bytes: Uint8Array): string | undefined {
-  const text = textInUtf8(bytes);
+  const text = decodeUtf8Bytes(bytes);
   return !text.includes('\uFFFD') || Buffer.from(text).equals(bytes) ? text : undefined;
 }
 
 const isArrayPunctuation = (bytes: Uint8Array): boolean =>
-  !/[^[\], \t\r\n]/.test(textInUtf8(bytes));
+  !/[^[\], \t\r\n]/.test(decodeUtf8Bytes(bytes));

@@ -1,85 +1,85 @@
 import {
   type Branch,
-  childPlace,
-  evenParts,
+  buildParents,
+  createLeaf,
+  findChildIndex,
   type Inner,
-  innersOf,
   type Leaf,
-  leafOf,
   lowerBound,
   nodeMax,
   nodeMin,
+  splitEvenly,
 } from './btree-node.ts';
-import { joined } from './btree-update.ts';
+import { mergeNodes } from './btree-update.ts';
 
 /* Bulk B+ tree operations, which copy each affected node only once. */
 
 export type TreeEntry<Value> = readonly [string, Value];
 
 /** The range `[first, end)` of an ascending array of keys. */
-type Stretch = { readonly keys: readonly string[]; readonly first: number; readonly end: number };
+type KeySlice = { readonly keys: readonly string[]; readonly first: number; readonly end: number };
 
 /** Inserts sorted, unique keys with their values. Returns the branches that replace `branch`. */
 export function insertAll<Value>(
   branch: Branch<Value>,
-  coming: Stretch,
+  inserts: KeySlice,
   values: readonly Value[],
 ): Branch<Value>[] {
-  if (coming.first === coming.end) return [branch];
+  if (inserts.first === inserts.end) return [branch];
   const { from, node } = branch;
-  if (node.children === undefined) return leavesOf(from, merged(node, coming, values));
-  const made: Branch<Value>[] = [];
-  for (const { below, stretch } of parted(from, node, coming)) {
-    for (const one of insertAll(below, stretch, values)) made.push(one);
+  if (node.children === undefined) return buildLeaves(from, mergeEntries(node, inserts, values));
+  const children: Branch<Value>[] = [];
+  for (const { subtree, slice } of partitionByChild(from, node, inserts)) {
+    for (const child of insertAll(subtree, slice, values)) children.push(child);
   }
-  return innersOf(made);
+  return buildParents(children);
 }
 
 /** Yields each child of a node with the slice of keys that belongs in it. */
-function* parted<Value>(
+function* partitionByChild<Value>(
   from: string,
   node: Inner<Value>,
-  { keys, first, end }: Stretch,
-): Generator<{ readonly below: Branch<Value>; readonly stretch: Stretch }> {
+  { keys, first, end }: KeySlice,
+): Generator<{ readonly subtree: Branch<Value>; readonly slice: KeySlice }> {
   let begin = first;
-  for (const [place, child] of node.children.entries()) {
-    const next = node.keys[place + 1];
-    const last = next === undefined ? end : Math.min(end, boundNear(keys, next, begin));
-    const below = { from: place === 0 ? from : (node.keys[place] ?? ''), node: child };
-    yield { below, stretch: { keys, first: begin, end: last } };
+  for (const [index, child] of node.children.entries()) {
+    const next = node.keys[index + 1];
+    const last = next === undefined ? end : Math.min(end, gallopLowerBound(keys, next, begin));
+    const subtree = { from: index === 0 ? from : (node.keys[index] ?? ''), node: child };
+    yield { subtree, slice: { keys, first: begin, end: last } };
     begin = last;
   }
 }
 
-function merged<Value>(
+function mergeEntries<Value>(
   leaf: Leaf<Value>,
-  { keys, first, end }: Stretch,
+  { keys, first, end }: KeySlice,
   values: readonly Value[],
 ): TreeEntry<Value>[] {
   const all: TreeEntry<Value>[] = [];
-  let place = 0;
-  for (let coming = first; coming < end; coming += 1) {
-    const key = keys[coming] ?? '';
-    for (; (leaf.keys[place] ?? key) < key; place += 1) all.push(entryAt(leaf, place));
-    if (leaf.keys[place] === key) place += 1;
-    all.push([key, values[coming] as Value]);
+  let index = 0;
+  for (let insertIndex = first; insertIndex < end; insertIndex += 1) {
+    const key = keys[insertIndex] ?? '';
+    for (; (leaf.keys[index] ?? key) < key; index += 1) all.push(entryAt(leaf, index));
+    if (leaf.keys[index] === key) index += 1;
+    all.push([key, values[insertIndex] as Value]);
   }
-  for (; place < leaf.keys.length; place += 1) all.push(entryAt(leaf, place));
+  for (; index < leaf.keys.length; index += 1) all.push(entryAt(leaf, index));
   return all;
 }
 
-const entryAt = <Value>({ keys, values }: Leaf<Value>, place: number): TreeEntry<Value> => [
-  keys[place] ?? '',
-  values[place] as Value,
+const entryAt = <Value>({ keys, values }: Leaf<Value>, index: number): TreeEntry<Value> => [
+  keys[index] ?? '',
+  values[index] as Value,
 ];
 
 /** Packs sorted entries into full leaves, without buffering the input. */
-export function fullLeaves<Value>(entries: Iterable<TreeEntry<Value>>): Branch<Value>[] {
+export function packLeaves<Value>(entries: Iterable<TreeEntry<Value>>): Branch<Value>[] {
   const leaves: Branch<Value>[] = [];
   let keys: string[] = [];
   let values: Value[] = [];
   const close = (): void => {
-    if (keys.length > 0) leaves.push({ from: keys[0] ?? '', node: leafOf(keys, values) });
+    if (keys.length > 0) leaves.push({ from: keys[0] ?? '', node: createLeaf(keys, values) });
     keys = [];
     values = [];
   };
@@ -93,14 +93,14 @@ export function fullLeaves<Value>(entries: Iterable<TreeEntry<Value>>): Branch<V
 }
 
 /** Distributes entries evenly over leaves. `from` is the lower bound of the first leaf. */
-function leavesOf<Value>(from: string, entries: readonly TreeEntry<Value>[]): Branch<Value>[] {
-  return evenParts(entries).map((part, place) => {
+function buildLeaves<Value>(from: string, entries: readonly TreeEntry<Value>[]): Branch<Value>[] {
+  return splitEvenly(entries).map((part, index) => {
     const keys = part.map(([key]) => key);
-    const node = leafOf(
+    const node = createLeaf(
       keys,
       part.map(([, value]) => value),
     );
-    return { from: place === 0 ? from : (keys[0] ?? ''), node };
+    return { from: index === 0 ? from : (keys[0] ?? ''), node };
   });
 }
 
@@ -110,44 +110,44 @@ function leavesOf<Value>(from: string, entries: readonly TreeEntry<Value>[]): Br
  */
 export function removeAll<Value>(
   branch: Branch<Value>,
-  going: Stretch,
-  taken: TreeEntry<Value>[],
+  removals: KeySlice,
+  removed: TreeEntry<Value>[],
 ): Branch<Value>[] {
-  if (going.first === going.end) return [branch];
+  if (removals.first === removals.end) return [branch];
   const { from, node } = branch;
-  if (node.children === undefined) return restOf(from, node, going, taken);
-  const made: Branch<Value>[] = [];
-  for (const { below, stretch } of parted(from, node, going)) {
-    for (const one of removeAll(below, stretch, taken)) add(made, one);
+  if (node.children === undefined) return removeFromLeaf(from, node, removals, removed);
+  const children: Branch<Value>[] = [];
+  for (const { subtree, slice } of partitionByChild(from, node, removals)) {
+    for (const child of removeAll(subtree, slice, removed)) appendOrMerge(children, child);
   }
-  return innersOf(made);
+  return buildParents(children);
 }
 
-function restOf<Value>(
+function removeFromLeaf<Value>(
   from: string,
   leaf: Leaf<Value>,
-  { keys, first, end }: Stretch,
-  taken: TreeEntry<Value>[],
+  { keys, first, end }: KeySlice,
+  removed: TreeEntry<Value>[],
 ): Branch<Value>[] {
   const rest: string[] = [];
   const values: Value[] = [];
-  let place = first;
-  for (let at = 0; at < leaf.keys.length; at += 1) {
-    const key = leaf.keys[at] ?? '';
-    while (place < end && keys[place] !== key && (keys[place] ?? key) < key) place += 1;
-    if (place < end && keys[place] === key) {
-      taken.push([key, leaf.values[at] as Value]);
-      place += 1;
+  let index = first;
+  for (let leafIndex = 0; leafIndex < leaf.keys.length; leafIndex += 1) {
+    const key = leaf.keys[leafIndex] ?? '';
+    while (index < end && keys[index] !== key && (keys[index] ?? key) < key) index += 1;
+    if (index < end && keys[index] === key) {
+      removed.push([key, leaf.values[leafIndex] as Value]);
+      index += 1;
     } else {
       rest.push(key);
-      values.push(leaf.values[at] as Value);
+      values.push(leaf.values[leafIndex] as Value);
     }
   }
-  return rest.length === 0 ? [] : [{ from, node: leafOf(rest, values) }];
+  return rest.length === 0 ? [] : [{ from, node: createLeaf(rest, values) }];
 }
 
 /** `lowerBound` with exponential search, for a result that is usually close to `from`. */
-function boundNear(keys: readonly string[], key: string, from: number): number {
+function gallopLowerBound(keys: readonly string[], key: string, from: number): number {
   let step = 1;
   while ((keys[from + step] ?? key) < key) step *= 2;
   return lowerBound(keys, key, from, Math.min(keys.length, from + step));
@@ -159,20 +159,20 @@ export function removeRange<Value>(
   start: string,
   end: string,
 ): Branch<Value>[] {
-  if (node.children === undefined) return cutLeaf(from, node, start, end);
-  const made: Branch<Value>[] = [];
+  if (node.children === undefined) return trimLeaf(from, node, start, end);
+  const children: Branch<Value>[] = [];
   // Trim the children at both ends of the range, and drop those in between.
-  const ends = [childPlace(node, start), childPlace(node, end)] as const;
-  for (const [place, child] of node.children.entries()) {
-    if (place > ends[0] && place < ends[1]) continue;
-    const below = { from: place === 0 ? from : (node.keys[place] ?? ''), node: child };
-    const rest = ends.includes(place) ? removeRange(below, start, end) : [below];
-    for (const one of rest) add(made, one);
+  const ends = [findChildIndex(node, start), findChildIndex(node, end)] as const;
+  for (const [index, child] of node.children.entries()) {
+    if (index > ends[0] && index < ends[1]) continue;
+    const subtree = { from: index === 0 ? from : (node.keys[index] ?? ''), node: child };
+    const rest = ends.includes(index) ? removeRange(subtree, start, end) : [subtree];
+    for (const child of rest) appendOrMerge(children, child);
   }
-  return innersOf(made);
+  return buildParents(children);
 }
 
-function cutLeaf<Value>(
+function trimLeaf<Value>(
   from: string,
   leaf: Leaf<Value>,
   start: string,
@@ -181,16 +181,20 @@ function cutLeaf<Value>(
   const [first, last] = [lowerBound(leaf.keys, start), lowerBound(leaf.keys, end)];
   const keys = [...leaf.keys.slice(0, first), ...leaf.keys.slice(last)];
   const values = [...leaf.values.slice(0, first), ...leaf.values.slice(last)];
-  return keys.length === 0 ? [] : [{ from, node: leafOf(keys, values) }];
+  return keys.length === 0 ? [] : [{ from, node: createLeaf(keys, values) }];
 }
 
 /** Appends a branch, merging it with the previous one if either is underfull and both fit. */
-function add<Value>(branches: Branch<Value>[], branch: Branch<Value>): void {
+function appendOrMerge<Value>(branches: Branch<Value>[], branch: Branch<Value>): void {
   const last = branches.at(-1);
   const lengths = [branch, last ?? branch].map(({ node }) => node.keys.length);
-  const [own = 0, before = 0] = lengths;
-  if (last !== undefined && Math.min(own, before) < nodeMin && own + before <= nodeMax) {
-    const node = joined(last.node, branch.from, branch.node);
+  const [length = 0, lastLength = 0] = lengths;
+  if (
+    last !== undefined &&
+    Math.min(length, lastLength) < nodeMin &&
+    length + lastLength <= nodeMax
+  ) {
+    const node = mergeNodes(last.node, branch.from, branch.node);
     branches[branches.length - 1] = { from: last.from, node };
   } else branches.push(branch);
 }

@@ -1,4 +1,4 @@
-import { childPlace, type Node } from './btree-node.ts';
+import { findChildIndex, type Node } from './btree-node.ts';
 
 /** An entry that was added, changed or removed between two versions of a tree. */
 export type Difference<Value> = {
@@ -8,34 +8,34 @@ export type Difference<Value> = {
 };
 
 /** Yields the entries that differ between two trees. Values are compared by identity. */
-export function* differencesOf<Value>(
+export function* diffTrees<Value>(
   before: Node<Value>,
   after: Node<Value>,
 ): Generator<Difference<Value>> {
-  const made = new Map(entriesOutside(after, before));
-  const lost = new Map(entriesOutside(before, after));
-  for (const [key, value] of made) {
-    const earlier = lost.get(key);
+  const newEntries = new Map(findUnsharedEntries(after, before));
+  const oldEntries = new Map(findUnsharedEntries(before, after));
+  for (const [key, value] of newEntries) {
+    const earlier = oldEntries.get(key);
     if (earlier !== value) yield { key, before: earlier, after: value };
   }
-  for (const [key, value] of lost) {
-    if (!made.has(key)) yield { key, before: value, after: undefined };
+  for (const [key, value] of oldEntries) {
+    if (!newEntries.has(key)) yield { key, before: value, after: undefined };
   }
 }
 
 /** Returns the entries of all leaves that are not shared with the other tree. */
-function entriesOutside<Value>(root: Node<Value>, other: Node<Value>): [string, Value][] {
-  const otherHeight = heightOf(other);
+function findUnsharedEntries<Value>(root: Node<Value>, other: Node<Value>): [string, Value][] {
+  const otherHeight = getHeight(other);
   const entries: [string, Value][] = [];
   const visit = (node: Node<Value>, height: number): void => {
-    if (nodeAt(other, otherHeight - height, firstKeyOf(node)) === node) return;
+    if (nodeAt(other, otherHeight - height, getFirstKey(node)) === node) return;
     if (node.children === undefined) {
-      for (const [place, key] of node.keys.entries()) {
-        entries.push([key, node.values[place] as Value]);
+      for (const [index, key] of node.keys.entries()) {
+        entries.push([key, node.values[index] as Value]);
       }
     } else for (const child of node.children) visit(child, height - 1);
   };
-  visit(root, heightOf(root));
+  visit(root, getHeight(root));
   return entries;
 }
 
@@ -44,18 +44,18 @@ function nodeAt<Value>(root: Node<Value>, steps: number, key: string): Node<Valu
   if (steps < 0) return undefined;
   let node: Node<Value> | undefined = root;
   for (let step = 0; step < steps && node?.children !== undefined; step += 1) {
-    node = node.children[childPlace(node, key)];
+    node = node.children[findChildIndex(node, key)];
   }
   return node;
 }
 
-function heightOf<Value>(root: Node<Value>): number {
+function getHeight<Value>(root: Node<Value>): number {
   let height = 0;
   for (let node = root.children?.[0]; node !== undefined; node = node.children?.[0]) height += 1;
   return height;
 }
 
-function firstKeyOf<Value>(root: Node<Value>): string {
+function getFirstKey<Value>(root: Node<Value>): string {
   let node = root;
   for (let first = node.children?.[0]; first !== undefined; first = node.children?.[0]) {
     node = first;

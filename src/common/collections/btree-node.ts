@@ -22,14 +22,17 @@ export type Node<Value> = Leaf<Value> | Inner<Value>;
 /** A node with an inclusive lower bound for its keys. */
 export type Branch<Value> = { readonly from: string; readonly node: Node<Value> };
 
-export const leafOf = <Value>(keys: readonly string[], values: readonly Value[]): Leaf<Value> => ({
+export const createLeaf = <Value>(
+  keys: readonly string[],
+  values: readonly Value[],
+): Leaf<Value> => ({
   keys,
   values,
   children: undefined,
   size: keys.length,
 });
 
-export function innerOf<Value>(
+export function createInner<Value>(
   keys: readonly string[],
   children: readonly Node<Value>[],
 ): Inner<Value> {
@@ -59,31 +62,31 @@ export function lowerBound(
 }
 
 /** Returns the index of the child in which `key` belongs. */
-export function childPlace<Value>({ keys }: Inner<Value>, key: string): number {
-  const place = lowerBound(keys, key);
-  return keys[place] === key ? place : Math.max(0, place - 1);
+export function findChildIndex<Value>({ keys }: Inner<Value>, key: string): number {
+  const index = lowerBound(keys, key);
+  return keys[index] === key ? index : Math.max(0, index - 1);
 }
 
 /** Builds a tree of minimal height over branches of one level. */
-export function rootOf<Value>(branches: readonly Branch<Value>[]): Node<Value> {
+export function buildRoot<Value>(branches: readonly Branch<Value>[]): Node<Value> {
   let level = branches;
-  while (level.length > 1) level = innersOf(level);
-  return lowered(level[0]?.node ?? leafOf([], []));
+  while (level.length > 1) level = buildParents(level);
+  return collapseRoot(level[0]?.node ?? createLeaf([], []));
 }
 
 /** Groups branches of one level under new parent nodes. */
-export function innersOf<Value>(branches: readonly Branch<Value>[]): Branch<Value>[] {
-  const above: Branch<Value>[] = [];
-  for (const part of evenParts(branches)) {
+export function buildParents<Value>(branches: readonly Branch<Value>[]): Branch<Value>[] {
+  const parents: Branch<Value>[] = [];
+  for (const part of splitEvenly(branches)) {
     const keys = part.map(({ from }) => from);
     const children = part.map(({ node }) => node);
-    above.push({ from: keys[0] ?? '', node: innerOf(keys, children) });
+    parents.push({ from: keys[0] ?? '', node: createInner(keys, children) });
   }
-  return above;
+  return parents;
 }
 
 /** Splits items evenly into the fewest parts of at most `nodeMax` items. */
-export function evenParts<Item>(items: readonly Item[]): (readonly Item[])[] {
+export function splitEvenly<Item>(items: readonly Item[]): (readonly Item[])[] {
   const count = Math.ceil(items.length / nodeMax);
   const parts: (readonly Item[])[] = [];
   for (let part = 0; part < count; part += 1) {
@@ -94,24 +97,24 @@ export function evenParts<Item>(items: readonly Item[]): (readonly Item[])[] {
 }
 
 /** Removes root nodes that have only one child. */
-export function lowered<Value>(root: Node<Value>): Node<Value> {
+export function collapseRoot<Value>(root: Node<Value>): Node<Value> {
   let node = root;
   while (node.children !== undefined && node.children.length <= 1) {
-    node = node.children[0] ?? leafOf([], []);
+    node = node.children[0] ?? createLeaf([], []);
   }
   return node;
 }
 
 /** Returns the number of keys less than `key`. */
-export function rankOf<Value>(root: Node<Value>, key: string): number {
-  let below = 0;
+export function getRank<Value>(root: Node<Value>, key: string): number {
+  let rank = 0;
   let node = root;
   while (node.children !== undefined) {
-    const place = childPlace(node, key);
-    for (let left = 0; left < place; left += 1) below += node.children[left]?.size ?? 0;
-    const child: Node<Value> | undefined = node.children[place];
-    if (child === undefined) return below;
+    const index = findChildIndex(node, key);
+    for (let left = 0; left < index; left += 1) rank += node.children[left]?.size ?? 0;
+    const child: Node<Value> | undefined = node.children[index];
+    if (child === undefined) return rank;
     node = child;
   }
-  return below + lowerBound(node.keys, key);
+  return rank + lowerBound(node.keys, key);
 }

@@ -1,9 +1,9 @@
 import {
-  childPlace,
+  createInner,
+  createLeaf,
+  findChildIndex,
   type Inner,
-  innerOf,
   type Leaf,
-  leafOf,
   lowerBound,
   type Node,
   nodeMax,
@@ -16,7 +16,7 @@ import {
  */
 
 /** The two nodes that result from a split. */
-export class Halves<Value> {
+export class SplitNode<Value> {
   readonly left: Node<Value>;
   /** Inclusive lower bound for the keys in `right`. */
   readonly from: string;
@@ -30,41 +30,45 @@ export class Halves<Value> {
 }
 
 /** An uneven split keeps nodes mostly full when keys are inserted in ascending order. */
-const splitPlace = nodeMax - nodeMin;
+const splitIndex = nodeMax - nodeMin;
 
-function replaced<T>(items: readonly T[], place: number, item: T): T[] {
+function replaceAt<T>(items: readonly T[], index: number, item: T): T[] {
   const copy = items.slice();
-  copy[place] = item;
+  copy[index] = item;
   return copy;
 }
 
 /* `toSpliced` allocates exactly; `push` would reserve 50% spare capacity. */
-const inserted = <T>(items: readonly T[], place: number, item: T): T[] =>
-  items.toSpliced(place, 0, item);
-const removed = <T>(items: readonly T[], place: number): T[] => items.toSpliced(place, 1);
+const insertAt = <T>(items: readonly T[], index: number, item: T): T[] =>
+  items.toSpliced(index, 0, item);
+const removeAt = <T>(items: readonly T[], index: number): T[] => items.toSpliced(index, 1);
 
 export function insert<Value>(
   node: Node<Value>,
   key: string,
   value: Value,
-): Node<Value> | Halves<Value> {
+): Node<Value> | SplitNode<Value> {
   if (node.children === undefined) return insertInLeaf(node, key, value);
-  const place = childPlace(node, key);
-  const child = node.children[place];
+  const index = findChildIndex(node, key);
+  const child = node.children[index];
   if (child === undefined) return node;
-  const made = insert(child, key, value);
-  if (!(made instanceof Halves)) {
+  const updated = insert(child, key, value);
+  if (!(updated instanceof SplitNode)) {
     const { keys, values, size } = node;
-    const children = replaced(node.children, place, made);
-    return { keys, values, children, size: size + made.size - child.size };
+    const children = replaceAt(node.children, index, updated);
+    return { keys, values, children, size: size + updated.size - child.size };
   }
-  const keys = inserted(node.keys, place + 1, made.from);
-  const children = inserted(replaced(node.children, place, made.left), place + 1, made.right);
-  if (keys.length <= nodeMax) return innerOf(keys, children);
-  return new Halves(
-    innerOf(keys.slice(0, splitPlace), children.slice(0, splitPlace)),
-    keys[splitPlace] ?? '',
-    innerOf(keys.slice(splitPlace), children.slice(splitPlace)),
+  const keys = insertAt(node.keys, index + 1, updated.from);
+  const children = insertAt(
+    replaceAt(node.children, index, updated.left),
+    index + 1,
+    updated.right,
+  );
+  if (keys.length <= nodeMax) return createInner(keys, children);
+  return new SplitNode(
+    createInner(keys.slice(0, splitIndex), children.slice(0, splitIndex)),
+    keys[splitIndex] ?? '',
+    createInner(keys.slice(splitIndex), children.slice(splitIndex)),
   );
 }
 
@@ -72,63 +76,70 @@ function insertInLeaf<Value>(
   leaf: Leaf<Value>,
   key: string,
   value: Value,
-): Node<Value> | Halves<Value> {
-  const place = lowerBound(leaf.keys, key);
-  if (leaf.keys[place] === key) return leafOf(leaf.keys, replaced(leaf.values, place, value));
-  const keys = inserted(leaf.keys, place, key);
-  const values = inserted(leaf.values, place, value);
-  if (keys.length <= nodeMax) return leafOf(keys, values);
-  return new Halves(
-    leafOf(keys.slice(0, splitPlace), values.slice(0, splitPlace)),
-    keys[splitPlace] ?? '',
-    leafOf(keys.slice(splitPlace), values.slice(splitPlace)),
+): Node<Value> | SplitNode<Value> {
+  const index = lowerBound(leaf.keys, key);
+  if (leaf.keys[index] === key) return createLeaf(leaf.keys, replaceAt(leaf.values, index, value));
+  const keys = insertAt(leaf.keys, index, key);
+  const values = insertAt(leaf.values, index, value);
+  if (keys.length <= nodeMax) return createLeaf(keys, values);
+  return new SplitNode(
+    createLeaf(keys.slice(0, splitIndex), values.slice(0, splitIndex)),
+    keys[splitIndex] ?? '',
+    createLeaf(keys.slice(splitIndex), values.slice(splitIndex)),
   );
 }
 
 /** Removes a key. Returns the same node if the key does not exist. */
 export function remove<Value>(node: Node<Value>, key: string): Node<Value> {
   if (node.children === undefined) {
-    const place = lowerBound(node.keys, key);
-    if (node.keys[place] !== key) return node;
-    return leafOf(removed(node.keys, place), removed(node.values, place));
+    const index = lowerBound(node.keys, key);
+    if (node.keys[index] !== key) return node;
+    return createLeaf(removeAt(node.keys, index), removeAt(node.values, index));
   }
-  const place = childPlace(node, key);
-  const child = node.children[place];
+  const index = findChildIndex(node, key);
+  const child = node.children[index];
   if (child === undefined) return node;
-  const made = remove(child, key);
-  return made === child ? node : withSmallerChild(node, place, made);
+  const updated = remove(child, key);
+  return updated === child ? node : withSmallerChild(node, index, updated);
 }
 
 /** Replaces a child that lost an entry, merging it with a sibling if it is underfull. */
 function withSmallerChild<Value>(
   { keys, children, size }: Inner<Value>,
-  place: number,
+  index: number,
   child: Node<Value>,
 ): Inner<Value> {
   const length = child.keys.length;
-  if (length === 0) return innerOf(removed(keys, place), removed(children, place));
+  if (length === 0) return createInner(removeAt(keys, index), removeAt(children, index));
   if (length < nodeMin) {
-    const left = children[place - 1];
+    const left = children[index - 1];
     if (left !== undefined && left.keys.length + length <= nodeMax) {
-      const both = joined(left, keys[place] ?? '', child);
-      return innerOf(removed(keys, place), removed(replaced(children, place - 1, both), place));
+      const merged = mergeNodes(left, keys[index] ?? '', child);
+      return createInner(
+        removeAt(keys, index),
+        removeAt(replaceAt(children, index - 1, merged), index),
+      );
     }
-    const right = children[place + 1];
+    const right = children[index + 1];
     if (right !== undefined && right.keys.length + length <= nodeMax) {
-      const both = joined(child, keys[place + 1] ?? '', right);
-      const rest = removed(replaced(children, place, both), place + 1);
-      return innerOf(removed(keys, place + 1), rest);
+      const merged = mergeNodes(child, keys[index + 1] ?? '', right);
+      const rest = removeAt(replaceAt(children, index, merged), index + 1);
+      return createInner(removeAt(keys, index + 1), rest);
     }
   }
-  return { keys, values: undefined, children: replaced(children, place, child), size: size - 1 };
+  return { keys, values: undefined, children: replaceAt(children, index, child), size: size - 1 };
 }
 
 /** Merges two adjacent siblings. `from` is the lower bound for the keys in `right`. */
-export function joined<Value>(left: Node<Value>, from: string, right: Node<Value>): Node<Value> {
+export function mergeNodes<Value>(
+  left: Node<Value>,
+  from: string,
+  right: Node<Value>,
+): Node<Value> {
   if (left.children !== undefined && right.children !== undefined) {
     const keys = [...left.keys, from, ...right.keys.slice(1)];
-    return innerOf(keys, [...left.children, ...right.children]);
+    return createInner(keys, [...left.children, ...right.children]);
   }
   const values = [...(left.values ?? []), ...(right.values ?? [])];
-  return leafOf([...left.keys, ...right.keys], values);
+  return createLeaf([...left.keys, ...right.keys], values);
 }

@@ -5,4 +5,4 @@
  * Discarded tables still reference their values, which then survive until a full collection. A copy
  * starts in the young generation again.
  */
-export const renewed = <Key, Value>(map: ReadonlyMap<Key, Value>): Map<Key, Value> => new Map(map);
+export const copyMap = <Key, Value>(map: ReadonlyMap<Key, Value>): Map<Key, Value> => new Map(map);

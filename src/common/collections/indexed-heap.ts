@@ -4,7 +4,7 @@ import { MinHeap } from './min-heap.ts';
  * A heap of due times that can be changed or removed by ID. Ties are broken by ID, so the order is
  * the same on every server, whether it replayed the log or loaded a snapshot.
  */
-export class Alarms {
+export class IndexedHeap {
   readonly #indexById = new Map<number, number>();
   readonly #heap = new MinHeap<number>({
     winsTie: (a, b) => a < b,

@@ -1,17 +1,17 @@
-import { fullLeaves, insertAll, removeAll, removeRange, type TreeEntry } from './btree-bulk.ts';
-import { type Difference, differencesOf } from './btree-diff.ts';
+import { insertAll, packLeaves, removeAll, removeRange, type TreeEntry } from './btree-bulk.ts';
+import { type Difference, diffTrees } from './btree-diff.ts';
 import { leavesBefore, leavesFrom } from './btree-iterate.ts';
 import {
   type Branch,
-  childPlace,
-  leafOf,
+  buildRoot,
+  collapseRoot,
+  createLeaf,
+  findChildIndex,
+  getRank,
   lowerBound,
-  lowered,
   type Node,
-  rankOf,
-  rootOf,
 } from './btree-node.ts';
-import { Halves, insert, remove } from './btree-update.ts';
+import { insert, remove, SplitNode } from './btree-update.ts';
 import type { TreeWeigher } from './btree-weight.ts';
 
 /**
@@ -26,14 +26,14 @@ export class PersistentMap<Value extends object> {
   }
 
   static empty<Value extends object>(): PersistentMap<Value> {
-    return new PersistentMap<Value>(leafOf([], []));
+    return new PersistentMap<Value>(createLeaf([], []));
   }
 
   /** Bulk-loads entries, which must be sorted by key. */
   static fromSorted<Value extends object>(
     entries: Iterable<TreeEntry<Value>>,
   ): PersistentMap<Value> {
-    return new PersistentMap(rootOf(fullLeaves(entries)));
+    return new PersistentMap(buildRoot(packLeaves(entries)));
   }
 
   get size(): number {
@@ -43,12 +43,12 @@ export class PersistentMap<Value extends object> {
   get(key: string): Value | undefined {
     let node = this.#root;
     while (node.children !== undefined) {
-      const child: Node<Value> | undefined = node.children[childPlace(node, key)];
+      const child: Node<Value> | undefined = node.children[findChildIndex(node, key)];
       if (child === undefined) return undefined;
       node = child;
     }
-    const place = lowerBound(node.keys, key);
-    return node.keys[place] === key ? node.values[place] : undefined;
+    const index = lowerBound(node.keys, key);
+    return node.keys[index] === key ? node.values[index] : undefined;
   }
 
   has(key: string): boolean {
@@ -56,11 +56,11 @@ export class PersistentMap<Value extends object> {
   }
 
   with(key: string, value: Value): PersistentMap<Value> {
-    const made = insert(this.#root, key, value);
-    if (!(made instanceof Halves)) return new PersistentMap(made);
-    const { left, from, right } = made;
+    const updated = insert(this.#root, key, value);
+    if (!(updated instanceof SplitNode)) return new PersistentMap(updated);
+    const { left, from, right } = updated;
     return new PersistentMap(
-      rootOf([
+      buildRoot([
         { from: '', node: left },
         { from, node: right },
       ]),
@@ -68,8 +68,8 @@ export class PersistentMap<Value extends object> {
   }
 
   without(key: string): PersistentMap<Value> {
-    const made = remove(this.#root, key);
-    return made === this.#root ? this : new PersistentMap(lowered(made));
+    const updated = remove(this.#root, key);
+    return updated === this.#root ? this : new PersistentMap(collapseRoot(updated));
   }
 
   /** Returns a map with the entries added in bulk. They must be sorted by key. */
@@ -79,8 +79,8 @@ export class PersistentMap<Value extends object> {
     if (entries.length === 1) return this.with(...first);
     const keys = entries.map(([key]) => key);
     const values = entries.map(([, value]) => value);
-    const coming = { keys, first: 0, end: keys.length };
-    return new PersistentMap(rootOf(insertAll(this.#trunk, coming, values)));
+    const inserts = { keys, first: 0, end: keys.length };
+    return new PersistentMap(buildRoot(insertAll(this.#rootBranch, inserts, values)));
   }
 
   /** Returns a map with the keys removed in bulk. They must be sorted. */
@@ -95,27 +95,27 @@ export class PersistentMap<Value extends object> {
     readonly taken: readonly TreeEntry<Value>[];
   } {
     const taken: TreeEntry<Value>[] = [];
-    const rest = removeAll(this.#trunk, { keys, first: 0, end: keys.length }, taken);
-    return { rest: taken.length === 0 ? this : new PersistentMap(rootOf(rest)), taken };
+    const rest = removeAll(this.#rootBranch, { keys, first: 0, end: keys.length }, taken);
+    return { rest: taken.length === 0 ? this : new PersistentMap(buildRoot(rest)), taken };
   }
 
   /** Returns a map without the keys in `[start, end)`. */
   withoutRange(start: string, end: string): PersistentMap<Value> {
     if (this.count(start, end) === 0) return this;
-    return new PersistentMap(rootOf(removeRange(this.#trunk, start, end)));
+    return new PersistentMap(buildRoot(removeRange(this.#rootBranch, start, end)));
   }
 
   /** Counts the keys in `[start, end)`. Without `end`, there is no upper bound. */
   count(start: string, end?: string): number {
-    const before = end === undefined ? this.size : rankOf(this.#root, end);
-    return Math.max(0, before - rankOf(this.#root, start));
+    const endRank = end === undefined ? this.size : getRank(this.#root, end);
+    return Math.max(0, endRank - getRank(this.#root, start));
   }
 
   /** Yields the entries with keys from `start`, in ascending order. */
   *entries(start = ''): Generator<TreeEntry<Value>> {
     for (const { keys, values } of leavesFrom(this.#root, start)) {
-      for (let place = lowerBound(keys, start); place < keys.length; place += 1) {
-        yield [keys[place] ?? '', values[place] as Value];
+      for (let index = lowerBound(keys, start); index < keys.length; index += 1) {
+        yield [keys[index] ?? '', values[index] as Value];
       }
     }
   }
@@ -125,8 +125,8 @@ export class PersistentMap<Value extends object> {
     const found: Value[] = [];
     for (const { keys, values } of leavesFrom(this.#root, start)) {
       const last = lowerBound(keys, end);
-      for (let place = lowerBound(keys, start); place < last; place += 1) {
-        found.push(values[place] as Value);
+      for (let index = lowerBound(keys, start); index < last; index += 1) {
+        found.push(values[index] as Value);
       }
       if (last < keys.length) break;
     }
@@ -136,9 +136,9 @@ export class PersistentMap<Value extends object> {
   /** Yields the entries with keys below `end` (default: all), in descending order. */
   *entriesBefore(end?: string): Generator<TreeEntry<Value>> {
     for (const { keys, values } of leavesBefore(this.#root, end)) {
-      const places = end === undefined ? keys.length : lowerBound(keys, end);
-      for (let place = places - 1; place >= 0; place -= 1) {
-        yield [keys[place] ?? '', values[place] as Value];
+      const endIndex = end === undefined ? keys.length : lowerBound(keys, end);
+      for (let index = endIndex - 1; index >= 0; index -= 1) {
+        yield [keys[index] ?? '', values[index] as Value];
       }
     }
   }
@@ -148,7 +148,7 @@ export class PersistentMap<Value extends object> {
    * skipped, so the cost depends on the number of changes.
    */
   differences(before: PersistentMap<Value>): Generator<Difference<Value>> {
-    return differencesOf(before.#root, this.#root);
+    return diffTrees(before.#root, this.#root);
   }
 
   /** The sum of the weights of all values. */
@@ -156,7 +156,7 @@ export class PersistentMap<Value extends object> {
     return weigher.weigh(this.#root);
   }
 
-  get #trunk(): Branch<Value> {
+  get #rootBranch(): Branch<Value> {
     return { from: '', node: this.#root };
   }
 }

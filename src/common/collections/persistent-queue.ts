@@ -8,7 +8,7 @@ const chunkLength = 512;
  * A shared chunk may contain items beyond a version's `end`, which that version ignores. Appending
  * to the newest version therefore copies no items.
  */
-export class Sequence<Item> {
+export class PersistentQueue<Item> {
   /** Index of the first retained item. */
   readonly first: number;
   /** Index that the next appended item gets. */
@@ -28,8 +28,8 @@ export class Sequence<Item> {
   }
 
   /** Creates an empty queue whose first item will have the index `first`. */
-  static emptyAt<Item>(first: number): Sequence<Item> {
-    return new Sequence<Item>({ first, end: first, base: first }, []);
+  static emptyAt<Item>(first: number): PersistentQueue<Item> {
+    return new PersistentQueue<Item>({ first, end: first, base: first }, []);
   }
 
   get length(): number {
@@ -37,41 +37,42 @@ export class Sequence<Item> {
   }
 
   /** Returns undefined if the item was dropped or has not been appended yet. */
-  get(place: number): Item | undefined {
-    if (place < this.first || place >= this.end) return undefined;
-    const offset = place - this.#base;
+  get(index: number): Item | undefined {
+    if (index < this.first || index >= this.end) return undefined;
+    const offset = index - this.#base;
     return this.#chunks[Math.floor(offset / chunkLength)]?.[offset % chunkLength];
   }
 
-  with(item: Item): Sequence<Item> {
+  with(item: Item): PersistentQueue<Item> {
     const used = (this.end - this.#base) % chunkLength;
     const bounds = { first: this.first, end: this.end + 1, base: this.#base };
     const last = this.#chunks.at(-1);
-    if (used === 0 || last === undefined) return new Sequence(bounds, [...this.#chunks, [item]]);
+    if (used === 0 || last === undefined)
+      return new PersistentQueue(bounds, [...this.#chunks, [item]]);
     if (last.length === used) {
       last.push(item);
-      return new Sequence(bounds, this.#chunks);
+      return new PersistentQueue(bounds, this.#chunks);
     }
     const copy = [...last.slice(0, used), item];
-    return new Sequence(bounds, this.#chunks.with(-1, copy));
+    return new PersistentQueue(bounds, this.#chunks.with(-1, copy));
   }
 
   /** Returns a queue without the items before `index`. */
-  from(place: number): Sequence<Item> {
-    const first = Math.min(Math.max(place, this.first), this.end);
-    if (first === this.end) return Sequence.emptyAt(first);
-    const gone = Math.floor((first - this.#base) / chunkLength);
-    const base = this.#base + gone * chunkLength;
-    const [head = [], ...rest] = this.#chunks.slice(gone);
+  from(index: number): PersistentQueue<Item> {
+    const first = Math.min(Math.max(index, this.first), this.end);
+    if (first === this.end) return PersistentQueue.emptyAt(first);
+    const droppedChunks = Math.floor((first - this.#base) / chunkLength);
+    const base = this.#base + droppedChunks * chunkLength;
+    const [head = [], ...rest] = this.#chunks.slice(droppedChunks);
     // Clear dropped items in a copy of the first chunk, or it would keep them in memory.
     const cleared = head.slice().fill(undefined as Item, 0, first - base);
-    return new Sequence({ first, end: this.end, base }, [cleared, ...rest]);
+    return new PersistentQueue({ first, end: this.end, base }, [cleared, ...rest]);
   }
 
   /** Yields the items from `index` (default: the first) to the end. */
-  *items(place = this.first): Generator<Item> {
-    for (let at = Math.max(place, this.first); at < this.end; at += 1) {
-      yield this.get(at) as Item;
+  *items(index = this.first): Generator<Item> {
+    for (let current = Math.max(index, this.first); current < this.end; current += 1) {
+      yield this.get(current) as Item;
     }
   }
 }

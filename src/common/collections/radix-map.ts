@@ -15,16 +15,16 @@ const mapBytes = 1000;
 type Node = {
   /** Copy-on-write token. The node is mutable only while this matches the map's token. */
   owner: object;
-  readonly below: unknown[];
+  readonly slots: unknown[];
   /** Number of occupied slots. */
   count: number;
   /** All slots before this index are empty. */
   first: number;
 };
 
-const nodeOf = (owner: object): Node => ({
+const createNode = (owner: object): Node => ({
   owner,
-  below: new Array<unknown>(width).fill(undefined),
+  slots: new Array<unknown>(width).fill(undefined),
   count: 0,
   first: 0,
 });
@@ -33,7 +33,7 @@ const nodeOf = (owner: object): Node => ({
  * A mutable sorted map with sparse integer keys, implemented as a radix tree. Finding the smallest
  * key is as cheap as a lookup, which suits queues. Snapshots are O(1) through copy-on-write.
  */
-export class NumberedMap<Item> {
+export class RadixMap<Item> {
   #root: Node;
   /** Height of the root; leaves have height 0. */
   #height = 0;
@@ -45,7 +45,7 @@ export class NumberedMap<Item> {
   /** Keeps the estimated size of the map, without its items, added to `memory`. */
   constructor(memory?: MemoryCounter) {
     this.#memory = memory;
-    this.#root = nodeOf(this.#owner);
+    this.#root = createNode(this.#owner);
   }
 
   get size(): number {
@@ -57,26 +57,26 @@ export class NumberedMap<Item> {
     let rest = number;
     for (let height = this.#height; height > 0; height -= 1) {
       const span = spans[height] ?? 1;
-      const place = Math.floor(rest / span);
-      const child = node.below[place];
+      const slot = Math.floor(rest / span);
+      const child = node.slots[slot];
       if (child === undefined) return undefined;
-      rest -= place * span;
+      rest -= slot * span;
       node = child as Node;
     }
-    return node.below[rest] as Item | undefined;
+    return node.slots[rest] as Item | undefined;
   }
 
   set(number: number, item: Item): void {
     while (number >= (spans[this.#height] ?? 1) * width) this.#grow();
-    const node = this.#path(number);
-    const place = number - width * Math.floor(number / width);
-    if (node.below[place] === undefined) {
+    const node = this.#mutableLeaf(number);
+    const slot = number - width * Math.floor(number / width);
+    if (node.slots[slot] === undefined) {
       node.count += 1;
-      node.first = Math.min(node.first, place);
+      node.first = Math.min(node.first, slot);
       this.#size += 1;
       if (this.#size === 1) this.#charge(mapBytes);
     }
-    node.below[place] = item;
+    node.slots[slot] = item;
   }
 
   delete(number: number): void {
@@ -86,11 +86,11 @@ export class NumberedMap<Item> {
       for (let height = this.#height; height > 0; height -= 1)
         this.#chargeChild(number, height, -1);
       this.#charge(-mapBytes);
-      this.#root = nodeOf(this.#owner);
+      this.#root = createNode(this.#owner);
       this.#height = 0;
       return;
     }
-    this.#root = this.#own(this.#root);
+    this.#root = this.#makeMutable(this.#root);
     this.#remove(this.#root, this.#height, number);
   }
 
@@ -100,72 +100,72 @@ export class NumberedMap<Item> {
     let node = this.#root;
     let number = 0;
     for (let height = this.#height; ; height -= 1) {
-      const place = firstOf(node);
-      number += place * (spans[height] ?? 1);
-      if (height === 0) return [number, node.below[place] as Item];
-      node = node.below[place] as Node;
+      const slot = findFirstSlot(node);
+      number += slot * (spans[height] ?? 1);
+      if (height === 0) return [number, node.slots[slot] as Item];
+      node = node.slots[slot] as Node;
     }
   }
 
   /** Yields entries in ascending order. Use `snapshot` if the map may change during iteration. */
   entries(from = 0): Generator<readonly [number: number, item: Item]> {
-    return entriesOf<Item>(this.#root, this.#height, from);
+    return iterateEntries<Item>(this.#root, this.#height, from);
   }
 
   /** Returns the current entries in O(1). Later changes to the map do not affect them. */
-  hold(): Iterable<readonly [number: number, item: Item]> {
+  snapshot(): Iterable<readonly [number: number, item: Item]> {
     this.#owner = {};
-    return entriesOf<Item>(this.#root, this.#height, 0);
+    return iterateEntries<Item>(this.#root, this.#height, 0);
   }
 
   #grow(): void {
-    const above = nodeOf(this.#owner);
+    const parent = createNode(this.#owner);
     if (this.#size > 0) {
-      above.below[0] = this.#root;
-      above.count = 1;
+      parent.slots[0] = this.#root;
+      parent.count = 1;
     }
-    this.#root = above;
+    this.#root = parent;
     this.#height += 1;
     assert(this.#height <= heightMax, 'radix map keys are below 2^53');
   }
 
   /** Returns the mutable leaf for a key, creating or copying the nodes on its path. */
-  #path(number: number): Node {
-    let node = this.#own(this.#root);
+  #mutableLeaf(number: number): Node {
+    let node = this.#makeMutable(this.#root);
     this.#root = node;
     let rest = number;
     for (let height = this.#height; height > 0; height -= 1) {
       const span = spans[height] ?? 1;
-      const place = Math.floor(rest / span);
-      rest -= place * span;
-      if (node.below[place] === undefined) this.#chargeChild(number, height, 1);
-      node = this.#child(node, place);
+      const slot = Math.floor(rest / span);
+      rest -= slot * span;
+      if (node.slots[slot] === undefined) this.#chargeChild(number, height, 1);
+      node = this.#child(node, slot);
     }
     return node;
   }
 
-  #child(node: Node, place: number): Node {
-    const known = node.below[place] as Node | undefined;
-    if (known === undefined) {
+  #child(node: Node, slot: number): Node {
+    const existing = node.slots[slot] as Node | undefined;
+    if (existing === undefined) {
       node.count += 1;
-      node.first = Math.min(node.first, place);
+      node.first = Math.min(node.first, slot);
     }
-    const child = known === undefined ? nodeOf(this.#owner) : this.#own(known);
-    node.below[place] = child;
+    const child = existing === undefined ? createNode(this.#owner) : this.#makeMutable(existing);
+    node.slots[slot] = child;
     return child;
   }
 
   #remove(node: Node, height: number, number: number): void {
     const span = spans[height] ?? 1;
-    const place = Math.floor(number / span) % width;
+    const slot = Math.floor(number / span) % width;
     if (height > 0) {
-      const child = this.#own(node.below[place] as Node);
-      node.below[place] = child;
+      const child = this.#makeMutable(node.slots[slot] as Node);
+      node.slots[slot] = child;
       this.#remove(child, height - 1, number);
       if (child.count > 0) return;
       this.#chargeChild(number, height, -1);
     }
-    node.below[place] = undefined;
+    node.slots[slot] = undefined;
     node.count -= 1;
   }
 
@@ -181,32 +181,32 @@ export class NumberedMap<Item> {
     if (this.#memory !== undefined) this.#memory.bytes += bytes;
   }
 
-  #own(node: Node): Node {
+  #makeMutable(node: Node): Node {
     if (node.owner === this.#owner) return node;
     const { count, first } = node;
-    return { owner: this.#owner, below: node.below.slice(), count, first };
+    return { owner: this.#owner, slots: node.slots.slice(), count, first };
   }
 }
 
 /** Finds the first occupied slot. The scan position is cached, so draining a node is linear. */
-function firstOf(node: Node): number {
-  while (node.below[node.first] === undefined) node.first += 1;
+function findFirstSlot(node: Node): number {
+  while (node.slots[node.first] === undefined) node.first += 1;
   return node.first;
 }
 
-function* entriesOf<Item>(
+function* iterateEntries<Item>(
   node: Node,
   height: number,
   from: number,
 ): Generator<readonly [number: number, item: Item]> {
   const span = spans[height] ?? 1;
-  for (let place = Math.floor(from / span); place < width; place += 1) {
-    const below = node.below[place];
-    if (below === undefined) continue;
-    const base = place * span;
-    if (height === 0) yield [place, below as Item];
+  for (let slot = Math.floor(from / span); slot < width; slot += 1) {
+    const child = node.slots[slot];
+    if (child === undefined) continue;
+    const base = slot * span;
+    if (height === 0) yield [slot, child as Item];
     else {
-      const inner = entriesOf<Item>(below as Node, height - 1, Math.max(0, from - base));
+      const inner = iterateEntries<Item>(child as Node, height - 1, Math.max(0, from - base));
       for (const [number, item] of inner) yield [base + number, item];
     }
   }

@@ -2,7 +2,7 @@
  * Returns the exclusive end of the longest run of items from `from` that fits into `maxBytes`. The
  * first item is always included, so that an oversized item cannot block progress.
  */
-export function endOfFit<Item>(
+export function findBatchEnd<Item>(
   items: readonly Item[],
   from: number,
   maxBytes: number,

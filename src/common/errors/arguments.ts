@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { timerMaxMs } from '../types.ts';
 import { nearestName } from './did-you-mean.ts';
-import { checkedBy, shown } from './validation-message.ts';
+import { describeValue, validateValue } from './validation-message.ts';
 
 /** An SDK call received an invalid argument or option. The call had no effect. */
 export class InvalidArgumentError extends TypeError {
@@ -18,9 +18,9 @@ export function assertArgument(
   value: unknown,
 ): void {
   if (schema.safeParse(value).success) return;
-  const placeOf = (path: string): string => (path === '' ? name : `${name}.${path}`);
-  const checked = checkedBy(schema, value, { placeOf, noun: 'option' });
-  if (checked.type === 'wrong') throw new InvalidArgumentError(`${call}: ${checked.problem}`);
+  const describePath = (path: string): string => (path === '' ? name : `${name}.${path}`);
+  const result = validateValue(schema, value, { describePath, noun: 'option' });
+  if (result.type === 'wrong') throw new InvalidArgumentError(`${call}: ${result.problem}`);
 }
 
 /**
@@ -37,17 +37,17 @@ export function optionsSchema<Fields extends z.ZodRawShape>(
       if (issue.code !== 'unrecognized_keys') return `expected an object { ${known.join(', ')} }`;
       const [name = ''] = issue.keys;
       const hint = Object.hasOwn(advice, name) ? advice[name] : suggestName(name, known);
-      return `unknown option ${shown(name)}; ${hint}`;
+      return `unknown option ${describeValue(name)}; ${hint}`;
     },
   });
 }
 
 /** Names the nearest valid name (`ttlMs` for `ttl`), or all of them if none is close. */
 export function suggestName(name: string, known: readonly string[]): string {
-  const part = name.toLowerCase().replaceAll(/[_-]/g, '');
+  const normalized = name.toLowerCase().replaceAll(/[_-]/g, '');
   const nearest =
     nearestName(name, known) ??
-    known.find(other => part.length > 2 && other.toLowerCase().includes(part));
+    known.find(other => normalized.length > 2 && other.toLowerCase().includes(normalized));
   if (nearest !== undefined) return `did you mean "${nearest}"?`;
   return known.length === 0 ? 'expected none' : `expected one of ${known.join(', ')}`;
 }

@@ -2,35 +2,35 @@
 const editsMax = 2;
 
 /** Returns the known name with the smallest edit distance, or undefined if none is close. */
-export function nearestName(written: string, known: readonly string[]): string | undefined {
+export function nearestName(input: string, known: readonly string[]): string | undefined {
   // Allow fewer edits for short names, which would otherwise match unrelated ones.
-  const allowed = Math.min(editsMax, Math.floor(written.length / 2));
-  const name = written.toLowerCase();
+  const allowed = Math.min(editsMax, Math.floor(input.length / 2));
+  const name = input.toLowerCase();
   for (let edits = 0; edits <= allowed; edits += 1) {
-    const nearest = known.find(other => isWithin(name, other.toLowerCase(), edits));
+    const nearest = known.find(other => isWithinEdits(name, other.toLowerCase(), edits));
     if (nearest !== undefined) return nearest;
   }
   return undefined;
 }
 
 /** Returns a message suffix such as `; did you mean "ttl"?`, or '' if no name is close. */
-export function suggestion(written: string, known: readonly string[]): string {
-  const nearest = nearestName(written, known);
+export function didYouMean(input: string, known: readonly string[]): string {
+  const nearest = nearestName(input, known);
   return nearest === undefined ? '' : `; did you mean "${nearest}"?`;
 }
 
 /** Whether the strings differ by at most `edits` insertions, deletions, substitutions or swaps. */
-function isWithin(one: string, other: string, edits: number): boolean {
-  if (one === other) return true;
-  if (edits === 0 || Math.abs(one.length - other.length) > edits) return false;
-  let place = 0;
-  while (one[place] === other[place]) place += 1;
-  const [mine, its] = [one.slice(place), other.slice(place)];
-  const isSwapped = mine[0] === its[1] && mine[1] === its[0];
+function isWithinEdits(left: string, right: string, edits: number): boolean {
+  if (left === right) return true;
+  if (edits === 0 || Math.abs(left.length - right.length) > edits) return false;
+  let index = 0;
+  while (left[index] === right[index]) index += 1;
+  const [leftRest, rightRest] = [left.slice(index), right.slice(index)];
+  const isSwapped = leftRest[0] === rightRest[1] && leftRest[1] === rightRest[0];
   return (
-    isWithin(mine.slice(1), its, edits - 1) ||
-    isWithin(mine, its.slice(1), edits - 1) ||
-    isWithin(mine.slice(1), its.slice(1), edits - 1) ||
-    (isSwapped && isWithin(mine.slice(2), its.slice(2), edits - 1))
+    isWithinEdits(leftRest.slice(1), rightRest, edits - 1) ||
+    isWithinEdits(leftRest, rightRest.slice(1), edits - 1) ||
+    isWithinEdits(leftRest.slice(1), rightRest.slice(1), edits - 1) ||
+    (isSwapped && isWithinEdits(leftRest.slice(2), rightRest.slice(2), edits - 1))
   );
 }

@@ -1,52 +1,52 @@
 import { z } from 'zod';
-import { suggestion } from './did-you-mean.ts';
+import { didYouMean } from './did-you-mean.ts';
 
 /* Converts zod validation issues into one-line error messages. */
 
 /** Longer values are truncated in messages. */
-const shownMaxLength = 60;
+const displayMaxLength = 60;
 
 type RawIssue = Parameters<z.core.$ZodErrorMap>[0];
 type Path = readonly PropertyKey[];
 
-export type ValueWording = {
+export type MessageOptions = {
   /** Describes a field path, for example as `the parameter "limit"`. */
-  readonly placeOf: (path: string) => string;
+  readonly describePath: (path: string) => string;
   /** The term for a field in "unknown ..." messages, such as `parameter`. */
   readonly noun: string;
 };
 
-export type CheckedValue<Value> =
+export type ValidationResult<Value> =
   | { readonly type: 'right'; readonly value: Value }
   | { readonly type: 'wrong'; readonly path: Path; readonly problem: string };
 
 /** Validates `value`. Returns the parsed value, or the path and message of one issue. */
-export function checkedBy<Shape extends z.ZodType>(
-  shape: Shape,
+export function validateValue<Schema extends z.ZodType>(
+  schema: Schema,
   value: unknown,
-  { placeOf, noun }: ValueWording,
-): CheckedValue<z.output<Shape>> {
+  { describePath, noun }: MessageOptions,
+): ValidationResult<z.output<Schema>> {
   // Zod spreads these options and adds `async`, which is slow unless the field exists already.
-  const options = { error: (issue: RawIssue) => expectationOf(issue, noun), async: false };
-  const result = shape.safeParse(value, options);
+  const options = { error: (issue: RawIssue) => describeExpected(issue, noun), async: false };
+  const result = schema.safeParse(value, options);
   if (result.success) return { type: 'right', value: result.data };
   const { issues } = result.error;
   // Report a misspelled field first, because it usually explains a missing one.
   const issue = issues.find(({ code }) => code === 'unrecognized_keys') ?? issues[0];
-  const { path, found } = foundAt(value, issue?.path ?? []);
-  const place = placeOf(path.join('.'));
+  const { path, found } = findValueAt(value, issue?.path ?? []);
+  const location = describePath(path.join('.'));
   const message = issue?.message ?? 'which is invalid';
   return issue?.code === 'unrecognized_keys'
     ? {
         type: 'wrong',
         path: [...path, ...issue.keys.slice(0, 1)],
-        problem: `${place} has an ${message}`,
+        problem: `${location} has an ${message}`,
       }
-    : { type: 'wrong', path, problem: `${place} is ${shown(found)}, ${message}` };
+    : { type: 'wrong', path, problem: `${location} is ${describeValue(found)}, ${message}` };
 }
 
 /** Follows `path` as far as the input goes. A schema may have expanded a string into an object. */
-function foundAt(value: unknown, path: Path): { readonly path: Path; readonly found: unknown } {
+function findValueAt(value: unknown, path: Path): { readonly path: Path; readonly found: unknown } {
   let found = value;
   for (const [depth, name] of path.entries()) {
     const isObject = typeof found === 'object' && found !== null;
@@ -59,7 +59,7 @@ function foundAt(value: unknown, path: Path): { readonly path: Path; readonly fo
 }
 
 /** A short description of any value, for error messages. */
-export function shown(value: unknown): string {
+export function describeValue(value: unknown): string {
   if (value === undefined) return 'missing';
   if (value === '') return 'empty';
   if (Array.isArray(value)) return 'an array';
@@ -67,27 +67,27 @@ export function shown(value: unknown): string {
   if (typeof value === 'function') return 'a function';
   if (typeof value === 'bigint') return 'a BigInt';
   const text = typeof value === 'string' ? JSON.stringify(value) : String(value);
-  return text.length <= shownMaxLength ? text : `${text.slice(0, shownMaxLength)}…`;
+  return text.length <= displayMaxLength ? text : `${text.slice(0, displayMaxLength)}…`;
 }
 
 /** Describes the expected value in terms that need no knowledge of zod. */
-function expectationOf(issue: RawIssue, noun: string): string {
+function describeExpected(issue: RawIssue, noun: string): string {
   switch (issue.code) {
     case 'invalid_type':
       return `expected ${typeNames[issue.expected] ?? issue.expected}`;
     case 'too_small':
-      return `expected ${boundText(issue.origin, 'at least', Number(issue.minimum))}`;
+      return `expected ${formatBound(issue.origin, 'at least', Number(issue.minimum))}`;
     case 'too_big':
-      return `expected ${boundText(issue.origin, 'at most', Number(issue.maximum))}`;
+      return `expected ${formatBound(issue.origin, 'at most', Number(issue.maximum))}`;
     case 'invalid_format':
       return `expected ${issue.format}`;
     case 'invalid_value':
       return `expected ${issue.values.map(value => JSON.stringify(value)).join(', ')}`;
     case 'invalid_union':
-      return `expected ${optionsOf(issue).join(', ')}`;
+      return `expected ${listUnionOptions(issue).join(', ')}`;
     case 'unrecognized_keys': {
-      const [written = ''] = issue.keys;
-      return `unknown ${noun} ${JSON.stringify(written)}${suggestion(written, namesOf(issue))}`;
+      const [key = ''] = issue.keys;
+      return `unknown ${noun} ${JSON.stringify(key)}${didYouMean(key, listFieldNames(issue))}`;
     }
     default:
       return 'which is invalid';
@@ -103,22 +103,22 @@ const typeNames: Readonly<Record<string, string>> = {
   object: 'an object',
 };
 
-function boundText(origin: string, side: string, bound: number): string {
-  if (origin === 'string') return `${side} ${bound} characters`;
-  return origin === 'array' ? `${side} ${bound} elements` : `${side} ${bound}`;
+function formatBound(origin: string, comparison: string, bound: number): string {
+  if (origin === 'string') return `${comparison} ${bound} characters`;
+  return origin === 'array' ? `${comparison} ${bound} elements` : `${comparison} ${bound}`;
 }
 
-const optionsOf = (issue: RawIssue): readonly string[] =>
+const listUnionOptions = (issue: RawIssue): readonly string[] =>
   ('options' in issue ? (issue.options as unknown[]) : []).map(option => JSON.stringify(option));
 
 /** Returns the field names of the object schema that raised the issue. */
-function namesOf({ inst }: RawIssue): string[] {
+function listFieldNames({ inst }: RawIssue): string[] {
   const { shape = {} } = (inst?._zod.def ?? {}) as { shape?: object };
   return Object.keys(shape);
 }
 
 /** Schema of an integer in a range. Every invalid value gets the same message. */
-export const whole = (what: string, min: number, max: number) => {
-  const error = `expected ${what} from ${min} to ${max}`;
+export const boundedInteger = (description: string, min: number, max: number) => {
+  const error = `expected ${description} from ${min} to ${max}`;
   return z.number({ error }).int({ error }).min(min, { error }).max(max, { error });
 };

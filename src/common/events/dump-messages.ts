@@ -6,42 +6,42 @@ import type { ClusterEvent } from './cluster-event.ts';
  */
 
 /** Returns the first number in a server's name, or the whole name if it has no digits. */
-export const numberOf = (server: string): string => /\d+/.exec(server)?.[0] ?? server;
+export const getNodeNumber = (server: string): string => /\d+/.exec(server)?.[0] ?? server;
 
 /** Returns the dump.txt lines for an event on server `self`. Most events have none. */
-function sentencesOf(event: ClusterEvent, self: string): readonly string[] {
-  const own = numberOf(self);
+function toDumpLines(event: ClusterEvent, self: string): readonly string[] {
+  const node = getNodeNumber(self);
   switch (event.type) {
     case 'roundStarted':
-      return [`Leader ${own} sending heartbeat & Renewing Lease`];
+      return [`Leader ${node} sending heartbeat & Renewing Lease`];
     case 'steppedDown':
       return event.reason === 'noQuorum'
-        ? [`Leader ${own} lease renewal failed. Stepping Down.`, `${own} Stepping down`]
-        : [`${own} Stepping down`];
+        ? [`Leader ${node} lease renewal failed. Stepping Down.`, `${node} Stepping down`]
+        : [`${node} Stepping down`];
     case 'waitingForOldLease':
       return ['New Leader waiting for Old Leader Lease to timeout.'];
     case 'preVoteStarted':
-      return [`Node ${own} election timer timed out, Starting election.`];
+      return [`Node ${node} election timer timed out, Starting election.`];
     case 'electionWon':
-      return [`Node ${own} became the leader for term ${event.term}.`];
+      return [`Node ${node} became the leader for term ${event.term}.`];
     case 'peerLost':
-      return [`Error occurred while sending RPC to Node ${numberOf(event.peer)}.`];
+      return [`Error occurred while sending RPC to Node ${getNodeNumber(event.peer)}.`];
     case 'requestReceived':
-      return [`Node ${own} (leader) received an ${event.operation} request.`];
+      return [`Node ${node} (leader) received an ${event.operation} request.`];
     case 'entryApplied': {
       const { operation, isLeader } = event;
-      const subject = `Node ${own} (${isLeader ? 'leader' : 'follower'})`;
+      const subject = `Node ${node} (${isLeader ? 'leader' : 'follower'})`;
       return [`${subject} committed the entry ${operation} to the state machine.`];
     }
     case 'pulled':
-      return [`Node ${own} accepted AppendEntries RPC from ${numberOf(event.source)}.`];
+      return [`Node ${node} accepted AppendEntries RPC from ${getNodeNumber(event.source)}.`];
     case 'truncationRefused':
     case 'pullRefused':
-      return [`Node ${own} rejected AppendEntries RPC from ${numberOf(event.source)}.`];
+      return [`Node ${node} rejected AppendEntries RPC from ${getNodeNumber(event.source)}.`];
     case 'voteGranted':
-      return [`Vote granted for Node ${numberOf(event.candidate)} in term ${event.term}.`];
+      return [`Vote granted for Node ${getNodeNumber(event.candidate)} in term ${event.term}.`];
     case 'voteDenied':
-      return [`Vote denied for Node ${numberOf(event.candidate)} in term ${event.term}.`];
+      return [`Vote denied for Node ${getNodeNumber(event.candidate)} in term ${event.term}.`];
     default:
       return [];
   }
@@ -52,10 +52,10 @@ function sentencesOf(event: ClusterEvent, self: string): readonly string[] {
  * winner waits for the old lease, becomes leader, then renews its own lease. In this implementation
  * the winner leads immediately and only delays commits, so "became the leader" is deferred.
  */
-export class ProtocolSentences {
+export class DumpFormatter {
   readonly #self: string;
   /** The "became the leader" line, deferred until the old lease is known to have expired. */
-  #won: readonly string[] = [];
+  #deferred: readonly string[] = [];
   #isWaiting = false;
 
   constructor(self: string) {
@@ -63,36 +63,36 @@ export class ProtocolSentences {
   }
 
   /** Returns the lines to write for this event, including deferred lines that are now due. */
-  after(event: ClusterEvent): readonly string[] {
-    const own = sentencesOf(event, this.#self);
+  format(event: ClusterEvent): readonly string[] {
+    const lines = toDumpLines(event, this.#self);
     switch (event.type) {
       case 'electionWon':
-        this.#won = own;
+        this.#deferred = lines;
         return [];
       case 'waitingForOldLease':
         this.#isWaiting = true;
-        return own;
+        return lines;
       case 'oldLeaseOver':
         this.#isWaiting = false;
-        return this.rest();
+        return this.flush();
       case 'roundStarted':
-        return this.#isWaiting ? [] : [...this.rest(), ...own];
+        return this.#isWaiting ? [] : [...this.flush(), ...lines];
       case 'steppedDown':
         this.#isWaiting = false;
-        this.#won = [];
-        return own;
+        this.#deferred = [];
+        return lines;
       default:
-        return [...this.rest(), ...own];
+        return [...this.flush(), ...lines];
     }
   }
 
   /**
    * Returns and clears the deferred lines, unless the leader is still waiting for the old lease.
    */
-  rest(): readonly string[] {
+  flush(): readonly string[] {
     if (this.#isWaiting) return [];
-    const won = this.#won;
-    this.#won = [];
-    return won;
+    const deferred = this.#deferred;
+    this.#deferred = [];
+    return deferred;
   }
 }

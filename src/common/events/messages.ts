@@ -1,8 +1,8 @@
 import type { MemberChange, Position, Timing } from '../types.ts';
 import type { ClusterEvent, SourceReason } from './cluster-event.ts';
 
-export type Level = 'info' | 'warn' | 'error';
-export type Sentence = { readonly level: Level; readonly text: string };
+export type EventLevel = 'info' | 'warn' | 'error';
+export type EventMessage = { readonly level: EventLevel; readonly text: string };
 
 const chosenReasons: Readonly<Record<SourceReason, string>> = {
   leader: 'it is the leader',
@@ -27,18 +27,18 @@ const droppedReasons: Readonly<Record<SourceReason, string>> = {
   closer: 'another server is closer',
 };
 
-const positionText = ({ term, index }: Position): string => `entry ${index} of term ${term}`;
-const info = (text: string): Sentence => ({ level: 'info', text });
-const error = (text: string): Sentence => ({ level: 'error', text });
-const warn = (text: string): Sentence => ({ level: 'warn', text });
+const formatPosition = ({ term, index }: Position): string => `entry ${index} of term ${term}`;
+const info = (text: string): EventMessage => ({ level: 'info', text });
+const error = (text: string): EventMessage => ({ level: 'error', text });
+const warn = (text: string): EventMessage => ({ level: 'warn', text });
 
-type Sentences = {
+type Formatters = {
   readonly [Type in ClusterEvent['type']]: (
     event: Extract<ClusterEvent, { type: Type }>,
-  ) => Sentence;
+  ) => EventMessage;
 };
 
-const sentences: Sentences = {
+const formatters: Formatters = {
   clusterFounded: ({ members }) => info(`joined the cluster with members ${members.join(', ')}`),
   clusterIdentified: ({ clusterId }) => info(`the cluster had no ID and was assigned ${clusterId}`),
   configUnrelated: () =>
@@ -52,7 +52,7 @@ const sentences: Sentences = {
       `dropped a message from ${server}: ${what}, which exceeds the sanity bounds; check ` +
         'that server for software or hardware faults',
     ),
-  foreignCluster: event => warn(foreignText(event)),
+  foreignCluster: event => warn(formatForeignCluster(event)),
   waitingForServers: ({ missing }) =>
     info(`waiting for ${missing.join(', ')} to bootstrap the cluster`),
   waitingToBeAdded: ({ by }) =>
@@ -63,7 +63,7 @@ const sentences: Sentences = {
   learnerAdded: ({ id }) => info(`${id} joined as a learner and will vote once it has caught up`),
   voterAdded: ({ id, voters }) => info(`${id} is now a voter; voters: ${voters.join(', ')}`),
   memberGone: ({ id, voters }) => info(`${id} left the cluster; voters: ${voters.join(', ')}`),
-  memberChangeAccepted: ({ change }) => info(changeText(change)),
+  memberChangeAccepted: ({ change }) => info(formatMemberChange(change)),
   notNamed: ({ isReplaced, voters }) =>
     info(
       (isReplaced
@@ -111,10 +111,10 @@ const sentences: Sentences = {
   pulled: ({ source, count, last }) =>
     info(
       `pulled ${count} ${count === 1 ? 'entry' : 'entries'} from ${source}, ` +
-        `up to ${positionText(last)}`,
+        `up to ${formatPosition(last)}`,
     ),
   committed: ({ position, isLeader }) =>
-    info(`${isLeader ? 'committed' : 'learned of the commit'} up to ${positionText(position)}`),
+    info(`${isLeader ? 'committed' : 'learned of the commit'} up to ${formatPosition(position)}`),
   truncated: ({ fromIndex, source }) =>
     warn(`truncated uncommitted entries from index ${fromIndex}: they conflict with ${source}`),
   truncationRefused: ({ fromIndex, source }) =>
@@ -122,11 +122,11 @@ const sentences: Sentences = {
   logLost: ({ heldBefore, last }) =>
     error(
       'log entries were lost: peers report that this server had persisted ' +
-        `${positionText(heldBefore)}, but its log ends at ${positionText(last)}. It will not ` +
+        `${formatPosition(heldBefore)}, but its log ends at ${formatPosition(last)}. It will not ` +
         'vote until it has caught up with a leader; check the disk',
     ),
   logRecovered: ({ position }) =>
-    info(`log recovered up to ${positionText(position)}; this server can vote again`),
+    info(`log recovered up to ${formatPosition(position)}; this server can vote again`),
   majorityLost: ({ lost }) =>
     error(
       `no leader can be elected safely: ${lost.join(', ')} lost log entries, and the other ` +
@@ -136,18 +136,18 @@ const sentences: Sentences = {
   pullRefused: ({ source }) => info(`${source} has no entries that extend the local log`),
   requestReceived: ({ operation }) => info(`received ${operation}`),
   entryApplied: ({ operation }) => info(`applied ${operation}`),
-  servicePlaced: event => info(`${placeText(event)}: ${event.why}`),
+  servicePlaced: event => info(`${formatPlacement(event)}: ${event.why}`),
   serviceStays: ({ service, why }) => warn(`${service} stays where it is: ${why}`),
   serviceEnded: ({ service, node, why }) =>
     info(`ended ${service}${node === undefined ? '' : ` on ${node}`}: ${why}`),
   nodeLost: ({ node }) => warn(`lost node ${node}: rescheduling its services`),
   snapshotWanted: ({ source }) =>
     info(`log is too far behind: requesting a snapshot from ${source}`),
-  snapshotInstalled: ({ position }) => info(`installed a snapshot at ${positionText(position)}`),
+  snapshotInstalled: ({ position }) => info(`installed a snapshot at ${formatPosition(position)}`),
   timingDiffers: ({ peer, theirs, ours }) =>
     warn(
-      `timing settings differ between ${peer} (${timingText(theirs)}) and this server ` +
-        `(${timingText(ours)}); make them the same, then restart the servers one at a time`,
+      `timing settings differ between ${peer} (${formatTiming(theirs)}) and this server ` +
+        `(${formatTiming(ours)}); make them the same, then restart the servers one at a time`,
     ),
   diskStalled: () => warn('disk writes have stalled'),
   diskRecovered: () => info('disk writes have resumed'),
@@ -155,12 +155,12 @@ const sentences: Sentences = {
   peerLost: ({ peer }) => warn(`no connection to ${peer}`),
 };
 
-const timingText = ({ heartbeatIntervalMs, electionTimeoutMs, leaseMs }: Timing): string =>
+const formatTiming = ({ heartbeatIntervalMs, electionTimeoutMs, leaseMs }: Timing): string =>
   `heartbeat ${heartbeatIntervalMs} ms, election ${electionTimeoutMs} ms, lease ${leaseMs} ms`;
 
-type Placed = Extract<ClusterEvent, { type: 'servicePlaced' }>;
+type PlacementEvent = Extract<ClusterEvent, { type: 'servicePlaced' }>;
 
-function placeText({ service, from, to }: Placed): string {
+function formatPlacement({ service, from, to }: PlacementEvent): string {
   if (to === undefined) return `${service} waits for a server`;
   if (from === undefined) return `placed ${service} on ${to}`;
   return from === to
@@ -168,9 +168,14 @@ function placeText({ service, from, to }: Placed): string {
     : `moved ${service} from ${from} to ${to}`;
 }
 
-type Foreign = Extract<ClusterEvent, { type: 'foreignCluster' }>;
+type ForeignClusterEvent = Extract<ClusterEvent, { type: 'foreignCluster' }>;
 
-function foreignText({ server, clusterId, address, isAnswer }: Foreign): string {
+function formatForeignCluster({
+  server,
+  clusterId,
+  address,
+  isAnswer,
+}: ForeignClusterEvent): string {
   const cluster = clusterId === undefined ? 'another cluster' : `the cluster ${clusterId}`;
   return isAnswer
     ? `the address of ${server}${address === undefined ? '' : `, ${address},`} now belongs ` +
@@ -179,7 +184,7 @@ function foreignText({ server, clusterId, address, isAnswer }: Foreign): string 
         'peer; correct the port in its configuration file, or stop it';
 }
 
-function changeText(change: MemberChange): string {
+function formatMemberChange(change: MemberChange): string {
   switch (change.type) {
     case 'put':
       return `membership change accepted: add ${change.id} at ${change.address}`;
@@ -207,9 +212,9 @@ const electionLostReasons = {
 } as const;
 
 /** Returns the log level and message for an event. */
-export function sentenceFor<Type extends ClusterEvent['type']>(
+export function toEventMessage<Type extends ClusterEvent['type']>(
   event: Extract<ClusterEvent, { type: Type }>,
-): Sentence {
-  const word = sentences[event.type] as (event: ClusterEvent) => Sentence;
-  return word(event);
+): EventMessage {
+  const format = formatters[event.type] as (event: ClusterEvent) => EventMessage;
+  return format(event);
 }

@@ -10,13 +10,13 @@ export type Calendar = {
 };
 
 /** Five cron fields, six with seconds or seven with years, or a shortcut such as `@daily`. */
-const patternForm = /^(?:@\w+|\S+(?:\s+\S+){4,6})$/;
+const cronSyntax = /^(?:@\w+|\S+(?:\s+\S+){4,6})$/;
 
 /** A calendar based on Croner and the time zone data of Node.js. */
-export const peoplesCalendar: Calendar = {
+export const cronCalendar: Calendar = {
   next(pattern, timezone, afterMs) {
     // `?` can mean the time of parsing, which differs between servers.
-    if (!patternForm.test(pattern) || pattern.includes('?')) return undefined;
+    if (!cronSyntax.test(pattern) || pattern.includes('?')) return undefined;
     try {
       return (
         findRunInMidnightGap(pattern, timezone, afterMs) ?? findRun(pattern, timezone, afterMs)

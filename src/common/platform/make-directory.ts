@@ -5,24 +5,24 @@ import { dirname } from 'node:path';
  * Creates a directory and its parents with mode 0700. Returns false if it already existed. The
  * recursive mkdir of Node.js loops forever if an existing parent reports ENOENT, as /proc does.
  */
-export function makeFolder(path: string): boolean {
+export function makeDirectories(path: string): boolean {
   try {
-    return makeOne(path);
+    return makeDirectory(path);
   } catch (error) {
     const isParentMissing = (error as NodeJS.ErrnoException).code === 'ENOENT';
     if (!isParentMissing || dirname(path) === path) throw error;
   }
-  makeFolder(dirname(path));
-  return makeOne(path);
+  makeDirectories(dirname(path));
+  return makeDirectory(path);
 }
 
-function makeOne(path: string): boolean {
+function makeDirectory(path: string): boolean {
   try {
     mkdirSync(path, { mode: 0o700 });
     return true;
   } catch (error) {
-    const isThere = (error as NodeJS.ErrnoException).code === 'EEXIST';
-    if (isThere && statSync(path).isDirectory()) return false;
+    const exists = (error as NodeJS.ErrnoException).code === 'EEXIST';
+    if (exists && statSync(path).isDirectory()) return false;
     throw error;
   }
 }

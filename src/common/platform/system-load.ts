@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { availableParallelism, totalmem } from 'node:os';
-import { levelMax, mebibyte } from '../types.ts';
+import { loadLevelMax, mebibyte } from '../types.ts';
 
 /* Measures the CPU and memory load of this machine. */
 
 const sampleEveryMs = 250;
 /** Weight of the previous moving average. A sample decays to a third in two seconds. */
-const inertia = 0.87;
+const smoothing = 0.87;
 const milli = 1000;
 
 export type MachineLoad = {
@@ -16,33 +16,33 @@ export type MachineLoad = {
   readonly capacity: { readonly cpuMille: number; readonly memoryMib: number };
 };
 
-type Times = { readonly busy: number; readonly all: number };
+type CpuTimes = { readonly busy: number; readonly all: number };
 
 /** Parses /proc/stat into busy and total ticks since boot, summed over all CPUs. */
-export function timesIn(stat: string): Times {
+export function parseCpuTimes(stat: string): CpuTimes {
   const [, ...ticks] = stat.split('\n')[0]?.split(/\s+/).map(Number) ?? [];
-  const [, , , idle = 0, waiting = 0] = ticks;
-  const all = ticks.slice(0, 8).reduce((sum, one) => sum + one, 0);
-  return { busy: all - idle - waiting, all };
+  const [, , , idle = 0, ioWait = 0] = ticks;
+  const all = ticks.slice(0, 8).reduce((sum, count) => sum + count, 0);
+  return { busy: all - idle - ioWait, all };
 }
 
 /** Parses /proc/meminfo into the share of memory that is not available, in thousandths. */
-export function memoryMilleIn(meminfo: string): number {
-  const of = (name: string): number =>
+export function parseMemoryMille(meminfo: string): number {
+  const readField = (name: string): number =>
     Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(meminfo)?.[1] ?? 0);
-  const total = of('MemTotal');
-  return total === 0 ? 0 : Math.round(milli * (1 - of('MemAvailable') / total));
+  const total = readField('MemTotal');
+  return total === 0 ? 0 : Math.round(milli * (1 - readField('MemAvailable') / total));
 }
 
 /** Maps the average of CPU and memory usage to a load level from 1 to 10. */
-export const levelOf = (cpuMille: number, memoryMille: number): number =>
-  Math.min(levelMax, Math.max(1, Math.floor((cpuMille + memoryMille) / 200)));
+export const toLoadLevel = (cpuMille: number, memoryMille: number): number =>
+  Math.min(loadLevelMax, Math.max(1, Math.floor((cpuMille + memoryMille) / 200)));
 
 /** Keeps an exponential moving average of CPU usage, sampled four times per second. */
 export class LoadSampler {
   readonly #levelFile: string | undefined;
   readonly #timer: NodeJS.Timeout;
-  #times: Times = read(timesIn, '/proc/stat') ?? { busy: 0, all: 0 };
+  #times: CpuTimes = read(parseCpuTimes, '/proc/stat') ?? { busy: 0, all: 0 };
   #cpuMille = 0;
 
   /** A number in `levelFile` overrides the measured load level, for tests and demonstrations. */
@@ -57,11 +57,11 @@ export class LoadSampler {
 
   get load(): MachineLoad {
     const cpuMille = Math.round(this.#cpuMille);
-    const memoryMille = read(memoryMilleIn, '/proc/meminfo') ?? 0;
-    const said = read(Number, this.#levelFile);
-    const isSaid = said !== undefined && said >= 1 && said <= levelMax;
+    const memoryMille = read(parseMemoryMille, '/proc/meminfo') ?? 0;
+    const forcedLevel = read(Number, this.#levelFile);
+    const isForced = forcedLevel !== undefined && forcedLevel >= 1 && forcedLevel <= loadLevelMax;
     return {
-      level: isSaid ? Math.floor(said) : levelOf(cpuMille, memoryMille),
+      level: isForced ? Math.floor(forcedLevel) : toLoadLevel(cpuMille, memoryMille),
       cpuMille,
       memoryMille,
       capacity: {
@@ -72,10 +72,10 @@ export class LoadSampler {
   }
 
   #sample(): void {
-    const times = read(timesIn, '/proc/stat');
+    const times = read(parseCpuTimes, '/proc/stat');
     if (times === undefined || times.all <= this.#times.all) return;
     const share = (times.busy - this.#times.busy) / (times.all - this.#times.all);
-    this.#cpuMille = inertia * this.#cpuMille + (1 - inertia) * milli * share;
+    this.#cpuMille = smoothing * this.#cpuMille + (1 - smoothing) * milli * share;
     this.#times = times;
   }
 }

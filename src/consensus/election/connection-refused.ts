@@ -1,21 +1,21 @@
-import { reach } from '../gossip/heartbeat.ts';
+import { setReachable } from '../gossip/heartbeat.ts';
 import { dropSource } from '../replication/sync-source.ts';
 import { never, type Replica } from '../state/replica.ts';
-import type { Turn } from '../state/step-context.ts';
+import type { StepContext } from '../state/step-context.ts';
 import type { NodeId } from '../state/types.ts';
-import { loseLeader } from './rounds.ts';
+import { suspectLeader } from './rounds.ts';
 
 /**
  * Handles a peer that reset its connection and refuses a new one, which normally means that its
  * process has exited. If a firewall refuses on behalf of a healthy leader, its rounds still arrive
  * over its own connections or through relays, so the cost is at most one failed pre-vote.
  */
-export function onConnectionRefused(replica: Replica, turn: Turn, id: NodeId): void {
+export function onConnectionRefused(replica: Replica, step: StepContext, id: NodeId): void {
   const peer = replica.peers.get(id);
   if (peer === undefined) return;
   peer.confirmedAt = never;
-  reach(turn, peer, false);
-  if (replica.pulling.stream?.source === id) dropSource(replica, turn, 'sourceSilent');
+  setReachable(step, peer, false);
+  if (replica.pulling.stream?.source === id) dropSource(replica, step, 'sourceSilent');
   if (replica.leader !== id || replica.role !== 'follower') return;
-  loseLeader(replica, turn);
+  suspectLeader(replica, step);
 }

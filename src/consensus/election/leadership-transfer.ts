@@ -1,16 +1,16 @@
-import { greetAll } from '../gossip/heartbeat.ts';
+import { broadcastHeartbeat } from '../gossip/heartbeat.ts';
 import { lastPosition } from '../state/log.ts';
 import { comparePositions, isSamePosition } from '../state/position.ts';
-import { votersOf } from '../state/quorum.ts';
+import { getVoters } from '../state/quorum.ts';
 import { isLinkUp, type Replica } from '../state/replica.ts';
 import type { Leadership } from '../state/replica-state.ts';
-import { answer, type Turn, tell } from '../state/step-context.ts';
-import { later } from '../state/time.ts';
+import { emit, respond, type StepContext } from '../state/step-context.ts';
+import { addMs } from '../state/time.ts';
 import type { Event, Fact, MonotonicMs, NodeId } from '../state/types.ts';
 import { startRound } from './rounds.ts';
 
 /** Election timeouts between automatic transfer attempts. Each attempt blocks writes. */
-const retirementPauseTimeouts = 4;
+const transferRetryTimeouts = 4;
 
 type TransferLeadership = Extract<Event, { type: 'transferLeadership' }>;
 
@@ -22,33 +22,38 @@ type TransferLeadership = Extract<Event, { type: 'transferLeadership' }>;
 
 export function onTransferLeadership(
   replica: Replica,
-  turn: Turn,
+  step: StepContext,
   { id, to }: TransferLeadership,
 ): void {
-  const transferee = to ?? bestTransferee(replica, turn.now);
-  const problem = problemOf(replica, turn.now, transferee);
-  if (problem !== undefined) answer(turn, id, { type: 'refused', reason: 'noTransfer', problem });
+  const transferee = to ?? chooseTransferee(replica, step.now);
+  const problem = checkTransfer(replica, step.now, transferee);
+  if (problem !== undefined) respond(step, id, { type: 'refused', reason: 'noTransfer', problem });
   else if (transferee !== undefined && replica.leadership !== undefined) {
-    begin(replica.leadership, turn, transferee, id);
+    startTransfer(replica.leadership, step, transferee, id);
   }
 }
 
-function begin(leadership: Leadership, turn: Turn, to: NodeId, id: number | undefined): void {
-  leadership.transfer = { id, to, startedAt: turn.now, isNamed: false };
-  tell(turn, { type: 'transferStarted', to });
+function startTransfer(
+  leadership: Leadership,
+  step: StepContext,
+  to: NodeId,
+  id: number | undefined,
+): void {
+  leadership.transfer = { id, to, startedAt: step.now, isAnnounced: false };
+  emit(step, { type: 'transferStarted', to });
 }
 
 /** Starts a leadership transfer because this leader is being removed. Attempts are rate-limited. */
-export function retire(replica: Replica, turn: Turn): void {
+export function transferBeforeRemoval(replica: Replica, step: StepContext): void {
   const { leadership, timings } = replica;
   if (leadership === undefined || leadership.transfer !== undefined) return;
-  const transferee = bestTransferee(replica, turn.now);
-  if (transferee === undefined || turn.now < leadership.retireAt) return;
-  leadership.retireAt = later(turn.now, retirementPauseTimeouts * timings.electionTimeoutMs);
-  begin(leadership, turn, transferee, undefined);
+  const transferee = chooseTransferee(replica, step.now);
+  if (transferee === undefined || step.now < leadership.nextTransferAt) return;
+  leadership.nextTransferAt = addMs(step.now, transferRetryTimeouts * timings.electionTimeoutMs);
+  startTransfer(leadership, step, transferee, undefined);
 }
 
-function problemOf(
+function checkTransfer(
   replica: Replica,
   now: MonotonicMs,
   transferee: NodeId | undefined,
@@ -59,7 +64,7 @@ function problemOf(
     return `a transfer to ${leadership.transfer.to} is already in progress`;
   if (transferee === undefined) return 'no other voter can be reached';
   if (transferee === identity.id) return `${transferee} is already the leader`;
-  if (!votersOf(config).some(({ id }) => id === transferee)) return `${transferee} is not a voter`;
+  if (!getVoters(config).some(({ id }) => id === transferee)) return `${transferee} is not a voter`;
   if (replica.facts.get(transferee)?.fact.isRecovering === true) {
     return `${transferee} has lost part of its log and is still recovering`;
   }
@@ -69,9 +74,9 @@ function problemOf(
 /**
  * Picks the reachable voter with the most up-to-date log. The lowest round-trip time breaks ties.
  */
-function bestTransferee(replica: Replica, now: MonotonicMs): NodeId | undefined {
+function chooseTransferee(replica: Replica, now: MonotonicMs): NodeId | undefined {
   const roundTripMs = (id: NodeId): number => replica.peers.get(id)?.roundTripMs ?? 0;
-  const [best] = votersOf(replica.config)
+  const [best] = getVoters(replica.config)
     .filter(({ id, isLeaving }) => id !== replica.identity.id && !isLeaving)
     .filter(({ id }) => isLinkUp(replica, id, now))
     .flatMap(({ id }) => replica.facts.get(id)?.fact ?? [])
@@ -85,34 +90,34 @@ function bestTransferee(replica: Replica, now: MonotonicMs): NodeId | undefined 
 }
 
 /** Asks the transferee to campaign once the entire log is committed and durable on it. */
-export function advanceTransfer(replica: Replica, turn: Turn): void {
+export function advanceTransfer(replica: Replica, step: StepContext): void {
   const { leadership, log, commit } = replica;
   const transfer = leadership?.transfer;
-  if (leadership === undefined || transfer === undefined || transfer.isNamed) return;
+  if (leadership === undefined || transfer === undefined || transfer.isAnnounced) return;
   const last = lastPosition(log);
   const transferee: Fact | undefined = replica.facts.get(transfer.to)?.fact;
-  const hasAll =
+  const isCaughtUp =
     transferee?.term === replica.term &&
     isSamePosition(transferee.durable, last) &&
     transferee.role === 'follower';
-  if (!hasAll || !isSamePosition(commit, last)) return;
+  if (!isCaughtUp || !isSamePosition(commit, last)) return;
   // From now on the transferee can be elected at any time, even after we abandon the transfer.
   leadership.isLeaseReleased = true;
-  transfer.isNamed = true;
-  startRound(replica, turn);
-  greetAll(replica, turn);
+  transfer.isAnnounced = true;
+  startRound(replica, step);
+  broadcastHeartbeat(replica, step);
 }
 
 /** Abandons a transfer after one election timeout, so that writes can resume. */
-export function abandonTransfer(replica: Replica, turn: Turn): void {
+export function abandonExpiredTransfer(replica: Replica, step: StepContext): void {
   const { leadership, timings } = replica;
   const transfer = leadership?.transfer;
   if (leadership === undefined || transfer === undefined) return;
-  if (turn.now - transfer.startedAt < timings.electionTimeoutMs) return;
+  if (step.now - transfer.startedAt < timings.electionTimeoutMs) return;
   leadership.transfer = undefined;
   const { id, to } = transfer;
-  tell(turn, { type: 'transferAbandoned', to });
+  emit(step, { type: 'transferAbandoned', to });
   if (id === undefined) return;
   const problem = `${to} did not take over within ${timings.electionTimeoutMs} ms`;
-  answer(turn, id, { type: 'refused', reason: 'noTransfer', problem });
+  respond(step, id, { type: 'refused', reason: 'noTransfer', problem });
 }

@@ -1,6 +1,6 @@
-import { leaveTerm } from '../reads/leader-lease.ts';
+import { recordOldLeaseEnd } from '../reads/leader-lease.ts';
 import type { Replica } from '../state/replica.ts';
-import { answer, type Turn, tell } from '../state/step-context.ts';
+import { emit, respond, type StepContext } from '../state/step-context.ts';
 import { restartElectionTimer } from '../state/time.ts';
 import type { Term } from '../state/types.ts';
 
@@ -9,59 +9,59 @@ import type { Term } from '../state/types.ts';
  * is sent in it (rule 2). A server that lost the term in a crash could follow the old leader again
  * after helping to elect its successor.
  */
-export function observeTerm(replica: Replica, turn: Turn, term: Term): void {
+export function observeTerm(replica: Replica, step: StepContext, term: Term): void {
   if (term <= replica.term) return;
-  becomeFollower(replica, turn, 'newerTerm');
-  leaveTerm(replica);
+  becomeFollower(replica, step, 'newerTerm');
+  recordOldLeaseEnd(replica);
   replica.term = term;
   replica.vote = undefined;
   replica.leader = undefined;
-  replica.election.support = undefined;
-  turn.effects.push({ type: 'persistVote', term, vote: undefined });
-  restartElectionTimer(replica, turn.now);
+  replica.election.preVote = undefined;
+  step.effects.push({ type: 'persistVote', term, vote: undefined });
+  restartElectionTimer(replica, step.now);
 }
 
 /** Why a leader steps down. `fruitless` means that replication stalled (see stalled-leader.ts). */
-type Resignation = 'newerTerm' | 'noQuorum' | 'fruitless' | 'recovering';
+type StepDownReason = 'newerTerm' | 'noQuorum' | 'fruitless' | 'recovering';
 
 /** Becomes a follower in the current term, ending any candidacy or leadership. */
 export function becomeFollower(
   replica: Replica,
-  turn: Turn,
-  reason: Resignation | 'anotherLeader' | 'newerConfig',
+  step: StepContext,
+  reason: StepDownReason | 'anotherLeader' | 'newerConfig',
 ): void {
   const { role, term } = replica;
   if (role === 'candidate' && reason !== 'noQuorum' && reason !== 'fruitless') {
-    tell(turn, { type: 'electionLost', term, reason });
+    emit(step, { type: 'electionLost', term, reason });
   }
-  const isResignation = reason !== 'anotherLeader' && reason !== 'newerConfig';
-  if (role === 'leader' && isResignation) resign(replica, turn, reason);
+  const isStepDown = reason !== 'anotherLeader' && reason !== 'newerConfig';
+  if (role === 'leader' && isStepDown) stepDown(replica, step, reason);
   if (replica.role !== 'fresh') replica.role = 'follower';
   replica.election.tally.clear();
 }
 
-function resign(replica: Replica, turn: Turn, reason: Resignation): void {
+function stepDown(replica: Replica, step: StepContext, reason: StepDownReason): void {
   const { reads = [], transfer, memberRequests = [] } = replica.leadership ?? {};
   replica.leadership = undefined;
   replica.leader = undefined;
-  restartElectionTimer(replica, turn.now);
-  const hasTransferred = transfer?.isNamed === true && reason === 'newerTerm';
+  restartElectionTimer(replica, step.now);
+  const hasTransferred = transfer?.isAnnounced === true && reason === 'newerTerm';
   const transferee = hasTransferred ? transfer.to : undefined;
-  tell(turn, {
+  emit(step, {
     type: 'steppedDown',
     term: replica.term,
     reason: transferee ? 'transferred' : reason,
   });
   if (transfer?.id !== undefined) {
     const problem = 'the leader stepped down before the transfer completed';
-    const missed = { type: 'refused', reason: 'noTransfer', problem } as const;
-    answer(turn, transfer.id, hasTransferred ? { type: 'transferred' } : missed);
+    const refusal = { type: 'refused', reason: 'noTransfer', problem } as const;
+    respond(step, transfer.id, hasTransferred ? { type: 'transferred' } : refusal);
   }
   for (const { id } of memberRequests) {
-    answer(turn, id, { type: 'refused', reason: 'deposed', leader: transferee });
+    respond(step, id, { type: 'refused', reason: 'deposed', leader: transferee });
   }
   for (const { id } of reads) {
-    answer(turn, id, { type: 'refused', reason: 'notLeader', leader: transferee });
+    respond(step, id, { type: 'refused', reason: 'notLeader', leader: transferee });
   }
-  turn.effects.push({ type: 'deposed', leader: transferee });
+  step.effects.push({ type: 'deposed', leader: transferee });
 }

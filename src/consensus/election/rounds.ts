@@ -1,11 +1,11 @@
 import { assert } from '../../common/assert.ts';
-import { owe } from '../reads/leader-lease.ts';
+import { recordLeaderLease } from '../reads/leader-lease.ts';
 import { compareRounds } from '../state/position.ts';
 import { reachedByQuorum } from '../state/quorum.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Leadership } from '../state/replica-state.ts';
-import { type Turn, tell } from '../state/step-context.ts';
-import { later } from '../state/time.ts';
+import { emit, type StepContext } from '../state/step-context.ts';
+import { addMs } from '../state/time.ts';
 import type { Fact, KnownFact, Member, MonotonicMs } from '../state/types.ts';
 import { becomeFollower } from './roles.ts';
 
@@ -13,15 +13,15 @@ import { becomeFollower } from './roles.ts';
  * Starts the leader's next heartbeat round. Returns false without starting one if the disk is
  * stalled, so that followers replace a leader that is reachable but cannot write.
  */
-export function startRound(replica: Replica, turn: Turn): boolean {
+export function startRound(replica: Replica, step: StepContext): boolean {
   const { leadership, term } = replica;
   assert(leadership !== undefined, 'only a leader starts rounds');
   if (replica.disk.isStalled) return false;
   leadership.round += 1;
-  leadership.rounds.push({ round: leadership.round, startedAt: turn.now });
+  leadership.rounds.push({ round: leadership.round, startedAt: step.now });
   replica.evidence.seen = { term, round: leadership.round };
-  replica.evidence.seenAt = turn.now;
-  owe(replica, turn, replica.timings.leaseMs);
+  replica.evidence.seenAt = step.now;
+  recordLeaderLease(replica, step, replica.timings.leaseMs);
   return true;
 }
 
@@ -30,32 +30,32 @@ export function startRound(replica: Replica, turn: Turn): boolean {
  * X is the leader is not enough: followers could keep repeating it to each other after X has died.
  * The round's age is subtracted, so relaying does not delay an election.
  */
-export function observeRound(replica: Replica, turn: Turn, known: KnownFact): void {
+export function observeRound(replica: Replica, step: StepContext, known: KnownFact): void {
   const { fact } = known;
   if (fact.seen.term !== replica.term || fact.leader === undefined) return;
   if (compareRounds(fact.seen, replica.evidence.seen) <= 0) return;
   if (replica.role === 'leader') return;
 
   replica.evidence.seen = fact.seen;
-  const seenAt = later(known.writtenAt, -fact.seenAgeMs);
+  const seenAt = addMs(known.writtenAt, -fact.seenAgeMs);
   replica.evidence.seenAt = Math.min(
-    turn.now,
+    step.now,
     Math.max(replica.evidence.seenAt, seenAt),
   ) as MonotonicMs;
   // Count the lease from now, not from `seenAt`. Ages exclude network transit time, and only
   // overestimating the lease is safe.
-  owe(replica, turn, fact.seenLeaseMs);
-  replica.election.support = undefined;
-  awaitLeader(replica);
+  recordLeaderLease(replica, step, fact.seenLeaseMs);
+  replica.election.preVote = undefined;
+  resetLeaderTimeout(replica);
   if (replica.role === 'candidate' || replica.role === 'preCandidate') {
-    becomeFollower(replica, turn, 'anotherLeader');
+    becomeFollower(replica, step, 'anotherLeader');
   }
   if (replica.leader !== fact.leader) {
     replica.leader = fact.leader;
     replica.election.lostCount = 0;
-    replica.election.hadTurnAt.clear();
+    replica.election.preVoteFailedAt.clear();
     replica.isReportDue = true;
-    tell(turn, { type: 'leaderKnown', leader: fact.leader, term: replica.term });
+    emit(step, { type: 'leaderKnown', leader: fact.leader, term: replica.term });
   }
 }
 
@@ -65,15 +65,16 @@ export function observeRound(replica: Replica, turn: Turn, known: KnownFact): vo
  */
 const deadAfterRounds = 2;
 
-const isGone = ({ evidence }: Replica): boolean => evidence.goneAt >= evidence.seenAt;
+const isLeaderSuspected = ({ evidence }: Replica): boolean =>
+  evidence.suspectedAt >= evidence.seenAt;
 
 /**
  * Returns how long to wait for the leader's next round. The wait is short if the leader refuses
  * connections or has stepped down. It is not zero, because a firewall may refuse on behalf of a
  * healthy leader whose next round is about to arrive.
  */
-const silenceMaxMs = (replica: Replica): number =>
-  isGone(replica)
+const leaderTimeoutMs = (replica: Replica): number =>
+  isLeaderSuspected(replica)
     ? deadAfterRounds * replica.timings.heartbeatIntervalMs
     : replica.timings.electionTimeoutMs;
 
@@ -81,38 +82,38 @@ const silenceMaxMs = (replica: Replica): number =>
  * Sets the election deadline from the start of the newest round. Unlike in Raft §5.2, this timeout
  * is not randomized: pre-vote ranking prevents split votes.
  */
-function awaitLeader(replica: Replica): void {
-  replica.election.deadline = later(replica.evidence.seenAt, silenceMaxMs(replica));
+function resetLeaderTimeout(replica: Replica): void {
+  replica.election.deadline = addMs(replica.evidence.seenAt, leaderTimeoutMs(replica));
 }
 
 /** Marks the leader as probably gone, which shortens the election timeout until its next round. */
-export function loseLeader(replica: Replica, turn: Turn): void {
-  replica.evidence.goneAt = turn.now;
-  awaitLeader(replica);
+export function suspectLeader(replica: Replica, step: StepContext): void {
+  replica.evidence.suspectedAt = step.now;
+  resetLeaderTimeout(replica);
 }
 
 /** Shortens the election timeout if our leader has stepped down. It cannot lead this term again. */
-export function considerResignation(replica: Replica, turn: Turn, fact: Fact): void {
-  const isResigned = fact.role === 'follower' || fact.role === 'preCandidate';
-  const isOurs = fact.owner === replica.leader && fact.term === replica.term;
-  if (isOurs && isResigned && replica.role === 'follower') loseLeader(replica, turn);
+export function detectLeaderStepDown(replica: Replica, step: StepContext, fact: Fact): void {
+  const hasSteppedDown = fact.role === 'follower' || fact.role === 'preCandidate';
+  const isOurLeader = fact.owner === replica.leader && fact.term === replica.term;
+  if (isOurLeader && hasSteppedDown && replica.role === 'follower') suspectLeader(replica, step);
 }
 
 /** Whether this server has recently seen a new round from the current leader. */
 export const hasLeaderEvidence = (replica: Replica, now: MonotonicMs): boolean =>
   replica.evidence.seen.term === replica.term &&
   replica.leader !== undefined &&
-  now - replica.evidence.seenAt < silenceMaxMs(replica);
+  now - replica.evidence.seenAt < leaderTimeoutMs(replica);
 
 /** Returns our newest round that the voter acknowledged while in our term, or 0. */
-function seenRound(replica: Replica, voter: Member): number {
+function getAckedRound(replica: Replica, voter: Member): number {
   if (voter.id === replica.identity.id) return replica.leadership?.round ?? 0;
   const fact: Fact | undefined = replica.facts.get(voter.id)?.fact;
   if (fact === undefined || fact.directoryId !== voter.directoryId) return 0;
-  const isOurs = fact.term === replica.term && fact.seen.term === replica.term;
+  const isCurrentTerm = fact.term === replica.term && fact.seen.term === replica.term;
   const { round } = fact.seen;
   // Ignore an acknowledgement of a round that has not started.
-  return isOurs && round <= (replica.leadership?.round ?? 0) ? round : 0;
+  return isCurrentTerm && round <= (replica.leadership?.round ?? 0) ? round : 0;
 }
 
 /**
@@ -123,29 +124,29 @@ function seenRound(replica: Replica, voter: Member): number {
 export function confirmRounds(replica: Replica): void {
   const leadership = replica.leadership;
   assert(leadership !== undefined, 'only a leader confirms rounds');
-  const confirmed = reachedByQuorum(replica.config, voter => seenRound(replica, voter));
+  const confirmed = reachedByQuorum(replica.config, voter => getAckedRound(replica, voter));
   if (confirmed <= leadership.confirmedRound) return;
   leadership.confirmedRound = confirmed;
-  forgetConfirmed(leadership);
+  pruneConfirmedRounds(leadership);
 }
 
-function forgetConfirmed(leadership: Leadership): void {
-  const place = leadership.rounds.findIndex(({ round }) => round === leadership.confirmedRound);
-  const confirmed = leadership.rounds[place];
+function pruneConfirmedRounds(leadership: Leadership): void {
+  const index = leadership.rounds.findIndex(({ round }) => round === leadership.confirmedRound);
+  const confirmed = leadership.rounds[index];
   if (confirmed === undefined) return;
   leadership.confirmedAt = confirmed.startedAt;
-  leadership.rounds.splice(0, place);
+  leadership.rounds.splice(0, index);
 }
 
 /**
  * Check-quorum: steps down if no round has been confirmed for both the lease duration and an
  * election timeout. Relayed acknowledgements count.
  */
-export function checkQuorum(replica: Replica, turn: Turn): void {
+export function checkQuorum(replica: Replica, step: StepContext): void {
   const { leadership, timings } = replica;
   assert(leadership !== undefined, 'only a leader checks its quorum');
-  const silentMs = turn.now - leadership.confirmedAt;
+  const silentMs = step.now - leadership.confirmedAt;
   if (silentMs > Math.max(timings.leaseMs, timings.electionTimeoutMs)) {
-    becomeFollower(replica, turn, 'noQuorum');
+    becomeFollower(replica, step, 'noQuorum');
   }
 }

@@ -1,8 +1,8 @@
-import { livingVoters } from '../state/live-voters.ts';
+import { getLiveVoters } from '../state/live-voters.ts';
 import { isQuorum } from '../state/quorum.ts';
 import { isLinkUp, type Replica } from '../state/replica.ts';
-import type { Turn } from '../state/step-context.ts';
-import { later } from '../state/time.ts';
+import type { StepContext } from '../state/step-context.ts';
+import { addMs } from '../state/time.ts';
 import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
 import { becomeFollower } from './roles.ts';
 
@@ -20,36 +20,39 @@ const roundTripsPerPull = 4;
  * Applies only if the other voters form a quorum. The server then delays its next campaign, because
  * it has the longest log and would win again.
  */
-export function considerGivingUp(replica: Replica, turn: Turn): void {
+export function stepDownIfStalled(replica: Replica, step: StepContext): void {
   const { leadership, timings, leases, election } = replica;
   if (leadership === undefined) return;
-  const others = livingVoters(replica, turn.now);
+  const others = getLiveVoters(replica, step.now);
   // A voter that is catching up counts as progress, even though new entries cannot commit yet.
-  const heldIndexes = others.reduce((sum, { durable }) => sum + durable.index, 0);
+  const durableIndexSum = others.reduce((sum, { durable }) => sum + durable.index, 0);
   const [oldest] = leadership.uncommitted;
   const isWaiting = oldest !== undefined && leases.deferCommitUntil === undefined;
-  if (!isWaiting || heldIndexes !== leadership.heldIndexes) {
-    leadership.heldIndexes = heldIndexes;
-    leadership.progressAt = turn.now;
+  if (!isWaiting || durableIndexSum !== leadership.durableIndexSum) {
+    leadership.durableIndexSum = durableIndexSum;
+    leadership.progressAt = step.now;
     return;
   }
   // Later entries may be in flight in the same batch as the oldest one.
   const batchBytes = Math.min(leadership.uncommittedBytes, replica.limits.batchMaxBytes);
-  const patienceMs =
+  const timeoutMs =
     timings.electionTimeoutMs +
-    pullTimeMs(replica, others, turn.now) +
+    estimatePullMs(replica, others, step.now) +
     Math.max(oldest.bytes, batchBytes) / slowestBytesPerMs;
-  const isNeeded = !isQuorum(replica.config, new Set<NodeId>(others.map(({ owner }) => owner)));
-  if (isNeeded || turn.now - leadership.progressAt <= patienceMs) return;
-  becomeFollower(replica, turn, 'fruitless');
-  election.deadline = later(turn.now, 2 * timings.electionTimeoutMs);
+  const isNeededForQuorum = !isQuorum(
+    replica.config,
+    new Set<NodeId>(others.map(({ owner }) => owner)),
+  );
+  if (isNeededForQuorum || step.now - leadership.progressAt <= timeoutMs) return;
+  becomeFollower(replica, step, 'fruitless');
+  election.deadline = addMs(step.now, 2 * timings.electionTimeoutMs);
 }
 
 /**
  * Estimates how long the farthest voter needs to restart pulling, capped at half an election
  * timeout. Returns the cap if a voter has no direct link and must find another sync source.
  */
-function pullTimeMs(replica: Replica, voters: readonly Fact[], now: MonotonicMs): number {
+function estimatePullMs(replica: Replica, voters: readonly Fact[], now: MonotonicMs): number {
   const maxMs = replica.timings.electionTimeoutMs / 2;
   if (voters.some(({ owner }) => !isLinkUp(replica, owner, now))) return maxMs;
   const roundTripsMs = voters.map(({ owner }) => replica.peers.get(owner)?.roundTripMs ?? 0);

@@ -22,133 +22,138 @@ import type {
  * allows one increment per second for over a century. Indexes, rounds and sequences have no
  * relative bound: a restore skips indexes, and a new server has no value to compare with.
  */
-export const leapMax = 2 ** 32;
+export const counterJumpMax = 2 ** 32;
 
 /**
  * Describes the first out-of-bounds field of the message, or returns undefined if there is none.
  */
-export function implausible(
+export function checkMessageBounds(
   replica: Replica,
   now: MonotonicMs,
   { envelope, body }: Message,
 ): string | undefined {
-  const found = implausibleEnvelope(replica, envelope) ?? implausibleBody(replica, now, body);
-  return found === undefined ? undefined : `${found.what} is ${found.value}`;
+  const violation = checkEnvelope(replica, envelope) ?? checkBody(replica, now, body);
+  return violation === undefined ? undefined : `${violation.field} is ${violation.value}`;
 }
 
-type Claimed = { readonly what: string; readonly value: number };
+type BoundsViolation = { readonly field: string; readonly value: number };
 
-const termMax = ({ term }: Replica): number => Math.min(countMax, term + leapMax);
+const termMax = ({ term }: Replica): number => Math.min(countMax, term + counterJumpMax);
 
 /** Returns false for NaN. */
 const isWithin = (value: number, limit: number): boolean => value >= 0 && value <= limit;
 
 /* Hot path: runs for every number in every message, so it allocates only on failure. */
 
-const beyond = (limit: number, what: string, value: number): Claimed | undefined =>
-  isWithin(value, limit) ? undefined : { what, value };
+const checkLimit = (limit: number, field: string, value: number): BoundsViolation | undefined =>
+  isWithin(value, limit) ? undefined : { field, value };
 
-const tooLarge = (what: string, value: number): Claimed | undefined =>
-  beyond(countMax, what, value);
+const checkCount = (field: string, value: number): BoundsViolation | undefined =>
+  checkLimit(countMax, field, value);
 
-function implausibleEnvelope(replica: Replica, envelope: Envelope): Claimed | undefined {
+function checkEnvelope(replica: Replica, envelope: Envelope): BoundsViolation | undefined {
   const { config, facts, term, digest } = envelope;
-  let found = beyond(termMax(replica), 'term', term);
+  let violation = checkLimit(termMax(replica), 'term', term);
   if (config !== undefined) {
     const { id } = config;
-    found ??= beyond(termMax(replica), 'config.term', id.term);
-    found ??= beyond((replica.config?.id.version ?? 0) + leapMax, 'config.version', id.version);
+    violation ??= checkLimit(termMax(replica), 'config.term', id.term);
+    violation ??= checkLimit(
+      (replica.config?.id.version ?? 0) + counterJumpMax,
+      'config.version',
+      id.version,
+    );
   }
   for (const { fact, ageMs } of facts) {
-    found ??= tooLarge('ageMs', ageMs) ?? implausibleFact(replica, fact);
+    violation ??= checkCount('ageMs', ageMs) ?? checkFact(replica, fact);
   }
   for (const { incarnation, sequence } of digest ?? []) {
-    found ??= tooLarge('digest.incarnation', incarnation) ?? tooLarge('digest.sequence', sequence);
+    violation ??=
+      checkCount('digest.incarnation', incarnation) ?? checkCount('digest.sequence', sequence);
   }
-  return found;
+  return violation;
 }
 
-function implausibleFact(replica: Replica, fact: Fact): Claimed | undefined {
-  const known = replica.facts.get(fact.owner)?.fact.incarnation ?? 0;
+function checkFact(replica: Replica, fact: Fact): BoundsViolation | undefined {
+  const knownIncarnation = replica.facts.get(fact.owner)?.fact.incarnation ?? 0;
   const termLimit = termMax(replica);
   // The remaining lease is a floating-point difference and can be slightly above the maximum.
   const leaseLimitMs = leaseMaxMs + 1;
   return (
-    beyond(termLimit, 'fact.term', fact.term) ??
-    beyond(termLimit, 'seen.term', fact.seen.term) ??
-    beyond(termLimit, 'configId.term', fact.configId.term) ??
-    implausiblePosition(replica, 'last', fact.last) ??
-    implausiblePosition(replica, 'durable', fact.durable) ??
-    implausiblePosition(replica, 'commit', fact.commit) ??
-    beyond(known + leapMax, 'incarnation', fact.incarnation) ??
-    beyond(leaseLimitMs, 'seenLeaseMs', fact.seenLeaseMs) ??
-    beyond(leaseLimitMs, 'olderLeaseMs', fact.olderLeaseMs) ??
-    implausibleCounts(fact)
+    checkLimit(termLimit, 'fact.term', fact.term) ??
+    checkLimit(termLimit, 'seen.term', fact.seen.term) ??
+    checkLimit(termLimit, 'configId.term', fact.configId.term) ??
+    checkPosition(replica, 'last', fact.last) ??
+    checkPosition(replica, 'durable', fact.durable) ??
+    checkPosition(replica, 'commit', fact.commit) ??
+    checkLimit(knownIncarnation + counterJumpMax, 'incarnation', fact.incarnation) ??
+    checkLimit(leaseLimitMs, 'seenLeaseMs', fact.seenLeaseMs) ??
+    checkLimit(leaseLimitMs, 'olderLeaseMs', fact.olderLeaseMs) ??
+    checkFactCounts(fact)
   );
 }
 
-const implausibleCounts = (fact: Fact): Claimed | undefined =>
-  tooLarge('sequence', fact.sequence) ??
-  tooLarge('round', fact.seen.round) ??
-  tooLarge('seenAgeMs', fact.seenAgeMs) ??
-  tooLarge('applied', fact.applied) ??
-  tooLarge('firstIndex', fact.firstIndex) ??
-  tooLarge('logGeneration', fact.logGeneration) ??
-  tooLarge('commandLevel', fact.commandLevel) ??
-  tooLarge('memoryBudgetBytes', fact.memoryBudgetBytes) ??
-  tooLarge('configId.version', fact.configId.version) ??
-  tooLarge('depth', fact.depth) ??
-  tooLarge('pullerCount', fact.pullerCount) ??
-  tooLarge('heartbeatIntervalMs', fact.timing.heartbeatIntervalMs) ??
-  tooLarge('electionTimeoutMs', fact.timing.electionTimeoutMs) ??
-  tooLarge('leaseMs', fact.timing.leaseMs);
+const checkFactCounts = (fact: Fact): BoundsViolation | undefined =>
+  checkCount('sequence', fact.sequence) ??
+  checkCount('round', fact.seen.round) ??
+  checkCount('seenAgeMs', fact.seenAgeMs) ??
+  checkCount('applied', fact.applied) ??
+  checkCount('firstIndex', fact.firstIndex) ??
+  checkCount('logGeneration', fact.logGeneration) ??
+  checkCount('commandLevel', fact.commandLevel) ??
+  checkCount('memoryBudgetBytes', fact.memoryBudgetBytes) ??
+  checkCount('configId.version', fact.configId.version) ??
+  checkCount('depth', fact.depth) ??
+  checkCount('pullerCount', fact.pullerCount) ??
+  checkCount('heartbeatIntervalMs', fact.timing.heartbeatIntervalMs) ??
+  checkCount('electionTimeoutMs', fact.timing.electionTimeoutMs) ??
+  checkCount('leaseMs', fact.timing.leaseMs);
 
-function implausiblePosition(
+function checkPosition(
   replica: Replica,
-  what: string,
+  field: string,
   { term, index }: Position,
-): Claimed | undefined {
-  if (!isWithin(term, termMax(replica))) return { what: `${what}.term`, value: term };
-  return isWithin(index, countMax) ? undefined : { what: `${what}.index`, value: index };
+): BoundsViolation | undefined {
+  if (!isWithin(term, termMax(replica))) return { field: `${field}.term`, value: term };
+  return isWithin(index, countMax) ? undefined : { field: `${field}.index`, value: index };
 }
 
-function implausibleBody(
+function checkBody(
   replica: Replica,
   now: MonotonicMs,
   body: MessageBody,
-): Claimed | undefined {
+): BoundsViolation | undefined {
   switch (body.type) {
     case 'heartbeat':
-      return tooLarge('probeMs', body.probeMs);
+      return checkCount('probeMs', body.probeMs);
     case 'heartbeatReply':
       return (
         // `probeMs` echoes our own send time. A future value would make stale data look fresh.
-        beyond(now, 'probeMs', body.probeMs) ??
-        tooLarge('staleMs', body.staleMs ?? 0) ??
-        implausiblePosition(replica, 'upTo', body.upTo)
+        checkLimit(now, 'probeMs', body.probeMs) ??
+        checkCount('staleMs', body.staleMs ?? 0) ??
+        checkPosition(replica, 'upTo', body.upTo)
       );
     case 'pullEntries':
       return (
-        tooLarge('pullId', body.pullId) ??
-        tooLarge('logGeneration', body.logGeneration) ??
-        tooLarge('consumedBytes', body.consumedBytes) ??
-        tooLarge('windowBytes', body.windowBytes) ??
-        implausiblePosition(replica, 'prev', body.prev)
+        checkCount('pullId', body.pullId) ??
+        checkCount('logGeneration', body.logGeneration) ??
+        checkCount('consumedBytes', body.consumedBytes) ??
+        checkCount('windowBytes', body.windowBytes) ??
+        checkPosition(replica, 'prev', body.prev)
       );
     case 'pullBatch':
       return (
-        tooLarge('pullId', body.pullId) ??
-        implausiblePosition(replica, 'prev', body.prev) ??
-        implausiblePosition(replica, 'sourceLast', body.sourceLast) ??
-        implausibleEntries(replica, body.entries)
+        checkCount('pullId', body.pullId) ??
+        checkPosition(replica, 'prev', body.prev) ??
+        checkPosition(replica, 'sourceLast', body.sourceLast) ??
+        checkEntries(replica, body.entries)
       );
     case 'pullRefused':
       return (
-        tooLarge('pullId', body.pullId) ??
-        tooLarge('logGeneration', body.logGeneration) ??
-        implausiblePosition(replica, 'prev', body.prev) ??
-        implausiblePosition(replica, 'sourceLast', body.sourceLast) ??
-        implausiblePosition(replica, 'hint', body.hint)
+        checkCount('pullId', body.pullId) ??
+        checkCount('logGeneration', body.logGeneration) ??
+        checkPosition(replica, 'prev', body.prev) ??
+        checkPosition(replica, 'sourceLast', body.sourceLast) ??
+        checkPosition(replica, 'hint', body.hint)
       );
     case 'requestVote':
     case 'requestVoteReply':
@@ -160,12 +165,12 @@ function implausibleBody(
   }
 }
 
-function implausibleEntries(replica: Replica, entries: readonly Entry[]): Claimed | undefined {
+function checkEntries(replica: Replica, entries: readonly Entry[]): BoundsViolation | undefined {
   const limit = termMax(replica);
   for (const { term, index, wallMs } of entries) {
-    if (!isWithin(term, limit)) return { what: 'entry.term', value: term };
-    if (!isWithin(index, countMax)) return { what: 'entry.index', value: index };
-    if (!isWithin(wallMs, countMax)) return { what: 'entry.wallMs', value: wallMs };
+    if (!isWithin(term, limit)) return { field: 'entry.term', value: term };
+    if (!isWithin(index, countMax)) return { field: 'entry.index', value: index };
+    if (!isWithin(wallMs, countMax)) return { field: 'entry.wallMs', value: wallMs };
   }
   return undefined;
 }

@@ -1,16 +1,16 @@
-import { considerCandidacy, considerInheritance, considerVoter } from '../election/election.ts';
+import { campaignIfTransferee, considerCandidacy, recordVote } from '../election/election.ts';
 import { observeTerm } from '../election/roles.ts';
-import { considerResignation, observeRound } from '../election/rounds.ts';
+import { detectLeaderStepDown, observeRound } from '../election/rounds.ts';
 import { adoptConfig } from '../membership/configuration.ts';
-import { compareWithEarlier } from '../recovery/log-loss.ts';
-import { isBeyondUs, noteOutdated } from '../recovery/rollback-detection.ts';
+import { detectLogLoss } from '../recovery/log-loss.ts';
+import { markRolledBack, provesRollback } from '../recovery/rollback-detection.ts';
 import { adoptCommit } from '../replication/commit.ts';
 import { isSameCluster } from '../state/cluster-identity.ts';
 import { compareConfigIds } from '../state/position.ts';
-import { clusterOf, type Replica } from '../state/replica.ts';
+import { getCluster, type Replica } from '../state/replica.ts';
 import type { Peer } from '../state/replica-state.ts';
-import { type Turn, tell } from '../state/step-context.ts';
-import { tellRarely } from '../state/throttle-event.ts';
+import { emit, type StepContext } from '../state/step-context.ts';
+import { emitThrottled } from '../state/throttle-event.ts';
 import type {
   Config,
   Envelope,
@@ -21,21 +21,21 @@ import type {
   MessageBody,
   NodeId,
 } from '../state/types.ts';
-import { implausible } from './bounds-check.ts';
+import { checkMessageBounds } from './bounds-check.ts';
 import {
   allFacts,
-  considerDigest,
-  digestOf,
+  applyDigest,
+  buildDigest,
+  isFromMemberOrJoiner,
   isKnownOwner,
   isNewer,
-  isToBeHeard,
   mergeFact,
-  newsFor,
+  takeUnsentFacts,
 } from './gossip.ts';
-import { isOfForgottenBoot, noteBoot } from './peer-incarnations.ts';
+import { isFromSupersededBoot, recordIncarnation } from './peer-incarnations.ts';
 
 /** How far the sender of a message is trusted. */
-export type SenderStanding =
+export type SenderTrust =
   /** The message is dropped. */
   | 'stranger'
   /** The sender or this server is not a member. Heartbeats are answered and pulls are refused. */
@@ -43,45 +43,49 @@ export type SenderStanding =
   | 'member';
 
 /** Validates a message and processes its envelope (configuration, term, facts) before its body. */
-export function onEnvelope(replica: Replica, turn: Turn, message: Message): SenderStanding {
+export function onEnvelope(replica: Replica, step: StepContext, message: Message): SenderTrust {
   const { envelope } = message;
   if (envelope.to !== replica.identity.id) return 'stranger';
-  if (!isSameCluster(clusterOf(replica), envelope)) {
-    tellForeign(replica, turn, envelope);
+  if (!isSameCluster(getCluster(replica), envelope)) {
+    reportForeignCluster(replica, step, envelope);
     return 'stranger';
   }
-  const what = implausible(replica, turn.now, message);
-  if (what !== undefined) {
-    tellRarely(replica, turn, { type: 'implausible', server: envelope.from, what });
+  const violation = checkMessageBounds(replica, step.now, message);
+  if (violation !== undefined) {
+    emitThrottled(replica, step, { type: 'implausible', server: envelope.from, what: violation });
     return 'stranger';
   }
   if (envelope.config !== undefined) {
     const sender = { id: envelope.from, directoryId: envelope.fromDirectoryId };
-    adoptConfig(replica, turn, envelope.config, sender);
+    adoptConfig(replica, step, envelope.config, sender);
   }
 
   const isKnown = isKnownOwner(replica, envelope.from, envelope.fromDirectoryId);
   const peer = replica.peers.get(envelope.from);
   if (peer !== undefined) peer.isOutsider = !isKnown;
   if (!isKnown) {
-    hearNewcomer(replica, turn, envelope);
+    receiveJoinerFact(replica, step, envelope);
     return 'outsider';
   }
   // Check for a rolled-back directory first: the sender may request a vote that we already cast.
-  if (!isOurNewest(replica, turn, envelope)) return 'stranger';
-  const standing = replica.role === 'fresh' ? 'outsider' : 'member';
-  if (standing === 'member') observeTerm(replica, turn, envelope.term);
-  for (const entry of envelope.facts) hear(replica, turn, entry, envelope.from);
+  if (!verifyOwnFact(replica, step, envelope)) return 'stranger';
+  const trust = replica.role === 'fresh' ? 'outsider' : 'member';
+  if (trust === 'member') observeTerm(replica, step, envelope.term);
+  for (const entry of envelope.facts) receiveFact(replica, step, entry, envelope.from);
   if (envelope.digest !== undefined && peer !== undefined) {
-    considerDigest(replica, peer, envelope.digest);
+    applyDigest(replica, peer, envelope.digest);
   }
-  if (peer !== undefined) noteShown(replica, peer, envelope.facts);
-  return standing;
+  if (peer !== undefined) updateRollbackCheck(replica, peer, envelope.facts);
+  return trust;
 }
 
 /** Reports a dropped message from another cluster. Processing it could merge the two clusters. */
-function tellForeign(replica: Replica, turn: Turn, { from, clusterId }: Envelope): void {
-  tellRarely(replica, turn, {
+function reportForeignCluster(
+  replica: Replica,
+  step: StepContext,
+  { from, clusterId }: Envelope,
+): void {
+  emitThrottled(replica, step, {
     type: 'foreignCluster',
     server: from,
     clusterId,
@@ -91,101 +95,117 @@ function tellForeign(replica: Replica, turn: Turn, { from, clusterId }: Envelope
 }
 
 /** Accepts a joining server's own fact, and ignores the rest of its envelope. */
-function hearNewcomer(replica: Replica, turn: Turn, { from, facts }: Envelope): void {
-  const [own] = facts;
-  if (own === undefined || own.fact.owner !== from || replica.config === undefined) return;
-  if (isToBeHeard(replica.config, from, own.fact)) mergeFact(replica, own, turn.now, true);
+function receiveJoinerFact(replica: Replica, step: StepContext, { from, facts }: Envelope): void {
+  const [senderEntry] = facts;
+  if (senderEntry === undefined || senderEntry.fact.owner !== from || replica.config === undefined)
+    return;
+  if (isFromMemberOrJoiner(replica.config, from, senderEntry.fact))
+    mergeFact(replica, senderEntry, step.now, true);
 }
 
 /** Merges a fact into the gossip map and, if it is new, acts on it. */
-function hear(replica: Replica, turn: Turn, entry: GossipEntry, from: NodeId): void {
+function receiveFact(replica: Replica, step: StepContext, entry: GossipEntry, from: NodeId): void {
   const { fact } = entry;
   if (fact.owner === replica.identity.id) return;
   const { config } = replica;
-  const isHeard =
+  const isAccepted =
     isKnownOwner(replica, fact.owner, fact.directoryId) ||
-    (config !== undefined && isToBeHeard(config, fact.owner, fact));
+    (config !== undefined && isFromMemberOrJoiner(config, fact.owner, fact));
   // Ignore facts from a rolled-back data directory. Our messages let its server detect the
   // rollback.
-  if (!isHeard || isOfForgottenBoot(replica, fact)) return;
-  if (!mergeFact(replica, entry, turn.now, fact.owner === from)) return;
+  if (!isAccepted || isFromSupersededBoot(replica, fact)) return;
+  if (!mergeFact(replica, entry, step.now, fact.owner === from)) return;
   // A joining server's fact is only relayed to the leader. It affects no election or commit.
   if (replica.role === 'fresh' || fact.role === 'fresh') return;
-  noteBoot(replica, turn, fact);
+  recordIncarnation(replica, step, fact);
   const known = replica.facts.get(fact.owner);
-  if (known !== undefined) learnFrom(replica, turn, known);
+  if (known !== undefined) processFact(replica, step, known);
 }
 
-function learnFrom(replica: Replica, turn: Turn, known: KnownFact): void {
+function processFact(replica: Replica, step: StepContext, known: KnownFact): void {
   const { fact } = known;
-  compareTiming(replica, turn, fact);
-  observeTerm(replica, turn, fact.term);
-  observeRound(replica, turn, known);
-  considerResignation(replica, turn, fact);
-  if (replica.role !== 'leader') adoptCommit(replica, turn, fact.commit);
-  considerCandidacy(replica, turn, known);
-  considerVoter(replica, turn, known);
-  considerInheritance(replica, turn, known);
+  compareTiming(replica, step, fact);
+  observeTerm(replica, step, fact.term);
+  observeRound(replica, step, known);
+  detectLeaderStepDown(replica, step, fact);
+  if (replica.role !== 'leader') adoptCommit(replica, step, fact.commit);
+  considerCandidacy(replica, step, known);
+  recordVote(replica, step, known);
+  campaignIfTransferee(replica, step, known);
 }
 
 /** Warns once if a peer's timing settings differ from ours. That is safe, but usually a mistake. */
-function compareTiming({ peers, timings }: Replica, turn: Turn, { owner, timing }: Fact): void {
+function compareTiming(
+  { peers, timings }: Replica,
+  step: StepContext,
+  { owner, timing }: Fact,
+): void {
   const peer = peers.get(owner);
   if (peer === undefined) return;
-  const isOther =
+  const differs =
     timing.heartbeatIntervalMs !== timings.heartbeatIntervalMs ||
     timing.electionTimeoutMs !== timings.electionTimeoutMs ||
     timing.leaseMs !== timings.leaseMs;
-  if (isOther && !peer.hasOtherTiming) {
-    tell(turn, { type: 'timingDiffers', peer: owner, theirs: timing, ours: timings });
+  if (differs && !peer.hasOtherTiming) {
+    emit(step, { type: 'timingDiffers', peer: owner, theirs: timing, ours: timings });
   }
-  peer.hasOtherTiming = isOther;
+  peer.hasOtherTiming = differs;
 }
 
 /**
  * Re-evaluates the peer's fact on a RequestVote or its reply. The same fact may have arrived
  * earlier through a relay, and our state may have changed since.
  */
-export function hearAgain(replica: Replica, turn: Turn, peer: Peer): void {
+export function reconsiderVotes(replica: Replica, step: StepContext, peer: Peer): void {
   const known = replica.facts.get(peer.id);
   if (known === undefined) return;
-  considerCandidacy(replica, turn, known);
-  considerVoter(replica, turn, known);
+  considerCandidacy(replica, step, known);
+  recordVote(replica, step, known);
 }
 
 /**
  * Compares the sender's copy of our own fact with our disk, to detect a rollback or log loss.
  * Returns false if our data directory was rolled back.
  */
-function isOurNewest(replica: Replica, turn: Turn, { facts }: Envelope): boolean {
+function verifyOwnFact(replica: Replica, step: StepContext, { facts }: Envelope): boolean {
   const { identity } = replica;
   const fact = facts.find(({ fact: { owner } }) => owner === identity.id)?.fact;
   if (fact === undefined || fact.directoryId !== identity.directoryId) return true;
-  if (isBeyondUs(replica, fact)) {
-    noteOutdated(replica, turn);
+  if (provesRollback(replica, fact)) {
+    markRolledBack(replica, step);
     return false;
   }
-  compareWithEarlier(replica, turn, fact);
+  detectLogLoss(replica, step, fact);
   return true;
 }
 
 /**
  * Records whether the peer's own fact is at least as new as our copy, which rules out a rollback.
  */
-function noteShown(replica: Replica, peer: Peer, [own]: readonly GossipEntry[]): void {
+function updateRollbackCheck(
+  replica: Replica,
+  peer: Peer,
+  [senderEntry]: readonly GossipEntry[],
+): void {
   const known = replica.facts.get(peer.id)?.fact;
-  if (own?.fact.owner !== peer.id || known === undefined) return;
+  if (senderEntry?.fact.owner !== peer.id || known === undefined) return;
   // A rolled-back directory can have the same boot count and a higher random suffix.
-  peer.hasShownItself = !isNewer(known, own.fact) && !isOfForgottenBoot(replica, own.fact);
+  peer.isRollbackChecked =
+    !isNewer(known, senderEntry.fact) && !isFromSupersededBoot(replica, senderEntry.fact);
 }
 
 /**
  * Builds an envelope with the facts that the receiver has not been sent yet. A non-member gets all
  * facts and the configuration, so that it can decide whether to wait to be added or to shut down.
  */
-export function envelopeFor(replica: Replica, turn: Turn, to: NodeId, body: MessageBody): Envelope {
+export function buildEnvelope(
+  replica: Replica,
+  step: StepContext,
+  to: NodeId,
+  body: MessageBody,
+): Envelope {
   const { identity } = replica;
-  const { clusterId, clusterName } = clusterOf(replica);
+  const { clusterId, clusterName } = getCluster(replica);
   const peer = replica.peers.get(to);
   const isOutsider = peer === undefined || peer.isOutsider;
   // Hot path: list the fields instead of spreading, so that V8 keeps one hidden class.
@@ -196,15 +216,15 @@ export function envelopeFor(replica: Replica, turn: Turn, to: NodeId, body: Mess
     fromDirectoryId: identity.directoryId,
     to,
     term: replica.term,
-    facts: isOutsider ? allFacts(replica, turn.now) : newsFor(replica, peer, turn.now),
-    digest: body.type === 'heartbeat' ? digestOf(replica) : undefined,
-    config: configFor(replica, to),
+    facts: isOutsider ? allFacts(replica, step.now) : takeUnsentFacts(replica, peer, step.now),
+    digest: body.type === 'heartbeat' ? buildDigest(replica) : undefined,
+    config: getConfigToSend(replica, to),
   };
 }
 
 /** Builds an envelope without gossip, which only identifies the sender of a host-level request. */
-export const bareEnvelope = (replica: Replica, to: NodeId): Envelope => ({
-  ...clusterOf(replica),
+export const buildBareEnvelope = (replica: Replica, to: NodeId): Envelope => ({
+  ...getCluster(replica),
   from: replica.identity.id,
   fromDirectoryId: replica.identity.directoryId,
   to,
@@ -214,7 +234,7 @@ export const bareEnvelope = (replica: Replica, to: NodeId): Envelope => ({
   config: undefined,
 });
 
-function configFor({ config, facts, peers }: Replica, to: NodeId): Config | undefined {
+function getConfigToSend({ config, facts, peers }: Replica, to: NodeId): Config | undefined {
   // Always send it to a non-member: our fact under that ID describes a different data directory.
   if (config === undefined || peers.get(to)?.isOutsider === true) return config;
   const known = facts.get(to)?.fact.configId;

@@ -6,46 +6,46 @@ import type { Fact } from '../state/types.ts';
  * `olderLeaseMs`, which change without any event. Written out by field because it runs before every
  * send.
  */
-export const saysTheSame = (one: Fact, two: Fact): boolean =>
+export const hasSameContent = (a: Fact, b: Fact): boolean =>
   // Compare the most frequently changing fields first.
-  compareRounds(one.seen, two.seen) === 0 &&
-  one.applied === two.applied &&
-  isSamePosition(one.durable, two.durable) &&
-  isSamePosition(one.last, two.last) &&
-  isSamePosition(one.commit, two.commit) &&
-  isSameStanding(one, two) &&
-  isSameLog(one, two) &&
-  isSameMembership(one, two);
+  compareRounds(a.seen, b.seen) === 0 &&
+  a.applied === b.applied &&
+  isSamePosition(a.durable, b.durable) &&
+  isSamePosition(a.last, b.last) &&
+  isSamePosition(a.commit, b.commit) &&
+  isSameElectionState(a, b) &&
+  isSameLogState(a, b) &&
+  isSameMembership(a, b);
 
-const isSameStanding = (one: Fact, two: Fact): boolean =>
-  one.term === two.term &&
-  one.role === two.role &&
-  one.leader === two.leader &&
-  one.vote === two.vote &&
-  one.support === two.support &&
-  one.seenLeaseMs === two.seenLeaseMs &&
-  one.transferee === two.transferee &&
-  one.isTransferee === two.isTransferee;
+const isSameElectionState = (a: Fact, b: Fact): boolean =>
+  a.term === b.term &&
+  a.role === b.role &&
+  a.leader === b.leader &&
+  a.vote === b.vote &&
+  a.support === b.support &&
+  a.seenLeaseMs === b.seenLeaseMs &&
+  a.transferee === b.transferee &&
+  a.isTransferee === b.isTransferee;
 
-const isSameLog = (one: Fact, two: Fact): boolean =>
-  one.source === two.source &&
-  one.depth === two.depth &&
-  one.pullerCount === two.pullerCount &&
-  one.firstIndex === two.firstIndex &&
-  one.logGeneration === two.logGeneration &&
-  one.commandLevel === two.commandLevel &&
-  one.memoryBudgetBytes === two.memoryBudgetBytes &&
-  one.isDiskStalled === two.isDiskStalled &&
-  one.isRecovering === two.isRecovering;
+const isSameLogState = (a: Fact, b: Fact): boolean =>
+  a.source === b.source &&
+  a.depth === b.depth &&
+  a.pullerCount === b.pullerCount &&
+  a.firstIndex === b.firstIndex &&
+  a.logGeneration === b.logGeneration &&
+  a.commandLevel === b.commandLevel &&
+  a.memoryBudgetBytes === b.memoryBudgetBytes &&
+  a.isDiskStalled === b.isDiskStalled &&
+  a.isRecovering === b.isRecovering;
 
-const isSameMembership = (one: Fact, two: Fact): boolean =>
-  one.owner === two.owner &&
-  one.directoryId === two.directoryId &&
-  one.incarnation === two.incarnation &&
-  compareConfigIds(one.configId, two.configId) === 0 &&
-  one.sponsor === two.sponsor &&
-  one.note === two.note &&
-  one.membersHash === two.membersHash &&
-  one.timing.heartbeatIntervalMs === two.timing.heartbeatIntervalMs &&
-  one.timing.electionTimeoutMs === two.timing.electionTimeoutMs &&
-  one.timing.leaseMs === two.timing.leaseMs;
+const isSameMembership = (a: Fact, b: Fact): boolean =>
+  a.owner === b.owner &&
+  a.directoryId === b.directoryId &&
+  a.incarnation === b.incarnation &&
+  compareConfigIds(a.configId, b.configId) === 0 &&
+  a.sponsor === b.sponsor &&
+  a.note === b.note &&
+  a.membersHash === b.membersHash &&
+  a.timing.heartbeatIntervalMs === b.timing.heartbeatIntervalMs &&
+  a.timing.electionTimeoutMs === b.timing.electionTimeoutMs &&
+  a.timing.leaseMs === b.timing.leaseMs;

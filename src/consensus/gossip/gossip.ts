@@ -1,7 +1,7 @@
 import { olderLeaseMs } from '../reads/leader-lease.ts';
 import { lastPosition, positionAt } from '../state/log.ts';
 import { noPosition } from '../state/position.ts';
-import { isMember, memberOf } from '../state/quorum.ts';
+import { findMember, isMember } from '../state/quorum.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Peer } from '../state/replica-state.ts';
 import type {
@@ -14,16 +14,16 @@ import type {
   MonotonicMs,
   NodeId,
 } from '../state/types.ts';
-import { saysTheSame } from './fact-equality.ts';
-import { rememberedFact } from './peer-incarnations.ts';
+import { hasSameContent } from './fact-equality.ts';
+import { buildIncarnationFact } from './peer-incarnations.ts';
 
-type FactStamp = Pick<Fact, 'incarnation' | 'sequence'>;
+type FactVersion = Pick<Fact, 'incarnation' | 'sequence'>;
 
 /**
  * Whether `fact` is newer than `known`. One owner's facts are ordered by incarnation, then
  * sequence.
  */
-export function isNewer(fact: FactStamp, known: FactStamp | undefined): boolean {
+export function isNewer(fact: FactVersion, known: FactVersion | undefined): boolean {
   if (known === undefined) return true;
   if (fact.incarnation !== known.incarnation) return fact.incarnation > known.incarnation;
   return fact.sequence > known.sequence;
@@ -39,15 +39,15 @@ export function mergeFact(
   replica: Replica,
   { fact, ageMs }: GossipEntry,
   now: MonotonicMs,
-  isFirstHand = false,
+  isFromOwner = false,
 ): boolean {
   const known = replica.facts.get(fact.owner)?.fact;
   // A server that is not yet a member can return with a new data directory. Incarnations of
   // different directories are not comparable, so accept the change only from the server itself.
-  const isOtherDisk = known !== undefined && known.directoryId !== fact.directoryId;
-  const isNews = isOtherDisk ? isFirstHand : isNewer(fact, known);
-  if (isNews) replica.facts.set(fact.owner, { fact, writtenAt: (now - ageMs) as MonotonicMs });
-  return isNews;
+  const isOtherDirectory = known !== undefined && known.directoryId !== fact.directoryId;
+  const isNew = isOtherDirectory ? isFromOwner : isNewer(fact, known);
+  if (isNew) replica.facts.set(fact.owner, { fact, writtenAt: (now - ageMs) as MonotonicMs });
+  return isNew;
 }
 
 /**
@@ -66,8 +66,8 @@ export function isKnownOwner(
 /**
  * Whether the fact is from a member, or from a fresh server that has been added and is yet to join.
  */
-export function isToBeHeard(config: Config, owner: NodeId, fact: Fact): boolean {
-  const member = memberOf(config, owner);
+export function isFromMemberOrJoiner(config: Config, owner: NodeId, fact: Fact): boolean {
+  const member = findMember(config, owner);
   if (member?.directoryId === undefined) return member !== undefined && fact.role === 'fresh';
   return member.directoryId === fact.directoryId;
 }
@@ -76,7 +76,7 @@ export function isToBeHeard(config: Config, owner: NodeId, fact: Fact): boolean 
  * Drops stale facts of joining servers. Such a server may have returned with a new data directory,
  * and its old fact would block relayed facts from the new one.
  */
-export function forgetSilentNewcomers({ config, facts, timings }: Replica, now: MonotonicMs): void {
+export function expireJoinerFacts({ config, facts, timings }: Replica, now: MonotonicMs): void {
   if (config === undefined) return;
   for (const { fact, writtenAt } of facts.values()) {
     const isSilent = fact.role === 'fresh' && now - writtenAt >= timings.electionTimeoutMs;
@@ -88,18 +88,18 @@ export function forgetSilentNewcomers({ config, facts, timings }: Replica, now: 
  * Publishes a new version of our own fact if its content has changed. Comparing here means that
  * code which changes the state need not set a dirty flag.
  */
-export function publish(replica: Replica, now: MonotonicMs): void {
+export function publishOwnFact(replica: Replica, now: MonotonicMs): void {
   const { facts, identity } = replica;
-  const fact = ownFact(replica, now, replica.ownFact.sequence + 1);
+  const fact = buildOwnFact(replica, now, replica.ownFact.sequence + 1);
   const last = facts.get(identity.id)?.fact;
-  if (last !== undefined && !replica.ownFact.mustRenew && saysTheSame(fact, last)) return;
-  replica.ownFact.mustRenew = false;
+  if (last !== undefined && !replica.ownFact.mustRepublish && hasSameContent(fact, last)) return;
+  replica.ownFact.mustRepublish = false;
   replica.ownFact.sequence = fact.sequence;
   facts.set(identity.id, { fact, writtenAt: now });
 }
 
 /** Builds this server's fact from its current state. */
-export function ownFact(
+export function buildOwnFact(
   replica: Replica,
   now: MonotonicMs,
   sequence = replica.ownFact.sequence,
@@ -116,7 +116,7 @@ export function ownFact(
     role: replica.role,
     leader: replica.leader,
     vote: replica.vote,
-    support: replica.election.support,
+    support: replica.election.preVote,
     seen: replica.evidence.seen,
     seenAgeMs: Math.max(0, now - replica.evidence.seenAt),
     seenLeaseMs: replica.leases.seenMs,
@@ -128,7 +128,7 @@ export function ownFact(
     logGeneration: log.generation,
     commandLevel: identity.commandLevel,
     memoryBudgetBytes: identity.memoryBudgetBytes ?? 0,
-    configId: replica.config?.id ?? replica.newcomer.awaitedIn,
+    configId: replica.config?.id ?? replica.newcomer.pendingConfigId,
     source: pull?.source,
     depth: pull?.path.length ?? 0,
     pullerCount: replica.pullers.size,
@@ -136,7 +136,7 @@ export function ownFact(
     isRecovering: replica.recovery.isRecovering,
     timing: replica.timings,
     olderLeaseMs: olderLeaseMs(replica, now),
-    transferee: transfereeOf(replica),
+    transferee: getAnnouncedTransferee(replica),
     isTransferee: replica.role === 'candidate' && replica.leases.isOlderReleased,
     note: replica.ownFact.note,
     sponsor: isFresh ? replica.newcomer.sponsor : undefined,
@@ -144,12 +144,12 @@ export function ownFact(
   };
 }
 
-function transfereeOf({ leadership }: Replica): NodeId | undefined {
+function getAnnouncedTransferee({ leadership }: Replica): NodeId | undefined {
   const transfer = leadership?.transfer;
-  return transfer?.isNamed === true ? transfer.to : undefined;
+  return transfer?.isAnnounced === true ? transfer.to : undefined;
 }
 
-export const gossipEntryOf = ({ fact, writtenAt }: KnownFact, now: MonotonicMs): GossipEntry => ({
+export const toGossipEntry = ({ fact, writtenAt }: KnownFact, now: MonotonicMs): GossipEntry => ({
   fact,
   ageMs: Math.max(0, now - writtenAt),
 });
@@ -158,7 +158,7 @@ export const gossipEntryOf = ({ fact, writtenAt }: KnownFact, now: MonotonicMs):
 export function allFacts({ facts, identity }: Replica, now: MonotonicMs): GossipEntry[] {
   const own = facts.get(identity.id);
   const others = [...facts.values()].filter(known => known !== own);
-  return [...(own === undefined ? [] : [own]), ...others].map(known => gossipEntryOf(known, now));
+  return [...(own === undefined ? [] : [own]), ...others].map(known => toGossipEntry(known, now));
 }
 
 /**
@@ -168,29 +168,29 @@ export function allFacts({ facts, identity }: Replica, now: MonotonicMs): Gossip
  * shows that it is at least that recent. This lets a peer with a rolled-back data directory detect
  * the rollback before it votes a second time.
  */
-export function newsFor(replica: Replica, peer: Peer, now: MonotonicMs): GossipEntry[] {
-  const news: GossipEntry[] = [];
+export function takeUnsentFacts(replica: Replica, peer: Peer, now: MonotonicMs): GossipEntry[] {
+  const unsent: GossipEntry[] = [];
   const own = replica.facts.get(replica.identity.id);
   if (own !== undefined) {
-    peer.told.set(replica.identity.id, own.fact);
-    news.push(gossipEntryOf(own, now));
+    peer.sentFacts.set(replica.identity.id, own.fact);
+    unsent.push(toGossipEntry(own, now));
   }
-  if (!replica.facts.has(peer.id)) news.push(...rememberedFact(replica, peer.id));
+  if (!replica.facts.has(peer.id)) unsent.push(...buildIncarnationFact(replica, peer.id));
   for (const known of replica.facts.values()) {
     const { owner } = known.fact;
     if (owner === replica.identity.id) continue;
     if (owner === peer.id) {
-      if (!peer.hasShownItself) news.push(gossipEntryOf(known, now));
+      if (!peer.isRollbackChecked) unsent.push(toGossipEntry(known, now));
       continue;
     }
-    if (peer.told.get(owner) === known.fact) continue;
-    peer.told.set(owner, known.fact);
-    news.push(gossipEntryOf(known, now));
+    if (peer.sentFacts.get(owner) === known.fact) continue;
+    peer.sentFacts.set(owner, known.fact);
+    unsent.push(toGossipEntry(known, now));
   }
-  return news;
+  return unsent;
 }
 
-export function digestOf(replica: Replica): DigestEntry[] {
+export function buildDigest(replica: Replica): DigestEntry[] {
   return [...replica.facts.values()].map(({ fact: { owner, incarnation, sequence } }) => ({
     owner,
     incarnation,
@@ -201,10 +201,10 @@ export function digestOf(replica: Replica): DigestEntry[] {
 /**
  * Anti-entropy: marks facts missing from the peer's digest as unsent, so that they are sent again.
  */
-export function considerDigest(replica: Replica, peer: Peer, digest: readonly DigestEntry[]): void {
-  const has = new Map(digest.map(entry => [entry.owner, entry]));
+export function applyDigest(replica: Replica, peer: Peer, digest: readonly DigestEntry[]): void {
+  const peerVersions = new Map(digest.map(entry => [entry.owner, entry]));
   for (const { fact } of replica.facts.values()) {
-    if (isNewer(fact, has.get(fact.owner))) peer.told.delete(fact.owner);
-    else peer.told.set(fact.owner, fact);
+    if (isNewer(fact, peerVersions.get(fact.owner))) peer.sentFacts.delete(fact.owner);
+    else peer.sentFacts.set(fact.owner, fact);
   }
 }

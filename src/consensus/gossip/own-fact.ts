@@ -8,7 +8,7 @@ import type {
   Role,
   Term,
 } from '../state/types.ts';
-import { gossipEntryOf, ownFact } from './gossip.ts';
+import { buildOwnFact, toGossipEntry } from './gossip.ts';
 
 /** A replica's status for operators, including every known fact and its age. */
 export type ReplicaDescription = {
@@ -26,13 +26,13 @@ export function describe(replica: Replica, now: MonotonicMs): ReplicaDescription
   const others = [...replica.facts.values()].filter(
     ({ fact }) => fact.owner !== replica.identity.id,
   );
-  const facts = [{ fact: ownFact(replica, now), writtenAt: now }, ...others];
+  const facts = [{ fact: buildOwnFact(replica, now), writtenAt: now }, ...others];
   return {
     role: replica.role,
     term: replica.term,
     leader: replica.leader,
     config: replica.config,
     commit: replica.commit,
-    facts: facts.map(known => gossipEntryOf(known, now)),
+    facts: facts.map(known => toGossipEntry(known, now)),
   };
 }

@@ -1,8 +1,8 @@
-import { isTwin } from '../state/incarnation.ts';
+import { isDuplicateBoot } from '../state/incarnation.ts';
 import { noPosition } from '../state/position.ts';
-import { isMember, memberOf } from '../state/quorum.ts';
+import { findMember, isMember } from '../state/quorum.ts';
 import type { Replica } from '../state/replica.ts';
-import type { Turn } from '../state/step-context.ts';
+import type { StepContext } from '../state/step-context.ts';
 import type { Fact, GossipEntry, NodeId, Term } from '../state/types.ts';
 
 /* Persists the newest known incarnation of each member, to detect rolled-back data directories. */
@@ -11,14 +11,16 @@ import type { Fact, GossipEntry, NodeId, Term } from '../state/types.ts';
  * Whether the fact's directory is known to have had a later boot, or a different boot with the same
  * count.
  */
-export function isOfForgottenBoot({ knownBoots }: Replica, fact: Fact): boolean {
+export function isFromSupersededBoot({ knownBoots }: Replica, fact: Fact): boolean {
   const known = knownBoots.get(fact.owner);
   if (known?.directoryId !== fact.directoryId) return false;
-  return fact.incarnation < known.incarnation || isTwin(fact.incarnation, known.incarnation);
+  return (
+    fact.incarnation < known.incarnation || isDuplicateBoot(fact.incarnation, known.incarnation)
+  );
 }
 
 /** Persists a member's incarnation the first time it is seen. */
-export function noteBoot(replica: Replica, turn: Turn, fact: Fact): void {
+export function recordIncarnation(replica: Replica, step: StepContext, fact: Fact): void {
   const { knownBoots, config } = replica;
   const { owner: id, directoryId, incarnation } = fact;
   const known = knownBoots.get(id);
@@ -26,16 +28,16 @@ export function noteBoot(replica: Replica, turn: Turn, fact: Fact): void {
   if (isKnown || !isMember(config, { id, directoryId })) return;
   knownBoots.set(id, { id, directoryId, incarnation });
   for (const other of knownBoots.keys()) {
-    if (memberOf(config, other) === undefined) knownBoots.delete(other);
+    if (findMember(config, other) === undefined) knownBoots.delete(other);
   }
-  turn.effects.push({ type: 'remember', what: { knownBoots: [...knownBoots.values()] } });
+  step.effects.push({ type: 'remember', what: { knownBoots: [...knownBoots.values()] } });
 }
 
 /**
  * Builds a placeholder fact that holds only the member's persisted incarnation, for use after our
  * restart.
  */
-export function rememberedFact(
+export function buildIncarnationFact(
   { knownBoots, config, timings }: Replica,
   id: NodeId,
 ): GossipEntry[] {

@@ -1,28 +1,28 @@
 import type { Replica } from '../state/replica.ts';
-import { type Turn, tell } from '../state/step-context.ts';
+import { emit, type StepContext } from '../state/step-context.ts';
 import type { DirectoryId, Fact, NodeId } from '../state/types.ts';
 import { adoptConfig } from './configuration.ts';
-import { founderOf, foundingId } from './join.ts';
+import { bootstrapConfigId, chooseBootstrapServer } from './join.ts';
 
 /**
  * Bootstraps the cluster once every listed server reports that it is fresh, has the same server
  * list and accepts this server as the bootstrap server. A majority is not enough: servers added to
  * the configuration file of a running cluster could then bootstrap a second one.
  */
-export function tryToFound(replica: Replica, turn: Turn): void {
-  const isCluster =
+export function tryBootstrap(replica: Replica, step: StepContext): void {
+  const clusterExists =
     replica.config !== undefined ||
-    replica.newcomer.isForeignTold ||
-    replica.newcomer.isWaitingTold ||
+    replica.newcomer.isMismatchReported ||
+    replica.newcomer.isWaitingReported ||
     replica.departure.state === 'done';
-  if (replica.role !== 'fresh' || isCluster) return;
+  if (replica.role !== 'fresh' || clusterExists) return;
   const { identity } = replica;
   const listed = identity.listedServers.map(({ id }) => id);
-  const founder = founderOf(listed);
-  if (founder === undefined || !listed.includes(identity.id)) return;
-  answerFounder(replica, founder);
-  tellMissing(replica, turn);
-  if (founder !== identity.id) return;
+  const bootstrapServer = chooseBootstrapServer(listed);
+  if (bootstrapServer === undefined || !listed.includes(identity.id)) return;
+  acceptBootstrapServer(replica, bootstrapServer);
+  reportMissingServers(replica, step);
+  if (bootstrapServer !== identity.id) return;
 
   const members = identity.listedServers.map(({ id, address }) => ({
     id,
@@ -33,17 +33,21 @@ export function tryToFound(replica: Replica, turn: Turn): void {
     isLeaving: false,
   }));
   if (members.some(({ directoryId }) => directoryId === undefined)) return;
-  adoptConfig(replica, turn, { clusterId: identity.proposedClusterId, id: foundingId, members });
+  adoptConfig(replica, step, {
+    clusterId: identity.proposedClusterId,
+    id: bootstrapConfigId,
+    members,
+  });
   // A new cluster has no leader to wait for, so campaign immediately.
-  replica.election.deadline = turn.now;
+  replica.election.deadline = step.now;
 }
 
-function answerFounder(replica: Replica, founder: NodeId): void {
+function acceptBootstrapServer(replica: Replica, bootstrapServer: NodeId): void {
   const { identity } = replica;
-  const fact = replica.facts.get(founder)?.fact;
+  const fact = replica.facts.get(bootstrapServer)?.fact;
   const isFresh = fact !== undefined && fact.role === 'fresh';
   const sponsor =
-    founder === identity.id ? identity.directoryId : isFresh ? fact.directoryId : undefined;
+    bootstrapServer === identity.id ? identity.directoryId : isFresh ? fact.directoryId : undefined;
   if (sponsor === undefined || sponsor === replica.newcomer.sponsor) return;
   replica.newcomer.sponsor = sponsor;
 }
@@ -60,13 +64,13 @@ function directoryIfReady(replica: Replica, id: NodeId): DirectoryId | undefined
   return isReady ? fact.directoryId : undefined;
 }
 
-function tellMissing(replica: Replica, turn: Turn): void {
+function reportMissingServers(replica: Replica, step: StepContext): void {
   const { identity } = replica;
   const missing = identity.listedServers
     .map(({ id }) => id)
     .filter(id => id !== identity.id && !replica.facts.has(id));
   const text = missing.join(' ');
-  if (text === replica.newcomer.missingTold) return;
-  replica.newcomer.missingTold = text;
-  if (missing.length > 0) tell(turn, { type: 'waitingForServers', missing });
+  if (text === replica.newcomer.reportedMissing) return;
+  replica.newcomer.reportedMissing = text;
+  if (missing.length > 0) emit(step, { type: 'waitingForServers', missing });
 }

@@ -1,16 +1,16 @@
 import { compareConfigIds } from '../state/position.ts';
-import { memberOf } from '../state/quorum.ts';
+import { findMember } from '../state/quorum.ts';
 import type { Replica } from '../state/replica.ts';
-import { type Turn, tell } from '../state/step-context.ts';
+import { emit, type StepContext } from '../state/step-context.ts';
 import type { Config, ConfigId, NodeId, Term } from '../state/types.ts';
 
 /* Decides which cluster a fresh server may join. */
 
 /** The ID of a cluster's first configuration. */
-export const foundingId: ConfigId = { term: 0 as Term, version: 1 };
+export const bootstrapConfigId: ConfigId = { term: 0 as Term, version: 1 };
 
 /** Returns the server that bootstraps the cluster: the one with the lowest ID. */
-export const founderOf = (servers: readonly NodeId[]): NodeId | undefined =>
+export const chooseBootstrapServer = (servers: readonly NodeId[]): NodeId | undefined =>
   [...servers].sort((a, b) => (a < b ? -1 : 1))[0];
 
 /**
@@ -20,35 +20,44 @@ export const founderOf = (servers: readonly NodeId[]): NodeId | undefined =>
  * That server may have been wiped since, which would allow two first configurations. Any other
  * sender has already joined, so no second bootstrap is possible.
  */
-export function mayJoin(replica: Replica, turn: Turn, config: Config, from: NodeId): boolean {
+export function mayJoin(
+  replica: Replica,
+  step: StepContext,
+  config: Config,
+  from: NodeId,
+): boolean {
   const { id, directoryId } = replica.identity;
-  const own = memberOf(config, id);
+  const ownMember = findMember(config, id);
   // We already reported waiting under this configuration or a newer one, so it is obsolete.
-  if (compareConfigIds(config.id, replica.newcomer.awaitedIn) <= 0) return false;
-  if (own === undefined) {
-    waitToBeAdded(replica, turn, from);
+  if (compareConfigIds(config.id, replica.newcomer.pendingConfigId) <= 0) return false;
+  if (ownMember === undefined) {
+    waitToBeAdded(replica, step, from);
     return false;
   }
-  if (own.directoryId === undefined) {
-    replica.newcomer.isWaitingTold = true;
-    replica.newcomer.awaitedIn = config.id;
-    replica.newcomer.awaitedBy = config.clusterId;
+  if (ownMember.directoryId === undefined) {
+    replica.newcomer.isWaitingReported = true;
+    replica.newcomer.pendingConfigId = config.id;
+    replica.newcomer.pendingClusterId = config.clusterId;
     return false;
   }
-  if (own.directoryId !== directoryId) {
-    if (!replica.newcomer.isForeignTold) tell(turn, { type: 'foreignDirectory' });
-    replica.newcomer.isForeignTold = true;
+  if (ownMember.directoryId !== directoryId) {
+    if (!replica.newcomer.isMismatchReported) emit(step, { type: 'foreignDirectory' });
+    replica.newcomer.isMismatchReported = true;
     return false;
   }
-  if (compareConfigIds(config.id, foundingId) > 0) return true;
-  const founder = founderOf(config.members.map(member => member.id));
-  if (founder === undefined || from !== founder || replica.newcomer.sponsor === undefined)
+  if (compareConfigIds(config.id, bootstrapConfigId) > 0) return true;
+  const bootstrapServer = chooseBootstrapServer(config.members.map(member => member.id));
+  if (
+    bootstrapServer === undefined ||
+    from !== bootstrapServer ||
+    replica.newcomer.sponsor === undefined
+  )
     return true;
-  return memberOf(config, founder)?.directoryId === replica.newcomer.sponsor;
+  return findMember(config, bootstrapServer)?.directoryId === replica.newcomer.sponsor;
 }
 
 /** Records that a cluster exists which does not include this server yet. */
-export function waitToBeAdded(replica: Replica, turn: Turn, by: NodeId): void {
-  if (!replica.newcomer.isWaitingTold) tell(turn, { type: 'waitingToBeAdded', by });
-  replica.newcomer.isWaitingTold = true;
+export function waitToBeAdded(replica: Replica, step: StepContext, by: NodeId): void {
+  if (!replica.newcomer.isWaitingReported) emit(step, { type: 'waitingToBeAdded', by });
+  replica.newcomer.isWaitingReported = true;
 }

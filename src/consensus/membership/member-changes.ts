@@ -1,4 +1,4 @@
-import { memberOf } from '../state/quorum.ts';
+import { findMember } from '../state/quorum.ts';
 import type { Config, Member, MemberChange, NodeId } from '../state/types.ts';
 
 /* Applies requested changes to a member list. Quorum checks are in reconfigure.ts. */
@@ -6,27 +6,27 @@ import type { Config, Member, MemberChange, NodeId } from '../state/types.ts';
 /** Every server gossips every member's fact, which becomes too expensive in larger clusters. */
 const membersMax = 31;
 
-export type Changed =
+export type MemberChangeResult =
   | { readonly type: 'changed'; readonly members: readonly Member[] }
   | { readonly type: 'refused'; readonly problem: string };
 
 /** Applies the changes, or refuses them. Returns the same array if they have no effect. */
-export function changedMembers(
+export function applyMemberChanges(
   { members }: Config,
   changes: readonly MemberChange[],
   leader: NodeId,
-): Changed {
-  const problem = problemOf(members, changes, leader);
+): MemberChangeResult {
+  const problem = checkReplacement(members, changes, leader);
   if (problem !== undefined) return { type: 'refused', problem };
   let changed = members;
-  for (const change of changes) changed = applied(changed, change);
-  const invalid = changed === members ? undefined : problemOfList(changed);
+  for (const change of changes) changed = applyChange(changed, change);
+  const invalid = changed === members ? undefined : checkMemberList(changed);
   return invalid === undefined
     ? { type: 'changed', members: changed }
     : { type: 'refused', problem: invalid };
 }
 
-function problemOf(
+function checkReplacement(
   members: readonly Member[],
   changes: readonly MemberChange[],
   leader: NodeId,
@@ -42,12 +42,12 @@ function problemOf(
     : undefined;
 }
 
-function applied(members: readonly Member[], change: MemberChange): readonly Member[] {
+function applyChange(members: readonly Member[], change: MemberChange): readonly Member[] {
   const { id } = change;
   const member = members.find(other => other.id === id);
   switch (change.type) {
     case 'put':
-      return put(members, member, change);
+      return putMember(members, member, change);
     case 'remove':
       if (member === undefined || member.isLeaving) return members;
       // The server never joined, so it can be dropped immediately.
@@ -61,7 +61,7 @@ function applied(members: readonly Member[], change: MemberChange): readonly Mem
   }
 }
 
-function put(
+function putMember(
   members: readonly Member[],
   member: Member | undefined,
   { id, address }: Extract<MemberChange, { type: 'put' }>,
@@ -72,25 +72,25 @@ function put(
   }
   if (member.address === address && !member.isLeaving) return members;
   const hasMoved = member.hasMoved || member.address !== address;
-  const kept = { ...member, address, hasMoved, isLeaving: false };
-  return members.map(other => (other === member ? kept : other));
+  const updated = { ...member, address, hasMoved, isLeaving: false };
+  return members.map(other => (other === member ? updated : other));
 }
 
-function problemOfList(members: readonly Member[]): string | undefined {
+function checkMemberList(members: readonly Member[]): string | undefined {
   if (members.length > membersMax) return `a cluster has at most ${membersMax} members`;
   if (members.every(({ isLeaving }) => isLeaving)) return 'no member would be left';
-  const users = new Map<string, NodeId>();
+  const idsByAddress = new Map<string, NodeId>();
   for (const { id, address } of members) {
-    const other = users.get(address);
+    const other = idsByAddress.get(address);
     if (other !== undefined) return `${id} cannot use ${address}: the address belongs to ${other}`;
-    users.set(address, id);
+    idsByAddress.set(address, id);
   }
   return undefined;
 }
 
 /** Returns the servers that are voters in exactly one of the two configurations. */
-export const voterDifference = (before: Config, after: Config): NodeId[] =>
+export const diffVoters = (before: Config, after: Config): NodeId[] =>
   [...new Set([...before.members, ...after.members].map(({ id }) => id))].filter(id => {
-    const [old, young] = [memberOf(before, id), memberOf(after, id)];
-    return (old?.isVoter ?? false) !== (young?.isVoter ?? false);
+    const [oldMember, newMember] = [findMember(before, id), findMember(after, id)];
+    return (oldMember?.isVoter ?? false) !== (newMember?.isVoter ?? false);
   });

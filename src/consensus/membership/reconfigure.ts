@@ -1,19 +1,25 @@
 import { assert } from '../../common/assert.ts';
-import { retire } from '../election/leadership-transfer.ts';
+import { transferBeforeRemoval } from '../election/leadership-transfer.ts';
 import { startRound } from '../election/rounds.ts';
-import { greetAll } from '../gossip/heartbeat.ts';
-import { distrustLease } from '../reads/leader-lease.ts';
-import { provenIndex } from '../replication/commit.ts';
+import { broadcastHeartbeat } from '../gossip/heartbeat.ts';
+import { invalidateLease } from '../reads/leader-lease.ts';
+import { getMatchIndex } from '../replication/commit.ts';
 import type { Fact } from '../state/facts.ts';
 import { compareConfigIds } from '../state/position.ts';
-import { isQuorum, isSteady, quorumSize, reachedByQuorum, votersOf } from '../state/quorum.ts';
+import {
+  getVoters,
+  isMembershipStable,
+  isQuorum,
+  quorumSize,
+  reachedByQuorum,
+} from '../state/quorum.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Leadership, MemberRequest } from '../state/replica-state.ts';
-import { answer, type Turn, tell } from '../state/step-context.ts';
-import type { Config, Event, Member, MonotonicMs, NodeId, RequestAnswer } from '../state/types.ts';
+import { emit, respond, type StepContext } from '../state/step-context.ts';
+import type { Config, Event, Member, MonotonicMs, NodeId, RequestResult } from '../state/types.ts';
 import { installConfig } from './configuration.ts';
-import { type Changed, changedMembers, voterDifference } from './member-changes.ts';
-import { livesIn } from './removal.ts';
+import { applyMemberChanges, diffVoters, type MemberChangeResult } from './member-changes.ts';
+import { hasConfigInTerm } from './removal.ts';
 
 /*
  * Membership changes. The leader moves toward the desired membership one voter at a time. The
@@ -28,18 +34,18 @@ type ChangeMembers = Extract<Event, { type: 'changeMembers' }>;
 
 export function onChangeMembers(
   { leadership, leader }: Replica,
-  turn: Turn,
+  step: StepContext,
   { id, changes }: ChangeMembers,
 ): void {
-  if (leadership === undefined) answer(turn, id, { type: 'refused', reason: 'notLeader', leader });
+  if (leadership === undefined) respond(step, id, { type: 'refused', reason: 'notLeader', leader });
   else if (leadership.memberRequests.length >= requestsMax) {
     const problem =
       'too many membership changes are pending; check that a majority of servers is up';
-    answer(turn, id, unsafe(problem));
+    respond(step, id, refuseUnsafe(problem));
   } else leadership.memberRequests.push({ id, changes, configId: undefined });
 }
 
-const unsafe = (problem: string): RequestAnswer => ({
+const refuseUnsafe = (problem: string): RequestResult => ({
   type: 'refused',
   reason: 'unsafeChange',
   problem,
@@ -48,15 +54,15 @@ const unsafe = (problem: string): RequestAnswer => ({
 /**
  * Takes the next step toward the desired membership once the current configuration is installed.
  */
-export function advanceMembership(replica: Replica, turn: Turn): void {
+export function advanceMembership(replica: Replica, step: StepContext): void {
   const { leadership, config } = replica;
   if (leadership === undefined || config === undefined) return;
-  if (isSteady(config) && leadership.memberRequests.length === 0) return;
+  if (isMembershipStable(config) && leadership.memberRequests.length === 0) return;
   if (!isInstalled(replica, config)) return;
-  answerInstalled(leadership, turn, config);
+  completeInstalledRequests(leadership, step, config);
   const request = leadership.memberRequests.find(({ configId }) => configId === undefined);
-  if (request !== undefined) take(replica, turn, config, leadership, request);
-  else walk(replica, turn, config);
+  if (request !== undefined) processRequest(replica, step, config, leadership, request);
+  else reconcileMembers(replica, step, config);
 }
 
 /**
@@ -67,60 +73,64 @@ export function advanceMembership(replica: Replica, turn: Turn): void {
 export function isInstalled(replica: Replica, config: Config): boolean {
   const { term, commit, identity } = replica;
   if (config.id.term !== term || commit.term !== term) return false;
-  const knowing = new Set<NodeId>([identity.id]);
+  const ackedBy = new Set<NodeId>([identity.id]);
   for (const { fact } of replica.facts.values()) {
-    if (livesIn(config, fact)) knowing.add(fact.owner);
+    if (hasConfigInTerm(config, fact)) ackedBy.add(fact.owner);
   }
-  if (!isQuorum(config, knowing)) return false;
-  return reachedByQuorum(config, voter => provenIndex(replica, voter)) >= commit.index;
+  if (!isQuorum(config, ackedBy)) return false;
+  return reachedByQuorum(config, voter => getMatchIndex(replica, voter)) >= commit.index;
 }
 
-function answerInstalled(leadership: Leadership, turn: Turn, config: Config): void {
+function completeInstalledRequests(
+  leadership: Leadership,
+  step: StepContext,
+  config: Config,
+): void {
   const waiting: MemberRequest[] = [];
   for (const request of leadership.memberRequests) {
     const { configId } = request;
     const isDone = configId !== undefined && compareConfigIds(configId, config.id) <= 0;
-    if (isDone) answer(turn, request.id, { type: 'membersAccepted' });
+    if (isDone) respond(step, request.id, { type: 'membersAccepted' });
     else waiting.push(request);
   }
   leadership.memberRequests = waiting;
 }
 
-function take(
+function processRequest(
   replica: Replica,
-  turn: Turn,
+  step: StepContext,
   config: Config,
   leadership: Leadership,
   request: MemberRequest,
 ): void {
   const rest = leadership.memberRequests.filter(other => other !== request);
-  const decision = decide(replica, config, request, turn.now);
+  const decision = evaluateRequest(replica, config, request, step.now);
   if (decision.type !== 'changed') {
     leadership.memberRequests = rest;
-    answer(turn, request.id, decision);
+    respond(step, request.id, decision);
     return;
   }
-  for (const change of request.changes) tell(turn, { type: 'memberChangeAccepted', change });
-  const { id } = makeConfig(replica, turn, config, decision.members);
+  for (const change of request.changes) emit(step, { type: 'memberChangeAccepted', change });
+  const { id } = installNextConfig(replica, step, config, decision.members);
   leadership.memberRequests = [...rest, { ...request, configId: id }];
 }
 
 /** Returns the new member list, or the response if the request is refused or changes nothing. */
-function decide(
+function evaluateRequest(
   replica: Replica,
   config: Config,
   { changes }: MemberRequest,
   now: MonotonicMs,
-): Extract<Changed, { type: 'changed' }> | RequestAnswer {
-  const changed = changedMembers(config, changes, replica.identity.id);
-  if (changed.type === 'refused') return unsafe(changed.problem);
+): Extract<MemberChangeResult, { type: 'changed' }> | RequestResult {
+  const changed = applyMemberChanges(config, changes, replica.identity.id);
+  if (changed.type === 'refused') return refuseUnsafe(changed.problem);
   if (changed.members === config.members) return { type: 'membersAccepted' };
-  const problem = problemOf(replica, changed.members, now);
-  return problem === undefined ? changed : unsafe(problem);
+  const problem = checkMajority(replica, changed.members, now);
+  return problem === undefined ? changed : refuseUnsafe(problem);
 }
 
 /** Returns an error message unless a majority is alive both now and after all pending changes. */
-function problemOf(
+function checkMajority(
   replica: Replica,
   members: readonly Member[],
   now: MonotonicMs,
@@ -129,11 +139,11 @@ function problemOf(
   // Count non-voters as alive, because they are promoted only after they catch up.
   const alive = staying.filter(member => !member.isVoter || isAlive(replica, member, now));
   const voters = members.filter(({ isVoter }) => isVoter);
-  const living = voters.filter(member => isAlive(replica, member, now));
+  const liveVoters = voters.filter(member => isAlive(replica, member, now));
   const isSafe =
-    alive.length >= quorumSize(staying.length) && living.length >= quorumSize(voters.length);
+    alive.length >= quorumSize(staying.length) && liveVoters.length >= quorumSize(voters.length);
   if (isSafe) return undefined;
-  const names = (some: readonly Member[]): string => some.map(({ id }) => id).join(', ') || 'none';
+  const names = (list: readonly Member[]): string => list.map(({ id }) => id).join(', ') || 'none';
   return (
     `there would be no majority: of ${names(staying)}, only ${names(alive.filter(isVoterNow))} ` +
     'can be reached; start the others first'
@@ -150,13 +160,13 @@ function isAlive(replica: Replica, { id, directoryId }: Member, now: MonotonicMs
 }
 
 /** Makes at most one configuration change. Voters are removed only after all new members vote. */
-function walk(replica: Replica, turn: Turn, config: Config): void {
+function reconcileMembers(replica: Replica, step: StepContext, config: Config): void {
   const isDone =
-    nameNewcomer(replica, turn, config) ||
-    dropNonVoter(replica, turn, config) ||
-    promoteLearner(replica, turn, config);
+    admitLearner(replica, step, config) ||
+    dropNonVoter(replica, step, config) ||
+    promoteLearner(replica, step, config);
   if (isDone || config.members.some(({ isVoter, isLeaving }) => !isVoter && !isLeaving)) return;
-  removeVoter(replica, turn, config);
+  removeVoter(replica, step, config);
 }
 
 /**
@@ -164,15 +174,22 @@ function walk(replica: Replica, turn: Turn, config: Config): void {
  * refer to the current configuration, or a stale fact could bring back a directory that has since
  * been replaced. A server that does not support the cluster's feature level must be upgraded first.
  */
-function nameNewcomer(replica: Replica, turn: Turn, config: Config): boolean {
+function admitLearner(replica: Replica, step: StepContext, config: Config): boolean {
   for (const member of config.members) {
     if (member.directoryId !== undefined) continue;
     const fact = replica.facts.get(member.id)?.fact;
-    const isHere = fact?.role === 'fresh' && compareConfigIds(fact.configId, config.id) === 0;
-    if (!isHere || !isLevelKnown(replica, config) || !knowsCommands(replica, fact)) continue;
+    const isReadyToJoin =
+      fact?.role === 'fresh' && compareConfigIds(fact.configId, config.id) === 0;
+    if (!isReadyToJoin || !isLevelKnown(replica, config) || !supportsFeatureLevel(replica, fact))
+      continue;
     const { directoryId } = fact;
-    makeConfig(replica, turn, config, replaced(config, member, { ...member, directoryId }));
-    tell(turn, { type: 'learnerAdded', id: member.id });
+    installNextConfig(
+      replica,
+      step,
+      config,
+      replaceMember(config, member, { ...member, directoryId }),
+    );
+    emit(step, { type: 'learnerAdded', id: member.id });
     return true;
   }
   return false;
@@ -184,28 +201,28 @@ function nameNewcomer(replica: Replica, turn: Turn, config: Config): boolean {
  */
 function isLevelKnown({ leadership, log, appliedIndex }: Replica, { id }: Config): boolean {
   if (leadership === undefined) return false;
-  if (leadership.newcomerAt?.version !== id.version) {
-    leadership.newcomerAt = { version: id.version, index: log.lastIndex };
+  if (leadership.joinerSeenAt?.version !== id.version) {
+    leadership.joinerSeenAt = { version: id.version, index: log.lastIndex };
   }
-  return appliedIndex >= leadership.newcomerAt.index;
+  return appliedIndex >= leadership.joinerSeenAt.index;
 }
 
-function dropNonVoter(replica: Replica, turn: Turn, config: Config): boolean {
+function dropNonVoter(replica: Replica, step: StepContext, config: Config): boolean {
   const member = config.members.find(({ isVoter, isLeaving }) => isLeaving && !isVoter);
   if (member === undefined) return false;
-  drop(replica, turn, config, member);
+  removeMember(replica, step, config, member);
   return true;
 }
 
-function promoteLearner(replica: Replica, turn: Turn, config: Config): boolean {
+function promoteLearner(replica: Replica, step: StepContext, config: Config): boolean {
   const learner = config.members.find(
     member => !member.isVoter && !member.isLeaving && hasCaughtUp(replica, member),
   );
   if (learner === undefined) return false;
-  const members = replaced(config, learner, { ...learner, isVoter: true });
-  if (!hasSoundMajority(replica, members, turn.now)) return false;
-  const next = makeConfig(replica, turn, config, members);
-  tell(turn, { type: 'voterAdded', id: learner.id, voters: votersOf(next).map(({ id }) => id) });
+  const members = replaceMember(config, learner, { ...learner, isVoter: true });
+  if (!hasHealthyMajority(replica, members, step.now)) return false;
+  const next = installNextConfig(replica, step, config, members);
+  emit(step, { type: 'voterAdded', id: learner.id, voters: getVoters(next).map(({ id }) => id) });
   return true;
 }
 
@@ -218,64 +235,68 @@ function hasCaughtUp(replica: Replica, { id, directoryId }: Member): boolean {
   if (fact === undefined || directoryId === undefined || fact.directoryId !== directoryId) {
     return false;
   }
-  if (!knowsCommands(replica, fact)) return false;
-  const isOurs = fact.term === replica.term && fact.durable.term === replica.term;
-  return isOurs && fact.durable.index >= (replica.leadership?.catchUpIndex ?? 0);
+  if (!supportsFeatureLevel(replica, fact)) return false;
+  const isCurrentTerm = fact.term === replica.term && fact.durable.term === replica.term;
+  return isCurrentTerm && fact.durable.index >= (replica.leadership?.catchUpIndex ?? 0);
 }
 
 /**
  * Whether the server supports the feature level in use. If not, it would halt on an unknown
  * command.
  */
-const knowsCommands = (replica: Replica, fact: Fact): boolean =>
+const supportsFeatureLevel = (replica: Replica, fact: Fact): boolean =>
   fact.commandLevel >= replica.commandLevel;
 
 /** Whether a majority of the voters in `members` is alive and caught up. */
-function hasSoundMajority(replica: Replica, members: readonly Member[], now: MonotonicMs): boolean {
+function hasHealthyMajority(
+  replica: Replica,
+  members: readonly Member[],
+  now: MonotonicMs,
+): boolean {
   const voters = members.filter(isVoterNow);
-  const sound = voters.filter(
+  const healthy = voters.filter(
     member =>
       member.id === replica.identity.id ||
       (isAlive(replica, member, now) && hasCaughtUp(replica, member)),
   );
-  return sound.length >= quorumSize(voters.length);
+  return healthy.length >= quorumSize(voters.length);
 }
 
-function removeVoter(replica: Replica, turn: Turn, config: Config): void {
+function removeVoter(replica: Replica, step: StepContext, config: Config): void {
   const leaving = config.members.filter(({ isLeaving }) => isLeaving);
   const other = leaving.find(({ id }) => id !== replica.identity.id);
   if (other === undefined) {
-    if (leaving.length > 0) retire(replica, turn);
+    if (leaving.length > 0) transferBeforeRemoval(replica, step);
     return;
   }
   const rest = config.members.filter(member => member !== other);
-  if (hasSoundMajority(replica, rest, turn.now)) drop(replica, turn, config, other);
+  if (hasHealthyMajority(replica, rest, step.now)) removeMember(replica, step, config, other);
 }
 
-function drop(replica: Replica, turn: Turn, config: Config, member: Member): void {
+function removeMember(replica: Replica, step: StepContext, config: Config, member: Member): void {
   const rest = config.members.filter(other => other !== member);
-  const next = makeConfig(replica, turn, config, rest);
-  tell(turn, { type: 'memberGone', id: member.id, voters: votersOf(next).map(({ id }) => id) });
+  const next = installNextConfig(replica, step, config, rest);
+  emit(step, { type: 'memberGone', id: member.id, voters: getVoters(next).map(({ id }) => id) });
 }
 
-const replaced = ({ members }: Config, member: Member, by: Member): Member[] =>
-  members.map(other => (other === member ? by : other));
+const replaceMember = ({ members }: Config, member: Member, replacement: Member): Member[] =>
+  members.map(other => (other === member ? replacement : other));
 
 /** Creates the next configuration, installs it locally and broadcasts it. */
-function makeConfig(
+function installNextConfig(
   replica: Replica,
-  turn: Turn,
+  step: StepContext,
   config: Config,
   members: readonly Member[],
 ): Config {
   const { term } = replica;
   const next: Config = { ...config, id: { term, version: config.id.version + 1 }, members };
   // Otherwise quorums of the old and the new configuration might not overlap.
-  assert(voterDifference(config, next).length <= 1, 'I12: at most one voter changes at a time');
-  installConfig(replica, turn, next);
+  assert(diffVoters(config, next).length <= 1, 'I12: at most one voter changes at a time');
+  installConfig(replica, step, next);
   // Rounds confirmed by the old voters do not establish a lease under the new configuration.
-  distrustLease(replica);
-  startRound(replica, turn);
-  greetAll(replica, turn);
+  invalidateLease(replica);
+  startRound(replica, step);
+  broadcastHeartbeat(replica, step);
   return next;
 }

@@ -1,4 +1,4 @@
-import { isMember, votersOf } from '../state/quorum.ts';
+import { getVoters, isMember } from '../state/quorum.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Config, Identity } from '../state/types.ts';
 
@@ -9,7 +9,7 @@ import type { Config, Identity } from '../state/types.ts';
 
 export type Sender = Pick<Identity, 'id' | 'directoryId'>;
 
-export type Objection =
+export type ConfigRejection =
   /**
    * It belongs to another cluster, or the sender is in neither our configuration nor the new one.
    */
@@ -25,21 +25,21 @@ export type Objection =
  * still accepts a configuration that includes it. Only a server that missed both its own removal
  * and the replacement of all other voters cannot verify the new configuration.
  */
-export function objectionTo(
+export function checkConfig(
   { config: own, identity }: Pick<Replica, 'config' | 'identity'>,
   config: Config,
   sender: Sender,
-): Objection | undefined {
+): ConfigRejection | undefined {
   if (own === undefined) return isMember(config, sender) ? undefined : 'stranger';
-  const areKnown = own.clusterId !== undefined && config.clusterId !== undefined;
-  if (areKnown && own.clusterId !== config.clusterId) return 'stranger';
+  const haveClusterIds = own.clusterId !== undefined && config.clusterId !== undefined;
+  if (haveClusterIds && own.clusterId !== config.clusterId) return 'stranger';
   if (!isMember(config, sender) && !isMember(own, sender)) return 'stranger';
   return isMember(config, identity) || sharesVoter(own, config) ? undefined : 'unrelated';
 }
 
-const sharesVoter = (one: Config, two: Config): boolean => {
-  const voters = votersOf(two);
-  return votersOf(one).some(({ id, directoryId }) =>
+const sharesVoter = (a: Config, b: Config): boolean => {
+  const voters = getVoters(b);
+  return getVoters(a).some(({ id, directoryId }) =>
     voters.some(other => other.id === id && other.directoryId === directoryId),
   );
 };

@@ -1,8 +1,8 @@
 import type { Replica } from '../state/replica.ts';
 import type { Horizon } from '../state/replica-state.ts';
-import { later } from '../state/time.ts';
+import { addMs } from '../state/time.ts';
 import type { HeartbeatReply, MonotonicMs } from '../state/types.ts';
-import { stretched } from './leader-lease.ts';
+import { extendForDrift } from './leader-lease.ts';
 
 /*
  * Bounded-staleness reads on any server, without synchronized clocks.
@@ -14,7 +14,7 @@ import { stretched } from './leader-lease.ts';
  */
 
 /** Returns the latest time for which this server knows the commit position, with that position. */
-export function horizonOf(replica: Replica): Horizon | undefined {
+export function getHorizon(replica: Replica): Horizon | undefined {
   const { leadership, commit, term } = replica;
   const { horizon } = replica.freshness;
   // Until an entry of our term commits, our commit index may lag behind an earlier leader's.
@@ -26,11 +26,11 @@ export function horizonOf(replica: Replica): Horizon | undefined {
 }
 
 /** Returns an upper bound on the horizon's age, allowing for clock drift. */
-export const staleMsOf = ({ timings }: Replica, { asOf }: Horizon, now: MonotonicMs): number =>
-  stretched(timings, Math.max(0, now - asOf));
+export const getStalenessMs = ({ timings }: Replica, { asOf }: Horizon, now: MonotonicMs): number =>
+  extendForDrift(timings, Math.max(0, now - asOf));
 
 /** Discards the horizon after a suspend or a clock jump, because its age is then unknown. */
-export function distrustHorizon(replica: Replica, now: MonotonicMs): void {
+export function invalidateHorizon(replica: Replica, now: MonotonicMs): void {
   replica.freshness.horizon = undefined;
   replica.freshness.clockTrustedSince = now;
 }
@@ -42,7 +42,7 @@ export function distrustHorizon(replica: Replica, now: MonotonicMs): void {
 export function learnHorizon(replica: Replica, { probeMs, staleMs, upTo }: HeartbeatReply): void {
   // Ignore replies to heartbeats sent before a clock jump: they may be older than they appear.
   if (staleMs === undefined || probeMs < replica.freshness.clockTrustedSince) return;
-  const asOf = later(probeMs as MonotonicMs, -stretched(replica.timings, staleMs));
+  const asOf = addMs(probeMs as MonotonicMs, -extendForDrift(replica.timings, staleMs));
   if (replica.freshness.horizon === undefined || asOf > replica.freshness.horizon.asOf)
     replica.freshness.horizon = { asOf, upTo };
 }

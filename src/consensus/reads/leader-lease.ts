@@ -1,6 +1,6 @@
 import type { Replica } from '../state/replica.ts';
-import { type Turn, tell } from '../state/step-context.ts';
-import { later } from '../state/time.ts';
+import { emit, type StepContext } from '../state/step-context.ts';
+import { addMs } from '../state/time.ts';
 import type { LogIndex, MonotonicMs, Term, Timings } from '../state/types.ts';
 
 /*
@@ -14,11 +14,11 @@ import type { LogIndex, MonotonicMs, Term, Timings } from '../state/types.ts';
  */
 
 /** Lengthens a duration so that, when it ends locally, the original has ended on every clock. */
-export const stretched = ({ clockDriftMax }: Timings, durationMs: number): number =>
+export const extendForDrift = ({ clockDriftMax }: Timings, durationMs: number): number =>
   (durationMs * (1 + clockDriftMax)) / (1 - clockDriftMax);
 
 /** Shortens a duration so that it ends locally before the original ends on any clock. */
-const shortened = ({ clockDriftMax }: Timings, durationMs: number): number =>
+const shortenForDrift = ({ clockDriftMax }: Timings, durationMs: number): number =>
   (durationMs * (1 - clockDriftMax)) / (1 + clockDriftMax);
 
 /**
@@ -31,7 +31,7 @@ export function leaseRemainingMs(replica: Replica, now: MonotonicMs): number {
   // Until an entry of our term commits, our commit index may lag behind an earlier leader's.
   if (replica.commit.term !== replica.term) return 0;
   // The lease runs from the start of the round, which is before any voter saw it (rule 11).
-  const endsAt = later(leadership.confirmedAt, shortened(timings, timings.leaseMs));
+  const endsAt = addMs(leadership.confirmedAt, shortenForDrift(timings, timings.leaseMs));
   return Math.max(0, endsAt - now);
 }
 
@@ -58,7 +58,7 @@ export const leaseReadRemainingMs = (
 ): number => (replica.term === read.term ? leaseRemainingMs(replica, now) : 0);
 
 /** Invalidates the lease until a round started after this call is confirmed. */
-export function distrustLease({ leadership }: Replica): void {
+export function invalidateLease({ leadership }: Replica): void {
   if (leadership !== undefined) leadership.leaseFromRound = leadership.round + 1;
 }
 
@@ -69,36 +69,36 @@ export function distrustLease({ leadership }: Replica): void {
  * leader with a 5 s lease could serve reads for 4 s after voters configured with 1 s had let a new
  * leader commit.
  */
-export function owe(replica: Replica, turn: Turn, leaseMs: number): void {
-  replica.leases.seenAt = turn.now;
+export function recordLeaderLease(replica: Replica, step: StepContext, leaseMs: number): void {
+  replica.leases.seenAt = step.now;
   replica.leases.seenMs = leaseMs;
-  if (leaseMs > replica.leases.owedMs) rememberOwed(replica, turn, leaseMs);
+  if (leaseMs > replica.leases.persistedMs) persistLeaseDuration(replica, step, leaseMs);
 }
 
 /**
  * Runs every heartbeat to lower the persisted lease duration once an earlier, longer lease has
  * expired.
  */
-export function forgetLongerLease(replica: Replica, turn: Turn): void {
+export function shrinkPersistedLease(replica: Replica, step: StepContext): void {
   const {
     seenMs: seenLeaseMs,
-    owedMs: leaseOwedMs,
+    persistedMs: leaseOwedMs,
     olderEndsAt: olderLeaseEndsAt,
   } = replica.leases;
-  if (seenLeaseMs < leaseOwedMs && turn.now >= olderLeaseEndsAt) {
-    rememberOwed(replica, turn, seenLeaseMs);
+  if (seenLeaseMs < leaseOwedMs && step.now >= olderLeaseEndsAt) {
+    persistLeaseDuration(replica, step, seenLeaseMs);
   }
 }
 
 /** Persists the lease duration before any message acknowledges the round. */
-function rememberOwed(replica: Replica, turn: Turn, leaseOwedMs: number): void {
-  replica.leases.owedMs = leaseOwedMs;
-  turn.effects.push({ type: 'remember', what: { leaseOwedMs } });
+function persistLeaseDuration(replica: Replica, step: StepContext, leaseOwedMs: number): void {
+  replica.leases.persistedMs = leaseOwedMs;
+  step.effects.push({ type: 'remember', what: { leaseOwedMs } });
 }
 
 /** Records when the current leader's lease ends. Call it before moving to a higher term. */
-export function leaveTerm(replica: Replica): void {
-  const endsAt = later(replica.leases.seenAt, replica.leases.seenMs);
+export function recordOldLeaseEnd(replica: Replica): void {
+  const endsAt = addMs(replica.leases.seenAt, replica.leases.seenMs);
   replica.leases.olderEndsAt = Math.max(replica.leases.olderEndsAt, endsAt) as MonotonicMs;
   replica.leases.isOlderReleased = false;
 }
@@ -110,7 +110,7 @@ export const olderLeaseMs = (replica: Replica, now: MonotonicMs): number =>
 /** Defers commits until an earlier leader's lease, as reported by a voter, has expired. */
 export function deferCommit(replica: Replica, now: MonotonicMs, leaseMs: number): void {
   if (leaseMs <= 0) return;
-  const endsAt = later(now, stretched(replica.timings, leaseMs));
+  const endsAt = addMs(now, extendForDrift(replica.timings, leaseMs));
   replica.leases.deferCommitUntil = Math.max(
     replica.leases.deferCommitUntil ?? endsAt,
     endsAt,
@@ -118,9 +118,9 @@ export function deferCommit(replica: Replica, now: MonotonicMs, leaseMs: number)
 }
 
 /** Allows commits again once the earlier leader's lease has expired on every clock. */
-export function endDeferral(replica: Replica, turn: Turn): void {
+export function endCommitDeferral(replica: Replica, step: StepContext): void {
   const { deferCommitUntil } = replica.leases;
-  if (deferCommitUntil === undefined || turn.now < deferCommitUntil) return;
+  if (deferCommitUntil === undefined || step.now < deferCommitUntil) return;
   replica.leases.deferCommitUntil = undefined;
-  tell(turn, { type: 'oldLeaseOver' });
+  emit(step, { type: 'oldLeaseOver' });
 }

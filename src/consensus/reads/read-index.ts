@@ -1,8 +1,8 @@
 import { assert } from '../../common/assert.ts';
 import { startRound } from '../election/rounds.ts';
-import { greetAll } from '../gossip/heartbeat.ts';
+import { broadcastHeartbeat } from '../gossip/heartbeat.ts';
 import type { Replica } from '../state/replica.ts';
-import { answer, type Turn } from '../state/step-context.ts';
+import { respond, type StepContext } from '../state/step-context.ts';
 
 /** Limits pending reads. Further reads are refused and can be retried. */
 const waitingReadsMax = 10_000;
@@ -11,10 +11,10 @@ const waitingReadsMax = 10_000;
  * Queues a linearizable read (ReadIndex, Raft dissertation §6.4). The read waits until a quorum has
  * seen a round started after it arrived, which proves that this server was still the leader.
  */
-export function onRead(replica: Replica, turn: Turn, id: number): void {
+export function onRead(replica: Replica, step: StepContext, id: number): void {
   const { leadership } = replica;
   if (leadership === undefined || leadership.reads.length >= waitingReadsMax) {
-    answer(turn, id, { type: 'refused', reason: 'notLeader', leader: replica.leader });
+    respond(step, id, { type: 'refused', reason: 'notLeader', leader: replica.leader });
     return;
   }
   leadership.reads.push({ id, round: leadership.round + 1 });
@@ -24,25 +24,25 @@ export function onRead(replica: Replica, turn: Turn, id: number): void {
  * Starts a round for pending reads unless one is in flight. Reads that arrive in the meantime share
  * the next round, so the message count does not grow with the number of reads.
  */
-export function startReadRound(replica: Replica, turn: Turn): void {
+export function startReadRound(replica: Replica, step: StepContext): void {
   const { leadership } = replica;
   assert(leadership !== undefined, 'only a leader serves reads');
   const isWaiting = leadership.reads.some(({ round }) => round > leadership.round);
   if (!isWaiting || leadership.confirmedRound < leadership.round) return;
-  if (!startRound(replica, turn)) return;
+  if (!startRound(replica, step)) return;
   replica.readRounds += 1;
-  greetAll(replica, turn);
+  broadcastHeartbeat(replica, step);
 }
 
 /** Releases the reads whose round is confirmed, once an entry of our own term is committed. */
-export function releaseReads(replica: Replica, turn: Turn): void {
+export function releaseReads(replica: Replica, step: StepContext): void {
   const { leadership, commit, term } = replica;
   assert(leadership !== undefined, 'only a leader serves reads');
   // Until an entry of our term commits, our commit index may lag behind an earlier leader's.
   if (commit.term !== term) return;
   const isReady = ({ round }: { round: number }): boolean => round <= leadership.confirmedRound;
   for (const read of leadership.reads.filter(isReady)) {
-    answer(turn, read.id, { type: 'readable', index: commit.index });
+    respond(step, read.id, { type: 'readable', index: commit.index });
   }
   leadership.reads = leadership.reads.filter(read => !isReady(read));
 }

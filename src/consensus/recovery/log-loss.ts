@@ -1,10 +1,10 @@
 import { assert } from '../../common/assert.ts';
 import { becomeFollower } from '../election/roles.ts';
-import { holds, lastPosition, positionAt } from '../state/log.ts';
+import { hasPosition, lastPosition, positionAt } from '../state/log.ts';
 import { comparePositions } from '../state/position.ts';
-import { isQuorum, votersOf } from '../state/quorum.ts';
+import { getVoters, isQuorum } from '../state/quorum.ts';
 import type { Replica } from '../state/replica.ts';
-import { type Turn, tell } from '../state/step-context.ts';
+import { emit, type StepContext } from '../state/step-context.ts';
 import type { Fact, HeartbeatReply, LogIndex, NodeId, Position, Term } from '../state/types.ts';
 
 /*
@@ -18,14 +18,14 @@ import type { Fact, HeartbeatReply, LogIndex, NodeId, Position, Term } from '../
  */
 
 /** Enters recovery because a peer knows that our log once reached `heldBefore`. */
-export function beginRecovery(replica: Replica, turn: Turn, heldBefore: Position): void {
+export function beginRecovery(replica: Replica, step: StepContext, heldBefore: Position): void {
   if (replica.recovery.isRecovering) return;
-  if (replica.role !== 'fresh') becomeFollower(replica, turn, 'recovering');
+  if (replica.role !== 'fresh') becomeFollower(replica, step, 'recovering');
   replica.recovery.isRecovering = true;
   replica.recovery.target = undefined;
-  replica.election.support = undefined;
-  turn.effects.push({ type: 'remember', what: { isRecovering: true } });
-  tell(turn, { type: 'logLost', heldBefore, last: lastPosition(replica.log) });
+  replica.election.preVote = undefined;
+  step.effects.push({ type: 'remember', what: { isRecovering: true } });
+  emit(step, { type: 'logLost', heldBefore, last: lastPosition(replica.log) });
 }
 
 /**
@@ -51,18 +51,18 @@ export function learnRecoveryTarget(
 }
 
 /** Ends recovery once the target is durable here. The server then counts toward quorums again. */
-export function advanceRecovery(replica: Replica, turn: Turn): void {
+export function advanceRecovery(replica: Replica, step: StepContext): void {
   const { log } = replica;
   const { target } = replica.recovery;
   if (!replica.recovery.isRecovering || target === undefined) return;
-  const isHeld = target.index <= log.base.index || holds(log, target);
+  const isHeld = target.index <= log.base.index || hasPosition(log, target);
   if (!isHeld || replica.durableIndex < target.index) return;
   assert(replica.role !== 'leader', 'a recovering server must not be the leader');
   replica.recovery.isRecovering = false;
   replica.recovery.target = undefined;
   replica.isReportDue = true;
-  turn.effects.push({ type: 'remember', what: { isRecovering: false } });
-  tell(turn, { type: 'logRecovered', position: target });
+  step.effects.push({ type: 'remember', what: { isRecovering: false } });
+  emit(step, { type: 'logRecovered', position: target });
 }
 
 /**
@@ -70,75 +70,76 @@ export function advanceRecovery(replica: Replica, turn: Turn): void {
  * truncation of ours explains. Compares positions, not indexes: an equally long log can end in an
  * older term.
  */
-export function compareWithEarlier(replica: Replica, turn: Turn, { durable }: Fact): void {
+export function detectLogLoss(replica: Replica, step: StepContext, { durable }: Fact): void {
   const { log, commit } = replica;
   const { removedFrom } = replica.recovery;
   // At or below our commit index we have the committed entry, so any other entry there is obsolete.
   if (durable.index <= commit.index || comparePositions(durable, lastPosition(log)) <= 0) return;
-  const wasRemoved =
+  const wasTruncated =
     removedFrom !== undefined &&
     durable.index >= removedFrom.index &&
     durable.term <= removedFrom.term;
-  if (!wasRemoved) beginRecovery(replica, turn, durable);
+  if (!wasTruncated) beginRecovery(replica, step, durable);
 }
 
 /** Persists a truncation before it happens, so that it is not mistaken for log loss later. */
-export function noteRemoval(replica: Replica, turn: Turn, fromIndex: LogIndex): void {
+export function recordTruncation(replica: Replica, step: StepContext, fromIndex: LogIndex): void {
   const { term } = lastPosition(replica.log);
-  const kept = positionAt(replica.log, fromIndex - 1);
+  const lastRetained = positionAt(replica.log, fromIndex - 1);
   const earlier = replica.recovery.removedFrom;
   // If the remaining log ends in an older term than the previous truncation removed, a stale fact
   // could still show those entries, so the record must cover both truncations. Merging in every
   // case would let its index only decrease and hide real losses.
   replica.recovery.removedFrom =
-    earlier !== undefined && earlier.term > kept.term
+    earlier !== undefined && earlier.term > lastRetained.term
       ? {
           term: Math.max(earlier.term, term) as Term,
           index: Math.min(earlier.index, fromIndex) as LogIndex,
         }
       : { term, index: fromIndex };
-  turn.effects.push({ type: 'remember', what: { removedFrom: replica.recovery.removedFrom } });
+  step.effects.push({ type: 'remember', what: { removedFrom: replica.recovery.removedFrom } });
 }
 
 /** Reports once if so many voters have lost log entries that the rest cannot form a quorum. */
-export function considerHopelessness(replica: Replica, turn: Turn): void {
+export function detectMajorityLoss(replica: Replica, step: StepContext): void {
   const { config, facts, identity } = replica;
   const isLost = (id: NodeId): boolean =>
     id === identity.id ? replica.recovery.isRecovering : facts.get(id)?.fact.isRecovering === true;
-  const lost = votersOf(config)
+  const lost = getVoters(config)
     .map(({ id }) => id)
     .filter(isLost);
-  const sound = votersOf(config).filter(({ id }) => !isLost(id));
-  const isHopeless = lost.length > 0 && !isQuorum(config, new Set(sound.map(({ id }) => id)));
-  if (isHopeless && !replica.recovery.isHopelessTold) tell(turn, { type: 'majorityLost', lost });
-  replica.recovery.isHopelessTold = isHopeless;
+  const intact = getVoters(config).filter(({ id }) => !isLost(id));
+  const isMajorityLost = lost.length > 0 && !isQuorum(config, new Set(intact.map(({ id }) => id)));
+  if (isMajorityLost && !replica.recovery.isMajorityLossReported)
+    emit(step, { type: 'majorityLost', lost });
+  replica.recovery.isMajorityLossReported = isMajorityLost;
 }
 
 /** The minimum interval between saves of the commit position, in election timeouts. */
-const commitNoteTimeouts = 10;
+const commitSaveTimeouts = 10;
 
 /**
  * Returns the commit position if its entry is durable here and the position has not been saved yet.
  */
-export function unnotedCommit({
+export function getUnsavedCommit({
   commit,
   durableIndex,
-  recovery: { notedCommit },
+  recovery: { savedCommit },
 }: Replica): Position | undefined {
-  const isNews = comparePositions(commit, notedCommit) > 0;
-  return isNews && commit.index <= durableIndex ? commit : undefined;
+  const hasAdvanced = comparePositions(commit, savedCommit) > 0;
+  return hasAdvanced && commit.index <= durableIndex ? commit : undefined;
 }
 
 /**
  * Periodically saves the commit position, so that committed entries are protected from truncation
  * after a restart too. The host also saves it on shutdown.
  */
-export function noteCommit(replica: Replica, turn: Turn): void {
+export function saveCommitIfDue(replica: Replica, step: StepContext): void {
   const { electionTimeoutMs } = replica.timings;
-  if (turn.now - replica.recovery.commitNotedAt < commitNoteTimeouts * electionTimeoutMs) return;
-  const commit = unnotedCommit(replica);
+  if (step.now - replica.recovery.commitSavedAt < commitSaveTimeouts * electionTimeoutMs) return;
+  const commit = getUnsavedCommit(replica);
   if (commit === undefined) return;
-  replica.recovery.notedCommit = commit;
-  replica.recovery.commitNotedAt = turn.now;
-  turn.effects.push({ type: 'remember', what: { committed: commit } });
+  replica.recovery.savedCommit = commit;
+  replica.recovery.commitSavedAt = step.now;
+  step.effects.push({ type: 'remember', what: { committed: commit } });
 }

@@ -1,7 +1,7 @@
 import { isNewer } from '../gossip/gossip.ts';
-import { isTwin } from '../state/incarnation.ts';
+import { isDuplicateBoot } from '../state/incarnation.ts';
 import type { Replica } from '../state/replica.ts';
-import type { Turn } from '../state/step-context.ts';
+import type { StepContext } from '../state/step-context.ts';
 import type { Effect, Fact } from '../state/types.ts';
 
 /*
@@ -10,11 +10,11 @@ import type { Effect, Fact } from '../state/types.ts';
  */
 
 /** Whether a peer's copy of our fact is more recent than our data directory. */
-export function isBeyondUs(replica: Replica, fact: Fact): boolean {
+export function provesRollback(replica: Replica, fact: Fact): boolean {
   const { identity, term, vote } = replica;
   const { sequence } = replica.ownFact;
   const { incarnation } = identity;
-  if (isNewer(fact, { incarnation, sequence }) || isTwin(fact.incarnation, incarnation))
+  if (isNewer(fact, { incarnation, sequence }) || isDuplicateBoot(fact.incarnation, incarnation))
     return true;
   // Restarts in isolation may have caught the incarnation up. But term and vote are persisted
   // before they are sent, so only a rollback can lose them.
@@ -26,12 +26,12 @@ export function isBeyondUs(replica: Replica, fact: Fact): boolean {
  * few restarts the rollback would no longer be detectable. This is not an assertion, because it is
  * not a bug.
  */
-export function noteOutdated(replica: Replica, turn: Turn): void {
-  replica.isOutdated = true;
-  turn.effects.push({ type: 'remember', what: { isOutdated: true } });
+export function markRolledBack(replica: Replica, step: StepContext): void {
+  replica.isRolledBack = true;
+  step.effects.push({ type: 'remember', what: { isOutdated: true } });
 }
 
-export const haltOutdated = ({ identity: { id } }: Replica): Effect => ({
+export const haltAfterRollback = ({ identity: { id } }: Replica): Effect => ({
   type: 'halt',
   reason:
     `the cluster knows a later boot of ${id} than its data directory does: the directory ` +

@@ -1,17 +1,17 @@
 import { assert } from '../../common/assert.ts';
-import { noteRemoval } from '../recovery/log-loss.ts';
-import { withOwnBytes } from '../state/copy-payloads.ts';
+import { recordTruncation } from '../recovery/log-loss.ts';
+import { compactPayloads } from '../state/copy-payloads.ts';
 import { appendToLog, lastPosition, sizeOfAll, truncateLog } from '../state/log.ts';
 import type { Replica } from '../state/replica.ts';
-import { type Turn, tell } from '../state/step-context.ts';
+import { emit, type StepContext } from '../state/step-context.ts';
 import type { Entry, Event, LogIndex, NodeId, WallMs } from '../state/types.ts';
 
 type Persisted = Extract<Event, { type: 'persisted' }>;
 type Content = Pick<Entry, 'kind' | 'payload'>;
 
 /** Appends entries to the log and queues them for the disk. Pullers can read them immediately. */
-export function append(replica: Replica, turn: Turn, received: readonly Entry[]): void {
-  const entries = withOwnBytes(received);
+export function append(replica: Replica, step: StepContext, received: readonly Entry[]): void {
+  const entries = compactPayloads(received);
   const lastTerm = entries.at(-1)?.term;
   if (lastTerm === undefined) return;
   // Rule 3: otherwise we could lead an older term and append its entries after newer ones.
@@ -19,28 +19,28 @@ export function append(replica: Replica, turn: Turn, received: readonly Entry[])
 
   const { log } = replica;
   appendToLog(log, entries, replica.limits.tailMaxBytes);
-  replica.disk.unpersisted.push({ lastIndex: log.lastIndex, appendedAt: turn.now });
-  turn.effects.push({ type: 'append', entries, logGeneration: log.generation });
+  replica.disk.unpersisted.push({ lastIndex: log.lastIndex, appendedAt: step.now });
+  step.effects.push({ type: 'append', entries, logGeneration: log.generation });
 }
 
 /** Creates entries in the leader's term and appends them. */
-export function appendOwn(
+export function appendAsLeader(
   replica: Replica,
-  turn: Turn,
+  step: StepContext,
   contents: readonly Content[],
-  stamp: WallMs,
+  timestamp: WallMs,
 ): void {
   const { leadership, log, term } = replica;
   assert(replica.role === 'leader' && leadership !== undefined, 'only a leader creates entries');
   // Not `{ ...content, index }`: V8 would give every entry of the log a hidden class of its own.
-  const entries = contents.map(({ kind, payload }, place) => ({
-    index: (log.lastIndex + 1 + place) as LogIndex,
+  const entries = contents.map(({ kind, payload }, offset) => ({
+    index: (log.lastIndex + 1 + offset) as LogIndex,
     term,
-    wallMs: stamp,
+    wallMs: timestamp,
     kind,
     payload,
   }));
-  append(replica, turn, entries);
+  append(replica, step, entries);
 
   const bytes = sizeOfAll(entries);
   leadership.uncommitted.push({ lastIndex: log.lastIndex, bytes });
@@ -48,32 +48,37 @@ export function appendOwn(
 }
 
 /** Truncates an uncommitted log suffix that conflicts with the sync source's log. */
-export function truncate(replica: Replica, turn: Turn, fromIndex: LogIndex, source: NodeId): void {
+export function truncate(
+  replica: Replica,
+  step: StepContext,
+  fromIndex: LogIndex,
+  source: NodeId,
+): void {
   const { log } = replica;
   assert(replica.role !== 'leader', 'a leader never truncates its log');
   assert(fromIndex > replica.commit.index, 'a committed entry must not be truncated');
 
-  noteRemoval(replica, turn, fromIndex);
+  recordTruncation(replica, step, fromIndex);
   truncateLog(log, fromIndex);
   const lastKept = log.lastIndex;
   replica.durableIndex = Math.min(replica.durableIndex, lastKept) as LogIndex;
   replica.disk.unpersisted = replica.disk.unpersisted.filter(
     ({ lastIndex }) => lastIndex <= lastKept,
   );
-  turn.effects.push({ type: 'truncate', fromIndex, logGeneration: log.generation });
-  tell(turn, { type: 'truncated', fromIndex, source });
+  step.effects.push({ type: 'truncate', fromIndex, logGeneration: log.generation });
+  emit(step, { type: 'truncated', fromIndex, source });
 
-  dropPullers(replica, turn, fromIndex);
+  dropPullers(replica, step, fromIndex);
 }
 
 /** Closes every pull stream that has been sent entries at or after `fromIndex`. */
-export function dropPullers(replica: Replica, turn: Turn, fromIndex: number): void {
+export function dropPullers(replica: Replica, step: StepContext, fromIndex: number): void {
   const { log } = replica;
   for (const puller of replica.pullers.values()) {
     if (puller.sent.index < fromIndex) continue;
     // The puller has entries that we no longer hold, so it must find the common entry again.
     replica.pullers.delete(puller.id);
-    turn.outbox.push({
+    step.outbox.push({
       to: puller.id,
       body: {
         type: 'pullRefused',

@@ -1,9 +1,9 @@
 import { assert } from '../../common/assert.ts';
-import { holds, lastPosition, positionAt, termAt } from '../state/log.ts';
+import { hasPosition, lastPosition, positionAt, termAt } from '../state/log.ts';
 import { comparePositions } from '../state/position.ts';
 import { reachedByQuorum } from '../state/quorum.ts';
 import type { Replica } from '../state/replica.ts';
-import { type Turn, tell } from '../state/step-context.ts';
+import { emit, type StepContext } from '../state/step-context.ts';
 import type { LogIndex, Member, Position } from '../state/types.ts';
 
 /**
@@ -13,24 +13,24 @@ import type { LogIndex, Member, Position } from '../state/types.ts';
  * elected a leader without the entry. If `durable.term` is ours, the voter holds our entire log up
  * to that entry, because only we write entries of this term.
  */
-export function provenIndex(replica: Replica, voter: Member): number {
+export function getMatchIndex(replica: Replica, voter: Member): number {
   if (voter.id === replica.identity.id) {
     const isOwnTerm = termAt(replica.log, replica.durableIndex) === replica.term;
     return isOwnTerm ? replica.durableIndex : 0;
   }
   const fact = replica.facts.get(voter.id)?.fact;
   if (fact === undefined || fact.directoryId !== voter.directoryId) return 0;
-  const isOurs = fact.term === replica.term && fact.durable.term === replica.term;
+  const isCurrentTerm = fact.term === replica.term && fact.durable.term === replica.term;
   const { index } = fact.durable;
   // Ignore an acknowledgement beyond the end of our log.
-  return isOurs && index <= replica.log.lastIndex ? index : 0;
+  return isCurrentTerm && index <= replica.log.lastIndex ? index : 0;
 }
 
 /** Commits the highest entry of our term that a quorum of voters holds durably, if it is new. */
-export function advanceCommit(replica: Replica, turn: Turn): void {
+export function advanceCommit(replica: Replica, step: StepContext): void {
   assert(replica.role === 'leader', 'only a leader advances the commit index by quorum');
   if (replica.commit.index === replica.log.lastIndex) return;
-  const index = reachedByQuorum(replica.config, voter => provenIndex(replica, voter));
+  const index = reachedByQuorum(replica.config, voter => getMatchIndex(replica, voter));
   if (index <= replica.commit.index) return;
   // Commit nothing while a previous leader may still be serving lease reads.
   if (replica.leases.deferCommitUntil !== undefined) return;
@@ -39,7 +39,7 @@ export function advanceCommit(replica: Replica, turn: Turn): void {
     termAt(replica.log, index) === replica.term,
     'a leader commits by quorum only entries of its own term',
   );
-  setCommit(replica, turn, positionAt(replica.log, index));
+  setCommit(replica, step, positionAt(replica.log, index));
   releaseUncommitted(replica);
 }
 
@@ -62,36 +62,36 @@ function releaseUncommitted(replica: Replica): void {
  * which makes it a prefix of that leader's log. The index alone is not enough: a server with entry
  * 5 of term 1 would apply it on learning that entry 5 of term 2 is committed.
  */
-export function adoptCommit(replica: Replica, turn: Turn, told: Position): void {
-  if (told.index <= replica.commit.index) return;
+export function adoptCommit(replica: Replica, step: StepContext, reported: Position): void {
+  if (reported.index <= replica.commit.index) return;
   const { log } = replica;
-  if (told.index <= log.lastIndex) {
-    if (holds(log, told)) setCommit(replica, turn, told);
-    else rememberCommit(replica, told);
+  if (reported.index <= log.lastIndex) {
+    if (hasPosition(log, reported)) setCommit(replica, step, reported);
+    else setPendingCommit(replica, reported);
     return;
   }
   const last = lastPosition(log);
-  if (last.term === told.term && last.index > replica.commit.index) {
-    setCommit(replica, turn, last);
+  if (last.term === reported.term && last.index > replica.commit.index) {
+    setCommit(replica, step, last);
   }
-  rememberCommit(replica, told);
+  setPendingCommit(replica, reported);
 }
 
 /** Keeps a commit position for later, when the matching entries have arrived. */
-function rememberCommit(replica: Replica, told: Position): void {
-  if (comparePositions(told, replica.pendingCommit) > 0) replica.pendingCommit = told;
+function setPendingCommit(replica: Replica, reported: Position): void {
+  if (comparePositions(reported, replica.pendingCommit) > 0) replica.pendingCommit = reported;
 }
 
-function setCommit(replica: Replica, turn: Turn, position: Position): void {
+function setCommit(replica: Replica, step: StepContext, position: Position): void {
   assert(position.index > replica.commit.index, 'the commit position only moves forward');
   replica.commit = position;
-  tell(turn, { type: 'committed', position, isLeader: replica.role === 'leader' });
+  emit(step, { type: 'committed', position, isLeader: replica.role === 'leader' });
 }
 
 /** Asks the host to apply the entries that are both committed and locally durable. */
-export function advanceApply(replica: Replica, turn: Turn): void {
+export function advanceApply(replica: Replica, step: StepContext): void {
   const upTo = Math.min(replica.commit.index, replica.durableIndex) as LogIndex;
   if (upTo <= replica.applyIndex) return;
   replica.applyIndex = upTo;
-  turn.effects.push({ type: 'apply', upTo });
+  step.effects.push({ type: 'apply', upTo });
 }

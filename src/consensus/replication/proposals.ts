@@ -1,9 +1,9 @@
 import { positionAt } from '../state/log.ts';
 import type { Replica } from '../state/replica.ts';
-import { answer, type Turn } from '../state/step-context.ts';
+import { respond, type StepContext } from '../state/step-context.ts';
 import type { Event, Proposal, RefusalReason } from '../state/types.ts';
-import { appendOwn } from './append.ts';
-import { stampOf } from './timestamps.ts';
+import { appendAsLeader } from './append.ts';
+import { assignTimestamp } from './timestamps.ts';
 
 type Propose = Extract<Event, { type: 'propose' }>;
 
@@ -11,19 +11,23 @@ type Propose = Extract<Event, { type: 'propose' }>;
  * Appends proposals and responds with their log positions. Clients are acknowledged later, on
  * commit.
  */
-export function onPropose(replica: Replica, turn: Turn, { proposals, wallMs }: Propose): void {
-  const reason = refusalOf(replica, proposals);
+export function onPropose(
+  replica: Replica,
+  step: StepContext,
+  { proposals, wallMs }: Propose,
+): void {
+  const reason = checkProposals(replica, proposals);
   if (reason !== undefined) {
     const { leader } = replica;
-    for (const { id } of proposals) answer(turn, id, { type: 'refused', reason, leader });
+    for (const { id } of proposals) respond(step, id, { type: 'refused', reason, leader });
     return;
   }
   const firstIndex = replica.log.lastIndex + 1;
   const contents = proposals.map(({ payload }) => ({ kind: 'command' as const, payload }));
-  appendOwn(replica, turn, contents, stampOf(replica, turn.now, wallMs));
-  proposals.forEach(({ id }, place) => {
-    const position = positionAt(replica.log, firstIndex + place);
-    answer(turn, id, { type: 'appended', position });
+  appendAsLeader(replica, step, contents, assignTimestamp(replica, step.now, wallMs));
+  proposals.forEach(({ id }, offset) => {
+    const position = positionAt(replica.log, firstIndex + offset);
+    respond(step, id, { type: 'appended', position });
   });
 }
 
@@ -31,7 +35,10 @@ export function onPropose(replica: Replica, turn: Turn, { proposals, wallMs }: P
  * Returns why the proposals must be refused, if at all. The backpressure limit bounds the backlog,
  * not the entry size, so an oversized proposal is accepted when the backlog is empty.
  */
-function refusalOf(replica: Replica, proposals: readonly Proposal[]): RefusalReason | undefined {
+function checkProposals(
+  replica: Replica,
+  proposals: readonly Proposal[],
+): RefusalReason | undefined {
   const { leadership, limits } = replica;
   if (leadership === undefined) return 'notLeader';
   if (leadership.transfer !== undefined) return 'transferring';

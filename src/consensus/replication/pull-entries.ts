@@ -1,17 +1,17 @@
 import { observeTerm } from '../election/roles.ts';
 import {
-  holds,
+  findMatchHint,
+  hasPosition,
   isContinuation,
   lastPosition,
-  newestWithin,
   positionAt,
   sizeOfAll,
   termAt,
 } from '../state/log.ts';
 import { isSamePosition } from '../state/position.ts';
 import type { Replica } from '../state/replica.ts';
-import type { Pull } from '../state/replica-state.ts';
-import { send, type Turn, tell } from '../state/step-context.ts';
+import type { PullStream } from '../state/replica-state.ts';
+import { emit, type StepContext, send } from '../state/step-context.ts';
 import type {
   Entry,
   LogIndex,
@@ -23,122 +23,137 @@ import type {
 } from '../state/types.ts';
 import { append, truncate } from './append.ts';
 import { startFetch } from './install-snapshot.ts';
-import { noteBatch } from './pull-timeout.ts';
+import { recordBatchLatency } from './pull-timeout.ts';
 import { dropSource } from './sync-source.ts';
 
 /** Gives each boot its own range of pull IDs, so that replies to an earlier boot are ignored. */
 const pullIdsPerIncarnation = 2 ** 22;
 
 /** Opens a pull stream that starts after `prev`, replacing the current stream. */
-export function openPull(replica: Replica, turn: Turn, source: NodeId, prev: Position): void {
+export function openPull(
+  replica: Replica,
+  step: StepContext,
+  source: NodeId,
+  prev: Position,
+): void {
   const isSameSource = replica.pulling.stream?.source === source;
   replica.pulling.streamCount += 1;
   replica.pulling.stream = {
     source,
     pullId: replica.identity.incarnation * pullIdsPerIncarnation + replica.pulling.streamCount,
-    askedPrev: prev,
-    askedLast: lastPosition(replica.log),
-    askedGeneration: replica.log.generation,
+    requestedPrev: prev,
+    lastAtRequest: lastPosition(replica.log),
+    generationAtRequest: replica.log.generation,
     isMatched: false,
     consumedBytes: 0,
-    grantedBytes: 0,
-    askedAt: turn.now,
-    heardAt: isSameSource ? (replica.pulling.stream?.heardAt ?? turn.now) : turn.now,
-    beganAt: turn.now,
+    ackedBytes: 0,
+    requestedAt: step.now,
+    heardAt: isSameSource ? (replica.pulling.stream?.heardAt ?? step.now) : step.now,
+    openedAt: step.now,
     hasGap: false,
     path: isSameSource ? (replica.pulling.stream?.path ?? [source]) : [source],
     stalledAt: isSameSource ? replica.pulling.stream?.stalledAt : undefined,
   };
-  request(replica, turn, replica.pulling.stream);
+  sendPullRequest(replica, step, replica.pulling.stream);
 }
 
-function request(replica: Replica, turn: Turn, pull: Pull): void {
+function sendPullRequest(replica: Replica, step: StepContext, pull: PullStream): void {
   const body: PullEntries = {
     type: 'pullEntries',
     pullId: pull.pullId,
-    prev: pull.isMatched ? lastPosition(replica.log) : pull.askedPrev,
+    prev: pull.isMatched ? lastPosition(replica.log) : pull.requestedPrev,
     logGeneration: replica.log.generation,
     consumedBytes: pull.consumedBytes,
     windowBytes: replica.limits.pullWindowBytes,
   };
-  pull.grantedBytes = pull.consumedBytes;
-  pull.askedAt = turn.now;
-  send(turn, pull.source, body);
+  pull.ackedBytes = pull.consumedBytes;
+  pull.requestedAt = step.now;
+  send(step, pull.source, body);
 }
 
 /**
  * Resends the pull request periodically, in case the source missed a window update or lost the
  * stream.
  */
-export function keepPullAlive(replica: Replica, turn: Turn): void {
+export function keepPullAlive(replica: Replica, step: StepContext): void {
   const { timings } = replica;
   const pull = replica.pulling.stream;
   if (pull === undefined) return;
   if (pull.hasGap) {
-    closeGap(replica, turn, pull);
+    reopenAfterGap(replica, step, pull);
     return;
   }
-  const isUngranted = pull.grantedBytes < pull.consumedBytes;
-  const isQuiet = turn.now - pull.askedAt >= timings.electionTimeoutMs / 2;
+  const isWindowUpdateDue = pull.ackedBytes < pull.consumedBytes;
+  const isQuiet = step.now - pull.requestedAt >= timings.electionTimeoutMs / 2;
   const isUnanswered =
-    !pull.isMatched && turn.now - pull.askedAt >= 2 * timings.heartbeatIntervalMs;
-  if (isUngranted || isQuiet || isUnanswered) request(replica, turn, pull);
+    !pull.isMatched && step.now - pull.requestedAt >= 2 * timings.heartbeatIntervalMs;
+  if (isWindowUpdateDue || isQuiet || isUnanswered) sendPullRequest(replica, step, pull);
 }
 
 /** Returns the current pull stream if the reply belongs to it. */
-function pullAnsweredBy(replica: Replica, from: NodeId, pullId: number): Pull | undefined {
+function findPullStream(replica: Replica, from: NodeId, pullId: number): PullStream | undefined {
   const pull = replica.pulling.stream;
   return pull !== undefined && pull.source === from && pull.pullId === pullId ? pull : undefined;
 }
 
 /** Handles a batch of entries from the sync source. */
-export function onPullBatch(replica: Replica, turn: Turn, from: NodeId, batch: PullBatch): void {
+export function onPullBatch(
+  replica: Replica,
+  step: StepContext,
+  from: NodeId,
+  batch: PullBatch,
+): void {
   const peer = replica.peers.get(from);
-  if (peer !== undefined) noteBatch(peer, batch, turn.now);
+  if (peer !== undefined) recordBatchLatency(peer, batch, step.now);
   // A batch of an older stream still shows that the source is alive. On a slow link those arrive
   // first.
   const { stream } = replica.pulling;
-  if (stream?.source === from) stream.heardAt = turn.now;
-  const pull = pullAnsweredBy(replica, from, batch.pullId);
+  if (stream?.source === from) stream.heardAt = step.now;
+  const pull = findPullStream(replica, from, batch.pullId);
   if (pull === undefined) return;
   if (batch.path.includes(replica.identity.id)) {
-    dropSource(replica, turn, 'cycle');
+    dropSource(replica, step, 'cycle');
     return;
   }
   if (!isContinuation(batch.prev, batch.entries)) {
-    dropSource(replica, turn, 'sourceBehind');
+    dropSource(replica, step, 'sourceBehind');
     return;
   }
   // Rule 4: appending after a different entry than the source has would break log matching (I2).
-  if (!holds(replica.log, batch.prev)) {
+  if (!hasPosition(replica.log, batch.prev)) {
     pull.hasGap = true;
-    closeGap(replica, turn, pull);
+    reopenAfterGap(replica, step, pull);
     return;
   }
   pull.isMatched = true;
   pull.path = batch.path;
-  takeEntries(replica, turn, pull, batch);
+  acceptBatch(replica, step, pull, batch);
 }
 
 /**
  * Reopens the stream from our last entry after a lost batch. Does so at most once per heartbeat
  * interval, or batches of abandoned streams would congest the link.
  */
-function closeGap(replica: Replica, turn: Turn, pull: Pull): void {
-  if (turn.now - pull.beganAt < replica.timings.heartbeatIntervalMs) return;
-  openPull(replica, turn, pull.source, lastPosition(replica.log));
+function reopenAfterGap(replica: Replica, step: StepContext, pull: PullStream): void {
+  if (step.now - pull.openedAt < replica.timings.heartbeatIntervalMs) return;
+  openPull(replica, step, pull.source, lastPosition(replica.log));
 }
 
-function takeEntries(replica: Replica, turn: Turn, pull: Pull, batch: PullBatch): void {
+function acceptBatch(
+  replica: Replica,
+  step: StepContext,
+  pull: PullStream,
+  batch: PullBatch,
+): void {
   pull.consumedBytes += sizeOfAll(batch.entries);
-  const place = batch.entries.findIndex(({ index, term }) => termAt(replica.log, index) !== term);
-  const firstNew = batch.entries[place];
+  const offset = batch.entries.findIndex(({ index, term }) => termAt(replica.log, index) !== term);
+  const firstNew = batch.entries[offset];
   if (firstNew !== undefined) {
-    if (!makeRoom(replica, turn, firstNew, batch.sourceLast)) return;
-    appendPulled(replica, turn, batch.entries.slice(place));
+    if (!truncateConflicts(replica, step, firstNew, batch.sourceLast)) return;
+    appendPulled(replica, step, batch.entries.slice(offset));
   }
-  const isWindowUsed = pull.consumedBytes - pull.grantedBytes >= replica.limits.pullWindowBytes / 4;
-  if (isWindowUsed) request(replica, turn, pull);
+  const isWindowUsed = pull.consumedBytes - pull.ackedBytes >= replica.limits.pullWindowBytes / 4;
+  if (isWindowUsed) sendPullRequest(replica, step, pull);
 }
 
 /**
@@ -149,19 +164,24 @@ function takeEntries(replica: Replica, turn: Turn, pull: Pull, batch: PullBatch)
  * entries known to be committed are never truncated. Length is not enough: a stale server with
  * eight entries of term 1 would make us remove an entry 3 that was committed in term 2.
  */
-function makeRoom(replica: Replica, turn: Turn, firstNew: Entry, sourceLast: Position): boolean {
+function truncateConflicts(
+  replica: Replica,
+  step: StepContext,
+  firstNew: Entry,
+  sourceLast: Position,
+): boolean {
   const { log } = replica;
   const pull = replica.pulling.stream;
   if (pull === undefined) return false;
   if (firstNew.index > log.lastIndex) return true;
   const isNewerLog = sourceLast.term > lastPosition(log).term;
   if (!isNewerLog || firstNew.index <= replica.commit.index) {
-    if (isNewerLog) haltOverLoss(turn, pull.source, firstNew.index);
-    tell(turn, { type: 'truncationRefused', fromIndex: firstNew.index, source: pull.source });
-    dropSource(replica, turn, 'sourceBehind');
+    if (isNewerLog) haltOnDataLoss(step, pull.source, firstNew.index);
+    emit(step, { type: 'truncationRefused', fromIndex: firstNew.index, source: pull.source });
+    dropSource(replica, step, 'sourceBehind');
     return false;
   }
-  truncate(replica, turn, firstNew.index, pull.source);
+  truncate(replica, step, firstNew.index, pull.source);
   return true;
 }
 
@@ -169,8 +189,8 @@ function makeRoom(replica: Replica, turn: Turn, firstNew: Entry, sourceLast: Pos
  * Halts because a log with a later last term conflicts with one of our committed entries. One of
  * the two servers has lost or corrupted data, and continuing could spread the damage.
  */
-function haltOverLoss(turn: Turn, source: NodeId, index: number): void {
-  turn.effects.push({
+function haltOnDataLoss(step: StepContext, source: NodeId, index: number): void {
+  step.effects.push({
     type: 'halt',
     reason:
       `the log of ${source} conflicts with committed entry ${index} on this server: one of ` +
@@ -180,15 +200,15 @@ function haltOverLoss(turn: Turn, source: NodeId, index: number): void {
   });
 }
 
-function appendPulled(replica: Replica, turn: Turn, entries: readonly Entry[]): void {
+function appendPulled(replica: Replica, step: StepContext, entries: readonly Entry[]): void {
   const last = entries.at(-1);
   const pull = replica.pulling.stream;
   if (last === undefined || pull === undefined) return;
   // Rule 3: a server that holds an entry of a term is in that term or in a later one.
-  observeTerm(replica, turn, last.term);
-  append(replica, turn, entries);
+  observeTerm(replica, step, last.term);
+  append(replica, step, entries);
   pull.stalledAt = undefined;
-  tell(turn, {
+  emit(step, {
     type: 'pulled',
     source: pull.source,
     count: entries.length,
@@ -203,53 +223,58 @@ function appendPulled(replica: Replica, turn: Turn, entries: readonly Entry[]): 
  */
 export function onPullRefused(
   replica: Replica,
-  turn: Turn,
+  step: StepContext,
   from: NodeId,
   refused: PullRefused,
 ): void {
-  const pull = pullAnsweredBy(replica, from, refused.pullId);
+  const pull = findPullStream(replica, from, refused.pullId);
   if (pull === undefined) return;
-  pull.heardAt = turn.now;
-  tell(turn, { type: 'pullRefused', source: from });
+  pull.heardAt = step.now;
+  emit(step, { type: 'pullRefused', source: from });
   switch (refused.reason) {
     case 'truncated':
-      openPull(replica, turn, from, lastPosition(replica.log));
+      openPull(replica, step, from, lastPosition(replica.log));
       break;
     case 'tooOld':
-      startFetch(replica, turn, from);
+      startFetch(replica, step, from);
       break;
     case 'diverged':
-      onDiverged(replica, turn, pull, refused);
+      onDiverged(replica, step, pull, refused);
       break;
     default:
-      dropSource(replica, turn, 'sourceBehind');
+      dropSource(replica, step, 'sourceBehind');
   }
 }
 
 /**
  * Searches backward for the last common entry, one term at a time (Raft §5.3). Truncates nothing.
  */
-function onDiverged(replica: Replica, turn: Turn, pull: Pull, refused: PullRefused): void {
+function onDiverged(
+  replica: Replica,
+  step: StepContext,
+  pull: PullStream,
+  refused: PullRefused,
+): void {
   const { log, commit } = replica;
   const last = lastPosition(log);
   const isAnswerToThisLog =
-    isSamePosition(refused.prev, pull.askedPrev) &&
-    isSamePosition(last, pull.askedLast) &&
+    isSamePosition(refused.prev, pull.requestedPrev) &&
+    isSamePosition(last, pull.lastAtRequest) &&
     refused.logGeneration === log.generation;
   if (!isAnswerToThisLog) {
-    openPull(replica, turn, pull.source, last);
+    openPull(replica, step, pull.source, last);
     return;
   }
   // A source without a later last term is itself behind or on an older branch.
   const isNewerLog = refused.sourceLast.term > last.term;
   if (!isNewerLog || refused.prev.index <= commit.index) {
-    if (isNewerLog) haltOverLoss(turn, pull.source, refused.prev.index);
-    dropSource(replica, turn, 'sourceBehind');
+    if (isNewerLog) haltOnDataLoss(step, pull.source, refused.prev.index);
+    dropSource(replica, step, 'sourceBehind');
     return;
   }
   // Backtracking counts as progress, however many round trips it takes.
   pull.stalledAt = undefined;
-  const common = newestWithin(log, refused.hint);
+  const common = findMatchHint(log, refused.hint);
   const nextIndex = Math.max(commit.index, Math.min(common.index, refused.prev.index - 1));
-  openPull(replica, turn, pull.source, positionAt(log, nextIndex as LogIndex));
+  openPull(replica, step, pull.source, positionAt(log, nextIndex as LogIndex));
 }

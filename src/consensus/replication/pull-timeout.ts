@@ -10,31 +10,36 @@ import type { MonotonicMs, NodeId, PullBatch } from '../state/types.ts';
  */
 
 /** How long a latency sample stays valid. Also caps the adaptive timeout. */
-const memoryMs = 10_000;
+const sampleLifetimeMs = 10_000;
 
 /**
  * Starts timing the source, unless already started. Call it when a peer is known to be ahead of us.
  */
 export function expectEntries(replica: Replica, source: NodeId, now: MonotonicMs): void {
-  const pace = replica.peers.get(source)?.pace;
-  if (pace === undefined) return;
-  if (pace.owedSince === undefined || now - pace.owedSince > memoryMs) pace.owedSince = now;
+  const latency = replica.peers.get(source)?.latency;
+  if (latency === undefined) return;
+  if (latency.waitingSince === undefined || now - latency.waitingSince > sampleLifetimeMs)
+    latency.waitingSince = now;
 }
 
 /** Records the latency of a batch, even if its stream has been abandoned. */
-export function noteBatch({ pace }: Peer, { entries }: PullBatch, now: MonotonicMs): void {
-  if (entries.length === 0 || pace.owedSince === undefined) return;
-  const neededMs = now - pace.owedSince;
-  pace.owedSince = undefined;
+export function recordBatchLatency(
+  { latency }: Peer,
+  { entries }: PullBatch,
+  now: MonotonicMs,
+): void {
+  if (entries.length === 0 || latency.waitingSince === undefined) return;
+  const latencyMs = now - latency.waitingSince;
+  latency.waitingSince = undefined;
   // Ignore much faster samples. Similar ones renew the estimate, so that it does not expire between
   // two slow batches.
-  if (neededMs < pace.neededMs / 2 && now - pace.neededAt < memoryMs) return;
-  pace.neededMs = neededMs;
-  pace.neededAt = now;
+  if (latencyMs < latency.latencyMs / 2 && now - latency.sampledAt < sampleLifetimeMs) return;
+  latency.latencyMs = latencyMs;
+  latency.sampledAt = now;
 }
 
 /** Returns how long to wait for entries from the source; `atLeastMs` if its link is down. */
-export function patienceMs(
+export function getPullTimeoutMs(
   { peers, timings }: Replica,
   source: NodeId,
   atLeastMs: number,
@@ -42,9 +47,9 @@ export function patienceMs(
 ): number {
   const peer = peers.get(source);
   if (peer === undefined || now - peer.confirmedAt >= linkTimeoutMs(timings)) return atLeastMs;
-  const neededMs = now - peer.pace.neededAt > memoryMs ? 0 : peer.pace.neededMs;
+  const latencyMs = now - peer.latency.sampledAt > sampleLifetimeMs ? 0 : peer.latency.latencyMs;
   // No answer comes sooner than a round trip. A follower whose log has diverged is first sent
   // refusals, not entries: if it left before they came, it would never learn any source's pace.
-  const expectedMs = Math.max(neededMs, peer.roundTripMs);
-  return Math.max(atLeastMs, Math.min(memoryMs, 2 * expectedMs));
+  const expectedMs = Math.max(latencyMs, peer.roundTripMs);
+  return Math.max(atLeastMs, Math.min(sampleLifetimeMs, 2 * expectedMs));
 }

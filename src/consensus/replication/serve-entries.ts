@@ -1,8 +1,8 @@
-import { holds, lastPosition, newestWithin, readTail, sizeOfAll } from '../state/log.ts';
+import { findMatchHint, hasPosition, lastPosition, readTail, sizeOfAll } from '../state/log.ts';
 import type { Replica } from '../state/replica.ts';
 import type { Puller } from '../state/replica-state.ts';
-import { send, type Turn } from '../state/step-context.ts';
-import { later } from '../state/time.ts';
+import { type StepContext, send } from '../state/step-context.ts';
+import { addMs } from '../state/time.ts';
 import type {
   Entry,
   Event,
@@ -22,7 +22,7 @@ const pullerTimeouts = 4;
 /** Handles PullEntries on the sync source: opens a stream or updates its flow-control window. */
 export function onPullEntries(
   replica: Replica,
-  turn: Turn,
+  step: StepContext,
   from: NodeId,
   request: PullEntries,
 ): void {
@@ -31,17 +31,17 @@ export function onPullEntries(
   if (puller?.pullId === request.pullId) {
     puller.consumedBytes = Math.max(puller.consumedBytes, request.consumedBytes);
     puller.windowBytes = request.windowBytes;
-    puller.heardAt = turn.now;
+    puller.heardAt = step.now;
     return;
   }
   const early = replica.earlyPullers.get(from)?.request;
   if (early !== undefined && request.pullId <= early.pullId) return;
   replica.earlyPullers.delete(from);
-  if (isEarly(replica, from, request.prev)) {
-    const until = later(turn.now, replica.timings.heartbeatIntervalMs);
+  if (isPullerAhead(replica, from, request.prev)) {
+    const until = addMs(step.now, replica.timings.heartbeatIntervalMs);
     replica.earlyPullers.set(from, { request, until });
   } else {
-    openStream(replica, turn, from, request);
+    openStream(replica, step, from, request);
   }
 }
 
@@ -50,26 +50,26 @@ export function onPullEntries(
  * constantly overtake each other, so refusing such pulls would rule out even the nearest follower
  * as a source.
  */
-function isEarly({ log, leader, pulling }: Replica, from: NodeId, prev: Position): boolean {
+function isPullerAhead({ log, leader, pulling }: Replica, from: NodeId, prev: Position): boolean {
   const { stream } = pulling;
   const isFollowing = leader !== undefined && stream !== undefined && stream.source !== from;
   return isFollowing && prev.index > log.lastIndex && prev.term === lastPosition(log).term;
 }
 
 /** Serves pullers that were ahead of us once we catch up, or refuses them at their deadline. */
-function serveEarlyPullers(replica: Replica, turn: Turn): void {
+function serveEarlyPullers(replica: Replica, step: StepContext): void {
   for (const [id, { request, until }] of replica.earlyPullers) {
-    if (request.prev.index > replica.log.lastIndex && turn.now < until) continue;
+    if (request.prev.index > replica.log.lastIndex && step.now < until) continue;
     replica.earlyPullers.delete(id);
-    openStream(replica, turn, id, request);
+    openStream(replica, step, id, request);
   }
 }
 
-function openStream(replica: Replica, turn: Turn, from: NodeId, request: PullEntries): void {
-  const refusal = refusalOf(replica, request.prev);
+function openStream(replica: Replica, step: StepContext, from: NodeId, request: PullEntries): void {
+  const refusal = checkPullPosition(replica, request.prev);
   if (refusal !== undefined) {
     replica.pullers.delete(from);
-    refuse(replica, turn, from, request, refusal);
+    refusePull(replica, step, from, request, refusal);
     return;
   }
   replica.pullers.set(from, {
@@ -82,20 +82,20 @@ function openStream(replica: Replica, turn: Turn, from: NodeId, request: PullEnt
     sentCommitIndex: 0 as LogIndex,
     // Forces an immediate first batch. Even an empty one confirms that the logs match.
     sentAt: Number.NEGATIVE_INFINITY as Puller['sentAt'],
-    heardAt: turn.now,
+    heardAt: step.now,
     isReading: false,
   });
 }
 
-function refusalOf(replica: Replica, prev: Position): PullRefusedReason | undefined {
+function checkPullPosition(replica: Replica, prev: Position): PullRefusedReason | undefined {
   if (replica.role === 'fresh') return 'notServing';
   if (prev.index < replica.log.base.index) return 'tooOld';
-  return holds(replica.log, prev) ? undefined : 'diverged';
+  return hasPosition(replica.log, prev) ? undefined : 'diverged';
 }
 
-export function refuse(
+export function refusePull(
   replica: Replica,
-  turn: Turn,
+  step: StepContext,
   to: NodeId,
   request: Pick<PullEntries, 'pullId' | 'prev' | 'logGeneration'>,
   reason: PullRefusedReason,
@@ -107,9 +107,9 @@ export function refuse(
     logGeneration: request.logGeneration,
     reason,
     sourceLast: lastPosition(replica.log),
-    hint: newestWithin(replica.log, request.prev),
+    hint: findMatchHint(replica.log, request.prev),
   };
-  send(turn, to, refusal);
+  send(step, to, refusal);
 }
 
 /**
@@ -117,61 +117,64 @@ export function refuse(
  * are durable, so all disks on a path write in parallel. This is safe because only durable entries
  * are acknowledged (rule 8).
  */
-export function servePullers(replica: Replica, turn: Turn): void {
-  serveEarlyPullers(replica, turn);
+export function servePullers(replica: Replica, step: StepContext): void {
+  serveEarlyPullers(replica, step);
   for (const puller of replica.pullers.values()) {
-    if (turn.now - puller.heardAt > pullerTimeouts * replica.timings.electionTimeoutMs) {
+    if (step.now - puller.heardAt > pullerTimeouts * replica.timings.electionTimeoutMs) {
       replica.pullers.delete(puller.id);
       continue;
     }
-    serve(replica, turn, puller);
+    serve(replica, step, puller);
   }
 }
 
-function serve(replica: Replica, turn: Turn, puller: Puller): void {
+function serve(replica: Replica, step: StepContext, puller: Puller): void {
   if (puller.sent.index < replica.log.base.index) {
-    tellTooOld(replica, turn, puller);
+    refuseCompacted(replica, step, puller);
     return;
   }
   while (!puller.isReading && puller.sent.index < replica.log.lastIndex) {
     if (puller.sentBytes - puller.consumedBytes >= puller.windowBytes) break;
     const entries = readTail(replica.log, puller.sent.index + 1, replica.limits.batchMaxBytes);
     if (entries === undefined) {
-      readFromDisk(replica, turn, puller);
+      readFromDisk(replica, step, puller);
       break;
     }
-    sendBatch(replica, turn, puller, entries);
+    sendBatch(replica, step, puller, entries);
   }
-  const isSilent = turn.now - puller.sentAt >= replica.timings.heartbeatIntervalMs;
+  const isSilent = step.now - puller.sentAt >= replica.timings.heartbeatIntervalMs;
   // Batches carry the commit position, so an empty one is needed only when no entries are flowing.
-  const isNewsDue = turn.now >= newsDeadline(replica, puller);
-  if (isNewsDue || isSilent) sendBatch(replica, turn, puller, []);
+  const isCommitUpdateDue = step.now >= commitUpdateDeadline(replica, puller);
+  if (isCommitUpdateDue || isSilent) sendBatch(replica, step, puller, []);
 }
 
 /** Returns when the puller must be sent the new commit position, even without new entries. */
-function newsDeadline({ commit, timings }: Replica, { sentCommitIndex, sentAt }: Puller): number {
+function commitUpdateDeadline(
+  { commit, timings }: Replica,
+  { sentCommitIndex, sentAt }: Puller,
+): number {
   if (commit.index <= sentCommitIndex) return Number.POSITIVE_INFINITY;
   return sentAt + timings.heartbeatIntervalMs / 20;
 }
 
-export function nextNewsDeadline(replica: Replica): number {
+export function nextCommitUpdateDeadline(replica: Replica): number {
   let next = Number.POSITIVE_INFINITY;
   for (const puller of replica.pullers.values())
-    next = Math.min(next, newsDeadline(replica, puller));
+    next = Math.min(next, commitUpdateDeadline(replica, puller));
   return next;
 }
 
 /** Closes a stream whose next entries have been compacted. */
-function tellTooOld(replica: Replica, turn: Turn, { id, pullId, sent }: Puller): void {
+function refuseCompacted(replica: Replica, step: StepContext, { id, pullId, sent }: Puller): void {
   replica.pullers.delete(id);
   const request = { pullId, prev: sent, logGeneration: 0 };
-  refuse(replica, turn, id, request, 'tooOld');
+  refusePull(replica, step, id, request, 'tooOld');
 }
 
-function readFromDisk(replica: Replica, turn: Turn, puller: Puller): void {
+function readFromDisk(replica: Replica, step: StepContext, puller: Puller): void {
   puller.isReading = true;
   const first = replica.log.tail[0];
-  turn.effects.push({
+  step.effects.push({
     type: 'readEntries',
     puller: puller.id,
     pullId: puller.pullId,
@@ -182,7 +185,7 @@ function readFromDisk(replica: Replica, turn: Turn, puller: Puller): void {
 }
 
 /** Sends entries that were read from disk, unless the log changed during the read. */
-export function onEntriesRead(replica: Replica, turn: Turn, event: EntriesRead): void {
+export function onEntriesRead(replica: Replica, step: StepContext, event: EntriesRead): void {
   const puller = replica.pullers.get(event.puller);
   if (puller === undefined || puller.pullId !== event.pullId) return;
   puller.isReading = false;
@@ -190,12 +193,17 @@ export function onEntriesRead(replica: Replica, turn: Turn, event: EntriesRead):
   const last = event.entries.at(-1);
   if (first === undefined || last === undefined) return;
   // By log matching, if the last entry is still in our log, so are the others.
-  if (first.index !== puller.sent.index + 1 || !holds(replica.log, last)) return;
-  sendBatch(replica, turn, puller, event.entries);
+  if (first.index !== puller.sent.index + 1 || !hasPosition(replica.log, last)) return;
+  sendBatch(replica, step, puller, event.entries);
 }
 
-function sendBatch(replica: Replica, turn: Turn, puller: Puller, entries: readonly Entry[]): void {
-  send(turn, puller.id, {
+function sendBatch(
+  replica: Replica,
+  step: StepContext,
+  puller: Puller,
+  entries: readonly Entry[],
+): void {
+  send(step, puller.id, {
     type: 'pullBatch',
     pullId: puller.pullId,
     prev: puller.sent,
@@ -207,5 +215,5 @@ function sendBatch(replica: Replica, turn: Turn, puller: Puller, entries: readon
   if (last !== undefined) puller.sent = { term: last.term, index: last.index };
   puller.sentBytes += sizeOfAll(entries);
   puller.sentCommitIndex = replica.commit.index;
-  puller.sentAt = turn.now;
+  puller.sentAt = step.now;
 }

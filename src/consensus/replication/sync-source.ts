@@ -3,10 +3,10 @@ import { lastPosition } from '../state/log.ts';
 import { comparePositions } from '../state/position.ts';
 import { isMember } from '../state/quorum.ts';
 import { isLinkUp, linkTimeoutMs, type Replica } from '../state/replica.ts';
-import { type Turn, tell } from '../state/step-context.ts';
-import { later } from '../state/time.ts';
+import { emit, type StepContext } from '../state/step-context.ts';
+import { addMs } from '../state/time.ts';
 import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
-import { expectEntries, patienceMs } from './pull-timeout.ts';
+import { expectEntries, getPullTimeoutMs } from './pull-timeout.ts';
 
 /*
  * Sync source selection. The choice affects only liveness and cost; log matching keeps any source
@@ -29,7 +29,7 @@ const freePullers = 4;
 const leaderBonusMs = 20;
 const tooDeepCostMs = 1000;
 
-export type Choice = { readonly source: NodeId; readonly reason: SourceReason };
+export type SourceChoice = { readonly source: NodeId; readonly reason: SourceReason };
 
 export const mayPull = (replica: Replica): boolean =>
   (replica.role === 'follower' || replica.role === 'preCandidate') &&
@@ -37,32 +37,33 @@ export const mayPull = (replica: Replica): boolean =>
   isMember(replica.config, replica.identity);
 
 /** Returns the eligible sync source with the lowest cost, if any. */
-export function chooseSource(replica: Replica, now: MonotonicMs): Choice | undefined {
+export function chooseSource(replica: Replica, now: MonotonicMs): SourceChoice | undefined {
   let best: Fact | undefined;
   for (const { fact } of replica.facts.values()) {
     if (!isEligible(replica, fact, now)) continue;
-    if (best === undefined || costOf(replica, fact) < costOf(replica, best)) best = fact;
+    if (best === undefined || getSourceCost(replica, fact) < getSourceCost(replica, best))
+      best = fact;
   }
   return best === undefined
     ? undefined
-    : { source: best.owner, reason: reasonFor(replica, best, now) };
+    : { source: best.owner, reason: getChoiceReason(replica, best, now) };
 }
 
 /** Whether the link to the source is up and the source is not temporarily denied. */
-const isWithinReach = (replica: Replica, source: NodeId, now: MonotonicMs): boolean =>
+const isSourceAvailable = (replica: Replica, source: NodeId, now: MonotonicMs): boolean =>
   isLinkUp(replica, source, now) && (replica.pulling.deniedSources.get(source) ?? now) <= now;
 
 function isEligible(replica: Replica, fact: Fact, now: MonotonicMs): boolean {
   const { identity } = replica;
   if (fact.owner === identity.id || fact.role === 'fresh') return false;
-  if (!isWithinReach(replica, fact.owner, now)) return false;
+  if (!isSourceAvailable(replica, fact.owner, now)) return false;
   if (fact.owner === replica.leader) return true;
-  if (isFedByUs(replica, fact)) return false;
+  if (pullsThroughUs(replica, fact)) return false;
   // A gossiped log position is already stale, so compare it with ours from one or two heartbeats
   // ago.
-  const [then] = replica.pulling.lastAtBeats;
-  return isFed(replica, fact)
-    ? comparePositions(fact.last, then) >= 0
+  const [earlierLast] = replica.pulling.lastAtHeartbeats;
+  return receivesEntries(replica, fact)
+    ? comparePositions(fact.last, earlierLast) >= 0
     : comparePositions(fact.last, lastPosition(replica.log)) > 0;
 }
 
@@ -70,7 +71,7 @@ function isEligible(replica: Replica, fact: Fact, now: MonotonicMs): boolean {
  * Whether gossip shows that the server pulls through us. The path in each batch is the definitive
  * check.
  */
-function isFedByUs({ facts, identity }: Replica, fact: Fact): boolean {
+function pullsThroughUs({ facts, identity }: Replica, fact: Fact): boolean {
   let { source } = fact;
   for (let hops = 0; source !== undefined && hops < facts.size; hops += 1) {
     if (source === identity.id) return true;
@@ -82,24 +83,24 @@ function isFedByUs({ facts, identity }: Replica, fact: Fact): boolean {
 /**
  * Whether the server receives new entries: it is our leader, or follows it and has a sync source.
  */
-const isFed = (replica: Replica, fact: Fact): boolean =>
+const receivesEntries = (replica: Replica, fact: Fact): boolean =>
   replica.leader !== undefined &&
   fact.term === replica.term &&
   fact.leader === replica.leader &&
   (fact.owner === replica.leader || fact.source !== undefined);
 
-function costOf(replica: Replica, fact: Fact): number {
+function getSourceCost(replica: Replica, fact: Fact): number {
   const roundTripMs = replica.peers.get(fact.owner)?.roundTripMs ?? 0;
-  const crowd = Math.max(0, fact.pullerCount - freePullers) * pullerCostMs;
+  const loadCost = Math.max(0, fact.pullerCount - freePullers) * pullerCostMs;
   const depth = fact.depth * hopCostMs;
   const tooDeep = fact.depth >= replica.limits.depthMax ? tooDeepCostMs : 0;
   // Prefer a source that still has the entries we need over one that would send a snapshot.
-  const isCut = fact.firstIndex > replica.log.lastIndex + 1 ? tooDeepCostMs : 0;
+  const snapshotCost = fact.firstIndex > replica.log.lastIndex + 1 ? tooDeepCostMs : 0;
   const bonus = fact.owner === replica.leader ? leaderBonusMs : 0;
-  return roundTripMs + depth + crowd + tooDeep + isCut - bonus;
+  return roundTripMs + depth + loadCost + tooDeep + snapshotCost - bonus;
 }
 
-function reasonFor(replica: Replica, fact: Fact, now: MonotonicMs): SourceReason {
+function getChoiceReason(replica: Replica, fact: Fact, now: MonotonicMs): SourceReason {
   const { leader } = replica;
   if (leader === undefined) return 'noLeader';
   if (fact.owner === leader) return 'leader';
@@ -107,44 +108,44 @@ function reasonFor(replica: Replica, fact: Fact, now: MonotonicMs): SourceReason
 }
 
 /** Closes the pull stream. `findSource` picks another source in the same step. */
-export function dropSource(replica: Replica, turn: Turn, reason: SourceReason): void {
+export function dropSource(replica: Replica, step: StepContext, reason: SourceReason): void {
   const pull = replica.pulling.stream;
   if (pull === undefined) return;
-  tell(turn, { type: 'sourceDropped', source: pull.source, reason });
+  emit(step, { type: 'sourceDropped', source: pull.source, reason });
   replica.pulling.stream = undefined;
   if (reason === 'closer' || reason === 'leader' || reason === 'logCut') return;
-  denySource(replica, turn, pull.source);
+  denySource(replica, step, pull.source);
 }
 
 /** Excludes a source from selection for two heartbeat intervals. */
 export function denySource(
   { pulling: { deniedSources }, timings }: Replica,
-  turn: Turn,
+  step: StepContext,
   source: NodeId,
 ): void {
-  deniedSources.set(source, later(turn.now, 2 * timings.heartbeatIntervalMs));
+  deniedSources.set(source, addMs(step.now, 2 * timings.heartbeatIntervalMs));
 }
 
 /** Runs every heartbeat to drop the sync source if it has failed or a better one is available. */
-export function reviewSource(replica: Replica, turn: Turn): void {
+export function reviewSource(replica: Replica, step: StepContext): void {
   const pull = replica.pulling.stream;
   if (pull === undefined) return;
-  const fault = faultOf(replica, turn.now);
+  const fault = detectSourceFault(replica, step.now);
   if (fault !== undefined) {
-    dropSource(replica, turn, fault);
+    dropSource(replica, step, fault);
     return;
   }
   const fact = replica.facts.get(pull.source)?.fact;
-  const choice = chooseSource(replica, turn.now);
+  const choice = chooseSource(replica, step.now);
   if (choice === undefined || choice.source === pull.source || fact === undefined) return;
   const better = replica.facts.get(choice.source)?.fact;
   if (better === undefined) return;
-  const isLonely = !isFed(replica, fact) && isFed(replica, better);
+  const isSourceCutOff = !receivesEntries(replica, fact) && receivesEntries(replica, better);
   // Return to the leader as soon as it is reachable, so that two followers do not depend on one
   // link.
   const isDetourOver = replica.pulling.isDetour && choice.reason === 'leader';
-  if (isLonely || isDetourOver || isWorthTheChange(replica, fact, better, turn.now)) {
-    dropSource(replica, turn, choice.reason === 'leader' ? 'leader' : 'closer');
+  if (isSourceCutOff || isDetourOver || isWorthSwitching(replica, fact, better, step.now)) {
+    dropSource(replica, step, choice.reason === 'leader' ? 'leader' : 'closer');
   }
 }
 
@@ -152,29 +153,30 @@ export function reviewSource(replica: Replica, turn: Turn): void {
  * Drops a non-leader source that sends no entries in time while the leader is ahead and reachable.
  * The source may have lost its own link to the leader while still sending empty batches.
  */
-export function leaveIdleSource(replica: Replica, turn: Turn): void {
+export function dropIdleSource(replica: Replica, step: StepContext): void {
   const { leader, facts, log, timings } = replica;
   const pull = replica.pulling.stream;
   if (pull === undefined || leader === undefined || pull.source === leader) return;
   const known = facts.get(leader)?.fact;
   if (known === undefined || comparePositions(known.last, lastPosition(log)) <= 0) return;
-  expectEntries(replica, pull.source, turn.now);
-  pull.stalledAt ??= turn.now;
-  const waitMs = patienceMs(replica, pull.source, timings.heartbeatIntervalMs, turn.now);
-  const isIdle = turn.now - pull.stalledAt > waitMs;
-  if (isIdle && isWithinReach(replica, leader, turn.now)) dropSource(replica, turn, 'sourceBehind');
+  expectEntries(replica, pull.source, step.now);
+  pull.stalledAt ??= step.now;
+  const waitMs = getPullTimeoutMs(replica, pull.source, timings.heartbeatIntervalMs, step.now);
+  const isIdle = step.now - pull.stalledAt > waitMs;
+  if (isIdle && isSourceAvailable(replica, leader, step.now))
+    dropSource(replica, step, 'sourceBehind');
 }
 
-function isWorthTheChange(
+function isWorthSwitching(
   replica: Replica,
   current: Fact,
   better: Fact,
   now: MonotonicMs,
 ): boolean {
-  const waitMs = (isFirstOfEquals(replica, better) ? 2 : 1) * changeIntervalMs;
+  const waitMs = (shouldDelaySwitch(replica, better) ? 2 : 1) * changeIntervalMs;
   if (now - replica.pulling.sourceChangedAt < waitMs) return false;
-  const currentMs = costOf(replica, current);
-  const gainMs = currentMs - costOf(replica, better);
+  const currentMs = getSourceCost(replica, current);
+  const gainMs = currentMs - getSourceCost(replica, better);
   return gainMs > Math.max(hysteresisMs, hysteresisFraction * Math.abs(currentMs));
 }
 
@@ -183,21 +185,21 @@ function isWorthTheChange(
  * two neighbours switched to each other at once, neither would receive entries, so the lower ID
  * waits.
  */
-function isFirstOfEquals({ pulling, identity }: Replica, { depth, owner }: Fact): boolean {
+function shouldDelaySwitch({ pulling, identity }: Replica, { depth, owner }: Fact): boolean {
   const ownDepth = pulling.stream?.path.length ?? 0;
   return depth >= ownDepth && identity.id < owner;
 }
 
-function faultOf(replica: Replica, now: MonotonicMs): SourceReason | undefined {
+function detectSourceFault(replica: Replica, now: MonotonicMs): SourceReason | undefined {
   const { timings } = replica;
   const pull = replica.pulling.stream;
   if (pull === undefined) return undefined;
-  const isOwed = isSomebodyAhead(replica);
-  if (isOwed) expectEntries(replica, pull.source, now);
-  const waitMs = patienceMs(replica, pull.source, linkTimeoutMs(timings), now);
+  const expectsEntries = isAnyPeerAhead(replica);
+  if (expectsEntries) expectEntries(replica, pull.source, now);
+  const waitMs = getPullTimeoutMs(replica, pull.source, linkTimeoutMs(timings), now);
   if (now - pull.heardAt > waitMs) return 'sourceSilent';
   if (pull.source === replica.leader) return undefined;
-  if (!isOwed) {
+  if (!expectsEntries) {
     pull.stalledAt = undefined;
     return undefined;
   }
@@ -205,7 +207,7 @@ function faultOf(replica: Replica, now: MonotonicMs): SourceReason | undefined {
   return now - pull.stalledAt > waitMs ? 'sourceBehind' : undefined;
 }
 
-const isSomebodyAhead = (replica: Replica): boolean => {
+const isAnyPeerAhead = (replica: Replica): boolean => {
   const last = lastPosition(replica.log);
   return [...replica.facts.values()].some(({ fact }) => comparePositions(fact.last, last) > 0);
 };

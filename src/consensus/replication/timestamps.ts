@@ -12,21 +12,21 @@ import type { MonotonicMs, WallMs } from '../state/types.ts';
  */
 
 /** Returns the timestamp for an entry proposed now. Only the term's first call uses `wallMs`. */
-export function stampOf({ leadership }: Replica, now: MonotonicMs, wallMs: WallMs): WallMs {
+export function assignTimestamp({ leadership }: Replica, now: MonotonicMs, wallMs: WallMs): WallMs {
   assert(leadership !== undefined, 'only a leader creates entries');
-  leadership.stampsFrom ??= { wallMs, now };
-  return stampAt(leadership.stampsFrom, now);
+  leadership.timestampOrigin ??= { wallMs, now };
+  return computeTimestamp(leadership.timestampOrigin, now);
 }
 
 /**
  * Returns the timestamp an entry would get now, or undefined before this leader's first proposal.
  */
-export function currentStamp({ leadership }: Replica, now: MonotonicMs): WallMs | undefined {
-  const from = leadership?.stampsFrom;
-  return from === undefined ? undefined : stampAt(from, now);
+export function peekTimestamp({ leadership }: Replica, now: MonotonicMs): WallMs | undefined {
+  const origin = leadership?.timestampOrigin;
+  return origin === undefined ? undefined : computeTimestamp(origin, now);
 }
 
-const stampAt = (
-  from: { readonly wallMs: WallMs; readonly now: MonotonicMs },
+const computeTimestamp = (
+  origin: { readonly wallMs: WallMs; readonly now: MonotonicMs },
   now: MonotonicMs,
-): WallMs => (from.wallMs + Math.floor(now - from.now)) as WallMs;
+): WallMs => (origin.wallMs + Math.floor(now - origin.now)) as WallMs;

@@ -2,7 +2,7 @@ import { termAt } from '../state/log.ts';
 import { comparePositions } from '../state/position.ts';
 import { isLinkUp, linkTimeoutMs, type Replica } from '../state/replica.ts';
 import type { Peer } from '../state/replica-state.ts';
-import { send, type Turn } from '../state/step-context.ts';
+import { type StepContext, send } from '../state/step-context.ts';
 import type { MonotonicMs, NodeId, UpdatePosition } from '../state/types.ts';
 
 /**
@@ -10,35 +10,36 @@ import type { MonotonicMs, NodeId, UpdatePosition } from '../state/types.ts';
  * travel as facts in the envelope, so any route works: the direct link, or the sync source if that
  * link is down.
  */
-export function reportPositions(replica: Replica, turn: Turn): void {
+export function reportPositions(replica: Replica, step: StepContext): void {
   if (!replica.isReportDue || replica.role === 'leader') return;
-  const target = reportTarget(replica, turn.now);
+  const target = reportTarget(replica, step.now);
   const peer = target === undefined ? undefined : replica.peers.get(target);
   if (peer === undefined) return;
   const isWaiting =
-    peer.reportedAt !== undefined && turn.now - peer.reportedAt < linkTimeoutMs(replica.timings);
+    peer.reportedAt !== undefined && step.now - peer.reportedAt < linkTimeoutMs(replica.timings);
   if (isWaiting) return;
   replica.isReportDue = false;
   // Without this check, a report would circulate forever while sync sources form a cycle.
-  if (!knowsNewPositions(replica, peer)) return;
+  if (!hasUnsentPositions(replica, peer)) return;
   // On a high-latency link, keep one report in flight and batch later positions into the next. On a
   // fast link the disk limits the rate, so a reply would be wasted work.
   const isNear = peer.roundTripMs < replica.timings.heartbeatIntervalMs / 4;
-  const isOneWay = peer.isReached && isNear;
-  peer.reportedAt = isOneWay ? undefined : turn.now;
-  send(turn, peer.id, { type: 'updatePosition', isOneWay });
+  const isOneWay = peer.isReachable && isNear;
+  peer.reportedAt = isOneWay ? undefined : step.now;
+  send(step, peer.id, { type: 'updatePosition', isOneWay });
 }
 
 /** Whether we know a durable position, of any server, that has not been sent to the peer. */
-function knowsNewPositions(replica: Replica, peer: Peer): boolean {
-  const own = peer.told.get(replica.identity.id)?.durable;
-  const isTold = own?.index === replica.durableIndex && own.term === termAt(replica.log, own.index);
+function hasUnsentPositions(replica: Replica, peer: Peer): boolean {
+  const ownSent = peer.sentFacts.get(replica.identity.id)?.durable;
+  const isOwnSent =
+    ownSent?.index === replica.durableIndex && ownSent.term === termAt(replica.log, ownSent.index);
   // A recovering server does not report its own position.
-  if (!isTold && !replica.recovery.isRecovering) return true;
+  if (!isOwnSent && !replica.recovery.isRecovering) return true;
   return [...replica.facts.values()].some(({ fact: { owner, durable } }) => {
     if (owner === peer.id || owner === replica.identity.id) return false;
-    const told = peer.told.get(owner)?.durable;
-    return told === undefined || comparePositions(told, durable) !== 0;
+    const sent = peer.sentFacts.get(owner)?.durable;
+    return sent === undefined || comparePositions(sent, durable) !== 0;
   });
 }
 
@@ -55,12 +56,12 @@ function reportTarget(replica: Replica, now: MonotonicMs): NodeId | undefined {
  */
 export function onUpdatePosition(
   replica: Replica,
-  turn: Turn,
+  step: StepContext,
   from: NodeId,
   { isOneWay }: UpdatePosition,
 ): void {
   if (replica.role !== 'leader') replica.isReportDue = true;
-  if (!isOneWay) send(turn, from, { type: 'updatePositionReply' });
+  if (!isOneWay) send(step, from, { type: 'updatePositionReply' });
 }
 
 export function onUpdatePositionReply(replica: Replica, from: NodeId): void {

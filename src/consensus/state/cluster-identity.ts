@@ -10,17 +10,17 @@ export type ClusterReference = {
 /**
  * Compares cluster IDs. Falls back to names, which need not be unique, only if an ID is missing.
  */
-export const isSameCluster = (one: ClusterReference, two: ClusterReference): boolean =>
-  one.clusterId !== undefined && two.clusterId !== undefined
-    ? one.clusterId === two.clusterId
-    : one.clusterName === two.clusterName;
+export const isSameCluster = (a: ClusterReference, b: ClusterReference): boolean =>
+  a.clusterId !== undefined && b.clusterId !== undefined
+    ? a.clusterId === b.clusterId
+    : a.clusterName === b.clusterName;
 
 /**
  * Returns the cluster ID, deriving one for a configuration that has none. The derivation is
  * deterministic: two leaders may each assign an ID before either reaches a majority, and different
  * IDs would make their followers reject each other.
  */
-export function givenClusterId({ clusterId, members }: Config): ClusterId | undefined {
+export function deriveClusterId({ clusterId, members }: Config): ClusterId | undefined {
   if (clusterId !== undefined) return clusterId;
   const oldest = members.find(({ directoryId }) => directoryId !== undefined)?.directoryId;
   return oldest === undefined ? undefined : (`of-${oldest}` as ClusterId);

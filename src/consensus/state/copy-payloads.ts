@@ -10,8 +10,8 @@ const usedFractionMin = 0.8;
  * retain 8 KiB. Entries of one append can share a buffer because they are evicted at about the same
  * time.
  */
-export function withOwnBytes(entries: readonly Entry[]): readonly Entry[] {
-  if (areWellUsed(entries)) return entries;
+export function compactPayloads(entries: readonly Entry[]): readonly Entry[] {
+  if (areTightlyPacked(entries)) return entries;
   const packed = new Uint8Array(entries.reduce((sum, { payload }) => sum + payload.length, 0));
   let offset = 0;
   return entries.map(({ index, term, wallMs, kind, payload }) => {
@@ -23,14 +23,14 @@ export function withOwnBytes(entries: readonly Entry[]): readonly Entry[] {
 }
 
 /** Whether the payloads fill most of their underlying buffers. */
-function areWellUsed(entries: readonly Entry[]): boolean {
+function areTightlyPacked(entries: readonly Entry[]): boolean {
   let usedBytes = 0;
-  let heldBytes = 0;
+  let retainedBytes = 0;
   let last: ArrayBufferLike | undefined;
   for (const { payload } of entries) {
     usedBytes += payload.length;
-    if (payload.buffer !== last) heldBytes += payload.buffer.byteLength;
+    if (payload.buffer !== last) retainedBytes += payload.buffer.byteLength;
     last = payload.buffer;
   }
-  return usedBytes >= usedFractionMin * heldBytes;
+  return usedBytes >= usedFractionMin * retainedBytes;
 }

@@ -2,7 +2,7 @@ import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import type { LogIndex, NodeId, Position, Term } from '../../common/types.ts';
 import type { Config, Entry } from './facts.ts';
 import type { Message } from './messages.ts';
-import type { Remembered } from './persistent-state.ts';
+import type { ReplicaMetadata } from './persistent-state.ts';
 
 /**
  * An action that the consensus core asks the host to perform.
@@ -19,7 +19,7 @@ export type Effect =
   /** Persists the configuration synchronously. A failure stops the process. */
   | { readonly type: 'persistConfig'; readonly config: Config }
   /** Persists the given metadata fields synchronously. A failure stops the process. */
-  | { readonly type: 'remember'; readonly what: Partial<Remembered> }
+  | { readonly type: 'remember'; readonly what: Partial<ReplicaMetadata> }
   /**
    * Appends entries. They are readable immediately; a `persisted` event follows once they are
    * durable.
@@ -56,7 +56,7 @@ export type Effect =
   | { readonly type: 'loadSnapshot'; readonly position: Position }
   /** Applies the entries up to `upTo`, which are committed and locally durable. */
   | { readonly type: 'apply'; readonly upTo: LogIndex }
-  | { readonly type: 'answered'; readonly id: number; readonly answer: RequestAnswer }
+  | { readonly type: 'answered'; readonly id: number; readonly answer: RequestResult }
   /** This server was removed or replaced and is no longer needed. The host must stop it. */
   | { readonly type: 'removed' }
   /** This server has become the leader. */
@@ -68,7 +68,7 @@ export type Effect =
   | { readonly type: 'halt'; readonly reason: string };
 
 /** The response to an event that has a request ID. Each request gets exactly one. */
-export type RequestAnswer =
+export type RequestResult =
   /**
    * Response to `propose`: the entry was appended at this position. It may still fail to commit.
    */

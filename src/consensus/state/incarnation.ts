@@ -6,20 +6,21 @@
  * A rolled-back directory can reach the same boot count as the original. The suffix distinguishes
  * the two.
  */
-const drawsPerBoot = 1024;
+const suffixesPerBoot = 1024;
 
 /** Returns the incarnation for the next boot. `random` must be in [0, 1). */
-export const nextIncarnation = (before: number, draw: number): number =>
-  (bootOf(before) + 1) * drawsPerBoot + Math.floor(draw * drawsPerBoot);
+export const nextIncarnation = (previous: number, random: number): number =>
+  (getBootCount(previous) + 1) * suffixesPerBoot + Math.floor(random * suffixesPerBoot);
 
 /**
  * Extracts the boot count. It is 0 for incarnations stored in the older format without a suffix.
  */
-export const bootOf = (incarnation: number): number => Math.floor(incarnation / drawsPerBoot);
+export const getBootCount = (incarnation: number): number =>
+  Math.floor(incarnation / suffixesPerBoot);
 
 /**
  * Whether two different incarnations have the same boot count, so that one is from a copied
  * directory.
  */
-export const isTwin = (one: number, other: number): boolean =>
-  one !== other && bootOf(one) === bootOf(other) && bootOf(one) > 0;
+export const isDuplicateBoot = (a: number, b: number): boolean =>
+  a !== b && getBootCount(a) === getBootCount(b) && getBootCount(a) > 0;

@@ -1,4 +1,4 @@
-import { votersOf } from './quorum.ts';
+import { getVoters } from './quorum.ts';
 import type { Replica } from './replica.ts';
 import type { Fact, MonotonicMs } from './types.ts';
 
@@ -6,14 +6,14 @@ import type { Fact, MonotonicMs } from './types.ts';
  * Returns the facts of the other voters that could elect a leader and commit: they were heard from
  * recently, have a working disk and an intact log, and do not need a snapshot.
  */
-export function livingVoters(replica: Replica, now: MonotonicMs): Fact[] {
+export function getLiveVoters(replica: Replica, now: MonotonicMs): Fact[] {
   const { config, facts, identity, timings, log } = replica;
-  return votersOf(config).flatMap(({ id }) => {
+  return getVoters(config).flatMap(({ id }) => {
     const known = facts.get(id);
     if (known === undefined || id === identity.id) return [];
     const { isDiskStalled, isRecovering, last } = known.fact;
-    const isHeard = now - known.writtenAt < timings.electionTimeoutMs;
-    const isWell = !isDiskStalled && !isRecovering && last.index >= log.base.index;
-    return isHeard && isWell ? [known.fact] : [];
+    const isRecent = now - known.writtenAt < timings.electionTimeoutMs;
+    const isHealthy = !isDiskStalled && !isRecovering && last.index >= log.base.index;
+    return isRecent && isHealthy ? [known.fact] : [];
   });
 }

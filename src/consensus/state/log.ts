@@ -1,6 +1,6 @@
 import { assert } from '../../common/assert.ts';
-import { firstWhere } from '../../common/collections/binary-search.ts';
-import { endOfFit } from '../../common/collections/take-by-size.ts';
+import { binarySearch } from '../../common/collections/binary-search.ts';
+import { findBatchEnd } from '../../common/collections/take-by-size.ts';
 import type { Entry, LogIndex, PersistentState, Position, Term } from './types.ts';
 
 /** The estimated size of an entry without its payload, on the wire, on disk and in memory. */
@@ -55,7 +55,7 @@ export function createLog({ base, runs, lastIndex, tail }: PersistentState['log'
 /** Returns the index in `runs` of the run that contains `index`, or -1 before the first run. */
 function runAt(log: Log, index: number): number {
   const { runs } = log;
-  return firstWhere(0, runs.length, place => (runs[place]?.firstIndex ?? 0) > index) - 1;
+  return binarySearch(0, runs.length, offset => (runs[offset]?.firstIndex ?? 0) > index) - 1;
 }
 
 /** The term of the entry at `index`: 0 at index 0, undefined where there is no entry. */
@@ -65,7 +65,8 @@ export function termAt(log: Log, index: number): Term | undefined {
   return log.runs[runAt(log, index)]?.term;
 }
 
-export const holds = (log: Log, { term, index }: Position): boolean => termAt(log, index) === term;
+export const hasPosition = (log: Log, { term, index }: Position): boolean =>
+  termAt(log, index) === term;
 
 export function lastPosition(log: Log): Position {
   const run = log.runs.at(-1);
@@ -83,13 +84,17 @@ export function positionAt(log: Log, index: number): Position {
  * Returns the last position at or before `index` whose term is at most `term`. No later entry can
  * match a log that diverges from ours at that position.
  */
-export function newestWithin(log: Log, { term, index }: Position): Position {
+export function findMatchHint(log: Log, { term, index }: Position): Position {
   const end = Math.max(log.base.index, Math.min(index, log.lastIndex));
-  let at = runAt(log, end);
+  let runIndex = runAt(log, end);
   let candidate = end;
-  for (let run = log.runs[at]; run !== undefined && run.term > term; run = log.runs[at]) {
+  for (
+    let run = log.runs[runIndex];
+    run !== undefined && run.term > term;
+    run = log.runs[runIndex]
+  ) {
     candidate = run.firstIndex - 1;
-    at -= 1;
+    runIndex -= 1;
   }
   return positionAt(log, candidate);
 }
@@ -124,15 +129,15 @@ function trimTail(log: Log, tailMaxBytes: number): void {
 /** Discards the entries up to and including `base`. */
 export function compactLog(log: Log, base: Position): void {
   const first = (base.index + 1) as LogIndex;
-  const kept = log.runs.slice(Math.max(0, runAt(log, first)));
-  log.runs = first > log.lastIndex ? [] : kept.map(run => runFrom(run, first));
+  const retained = log.runs.slice(Math.max(0, runAt(log, first)));
+  log.runs = first > log.lastIndex ? [] : retained.map(run => clampRun(run, first));
   log.base = base;
-  const place = log.tail.findIndex(({ index }) => index >= first);
-  const gone = log.tail.splice(0, place < 0 ? log.tail.length : place);
-  log.tailBytes -= sizeOfAll(gone);
+  const offset = log.tail.findIndex(({ index }) => index >= first);
+  const removed = log.tail.splice(0, offset < 0 ? log.tail.length : offset);
+  log.tailBytes -= sizeOfAll(removed);
 }
 
-const runFrom = (run: Log['runs'][number], first: LogIndex): Log['runs'][number] =>
+const clampRun = (run: Log['runs'][number], first: LogIndex): Log['runs'][number] =>
   run.firstIndex < first ? { ...run, firstIndex: first } : run;
 
 /** Discards all entries and restarts the log after `base`. */
@@ -164,7 +169,7 @@ export function readTail(log: Log, fromIndex: number, maxBytes: number): Entry[]
   const first = log.tail[0];
   if (first === undefined || fromIndex < first.index) return undefined;
   const begin = fromIndex - first.index;
-  return log.tail.slice(begin, endOfFit(log.tail, begin, maxBytes, sizeOf));
+  return log.tail.slice(begin, findBatchEnd(log.tail, begin, maxBytes, sizeOf));
 }
 
 /** True when the entries could follow `prev` in some log. */

@@ -9,7 +9,7 @@ export type KnownBoot = {
 };
 
 /** State that is persisted in addition to the term, vote, configuration and log. */
-export type Remembered = {
+export type ReplicaMetadata = {
   /**
    * The longest lease that a leader whose round this server saw may still hold. The server honours
    * it after a restart. Undefined in older data directories.
@@ -38,7 +38,7 @@ export type PersistentState = {
   readonly term: Term;
   readonly vote: NodeId | undefined;
   readonly config: Config | undefined;
-  readonly remembered: Remembered;
+  readonly remembered: ReplicaMetadata;
   /** The committed log position that the state machine has already applied. */
   readonly applied: Position;
   readonly log: {

@@ -2,10 +2,10 @@ import type { Config, Identity, Member, NodeId } from './types.ts';
 
 export const quorumSize = (voterCount: number): number => Math.floor(voterCount / 2) + 1;
 
-export const votersOf = (config: Config | undefined): readonly Member[] =>
+export const getVoters = (config: Config | undefined): readonly Member[] =>
   config === undefined ? [] : config.members.filter(member => member.isVoter);
 
-export const memberOf = (config: Config | undefined, id: NodeId): Member | undefined =>
+export const findMember = (config: Config | undefined, id: NodeId): Member | undefined =>
   config?.members.find(member => member.id === id);
 
 /**
@@ -14,14 +14,14 @@ export const memberOf = (config: Config | undefined, id: NodeId): Member | undef
 export const isMember = (
   config: Config | undefined,
   { id, directoryId }: Pick<Identity, 'id' | 'directoryId'>,
-): boolean => memberOf(config, id)?.directoryId === directoryId;
+): boolean => findMember(config, id)?.directoryId === directoryId;
 
 /** Whether no membership change is in progress: all members vote and none is leaving. */
-export const isSteady = ({ members }: Config): boolean =>
+export const isMembershipStable = ({ members }: Config): boolean =>
   members.every(({ isVoter, isLeaving }) => isVoter && !isLeaving);
 
 export function isQuorum(config: Config | undefined, supporters: ReadonlySet<NodeId>): boolean {
-  const voters = votersOf(config);
+  const voters = getVoters(config);
   const count = voters.filter(({ id }) => supporters.has(id)).length;
   return voters.length > 0 && count >= quorumSize(voters.length);
 }
@@ -34,7 +34,7 @@ export function reachedByQuorum(
   config: Config | undefined,
   reachedBy: (voter: Member) => number,
 ): number {
-  const values = votersOf(config)
+  const values = getVoters(config)
     .map(reachedBy)
     .sort((a, b) => b - a);
   const value = values[quorumSize(values.length) - 1];

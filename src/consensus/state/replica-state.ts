@@ -21,12 +21,12 @@ import type {
 export type Peer = {
   readonly id: NodeId;
   /** The newest fact from each owner that we have sent to the peer. */
-  told: Map<NodeId, Fact>;
+  sentFacts: Map<NodeId, Fact>;
   /** Whether the peer's last message came from an ID or data directory that is not a member. */
   isOutsider: boolean;
   /** When the peer last replied to a heartbeat, which proves that the link works both ways. */
   confirmedAt: MonotonicMs;
-  isReached: boolean;
+  isReachable: boolean;
   /** Smoothed round trip time. */
   roundTripMs: number;
   /** When the unanswered UpdatePosition was sent, if there is one. At most one is in flight. */
@@ -37,19 +37,19 @@ export type Peer = {
    * Whether the peer has sent an own fact at least as new as our copy. Until then we send it that
    * copy.
    */
-  hasShownItself: boolean;
+  isRollbackChecked: boolean;
   /** Whether we have logged that the peer's timing settings differ from ours. */
   hasOtherTiming: boolean;
-  readonly pace: SourcePace;
+  readonly latency: SourceLatency;
 };
 
 /** A peer's measured latency as a sync source (see pull-timeout.ts). */
-export type SourcePace = {
+export type SourceLatency = {
   /** When we began waiting for entries from the peer; undefined if we are not waiting. */
-  owedSince: MonotonicMs | undefined;
+  waitingSince: MonotonicMs | undefined;
   /** The recent peak time that the peer took to deliver a batch, measured at `sampledAt`. */
-  neededMs: number;
-  neededAt: MonotonicMs;
+  latencyMs: number;
+  sampledAt: MonotonicMs;
 };
 
 /** A server that pulls entries from us, and the progress of its stream. */
@@ -70,25 +70,25 @@ export type Puller = {
 };
 
 /** The stream on which this server pulls entries from its sync source. */
-export type Pull = {
+export type PullStream = {
   readonly source: NodeId;
   readonly pullId: number;
   /**
    * The requested position and our log's state at the time. A refusal applies only while they are
    * unchanged (rule 6).
    */
-  readonly askedPrev: Position;
-  readonly askedLast: Position;
-  readonly askedGeneration: number;
+  readonly requestedPrev: Position;
+  readonly lastAtRequest: Position;
+  readonly generationAtRequest: number;
   /** Whether the source has confirmed that its log matches ours at `requestedPrev`. */
   isMatched: boolean;
   consumedBytes: number;
   /** The value of `consumedBytes` last sent to the source. */
-  grantedBytes: number;
-  askedAt: MonotonicMs;
+  ackedBytes: number;
+  requestedAt: MonotonicMs;
   heardAt: MonotonicMs;
   /** When this stream was opened. */
-  readonly beganAt: MonotonicMs;
+  readonly openedAt: MonotonicMs;
   /** Whether a batch was lost, so that the stream must be reopened. */
   hasGap: boolean;
   /** The source, the server from which it pulls, and so on up to the root. */
@@ -124,14 +124,14 @@ export type Leadership = {
   /** The commit index at the last heartbeat. A member that reaches it counts as caught up. */
   catchUpIndex: LogIndex;
   /** The clock readings at the term's first proposal, from which entry timestamps are computed. */
-  stampsFrom: { readonly wallMs: WallMs; readonly now: MonotonicMs } | undefined;
+  timestampOrigin: { readonly wallMs: WallMs; readonly now: MonotonicMs } | undefined;
   /** The sum of the other live voters' durable indexes. A change indicates replication progress. */
-  heldIndexes: number;
+  durableIndexSum: number;
   progressAt: MonotonicMs;
   /** The configuration version and the last log index when a joining server appeared. */
-  newcomerAt: { readonly version: number; readonly index: LogIndex } | undefined;
+  joinerSeenAt: { readonly version: number; readonly index: LogIndex } | undefined;
   /** The earliest time at which a leader that is being removed may attempt another transfer. */
-  retireAt: MonotonicMs;
+  nextTransferAt: MonotonicMs;
 };
 
 /** A pending membership request. `configId` is set once a configuration includes its changes. */
@@ -148,7 +148,7 @@ export type Transfer = {
   readonly to: NodeId;
   readonly startedAt: MonotonicMs;
   /** Whether the transferee has caught up and has been asked to campaign. */
-  isNamed: boolean;
+  isAnnounced: boolean;
 };
 
 /** A freshness bound: every entry committed by local time `asOf` is at or below `upTo`. */
@@ -163,13 +163,13 @@ export type ElectionState = {
   /** The servers that have granted us their vote or pre-vote in the current campaign. */
   readonly tally: Set<NodeId>;
   /** The server that holds our pre-vote, which may be this one. */
-  support: NodeId | undefined;
-  supportedAt: MonotonicMs;
+  preVote: NodeId | undefined;
+  preVotedAt: MonotonicMs;
   /**
    * When each pre-candidate last timed out while holding our pre-vote. Cleared when a leader is
    * known.
    */
-  readonly hadTurnAt: Map<NodeId, MonotonicMs>;
+  readonly preVoteFailedAt: Map<NodeId, MonotonicMs>;
 };
 
 /** Evidence that the leader is alive (see rounds.ts). */
@@ -179,17 +179,17 @@ export type LeaderEvidence = {
   /** The estimated local time at which the round `seen` started. */
   seenAt: MonotonicMs;
   /** When the leader last refused a connection or reported that it had stepped down. */
-  goneAt: MonotonicMs;
+  suspectedAt: MonotonicMs;
 };
 
 /** The leader leases that this server must honour (see leader-lease.ts). */
-export type LeaseDebts = {
+export type LeaseState = {
   /** The local time at which we last saw a new round from any leader. A restart counts as one. */
   seenAt: MonotonicMs;
   /** The lease duration configured on the leader of the last round seen. */
   seenMs: number;
   /** The persisted lease duration to honour after a restart. */
-  owedMs: number;
+  persistedMs: number;
   /**
    * The latest time until which a leader of an earlier term may hold a lease, as far as we know.
    */
@@ -208,8 +208,8 @@ export type Freshness = {
 };
 
 /** The follower's side of replication: its sync source and pull stream. */
-export type Pulling = {
-  stream: Pull | undefined;
+export type PullState = {
+  stream: PullStream | undefined;
   /** The server from which the host is fetching a snapshot. Pulling is paused in the meantime. */
   fetchingFrom: NodeId | undefined;
   sourceChangedAt: MonotonicMs;
@@ -220,7 +220,7 @@ export type Pulling = {
   /** Sources not to be chosen before the given time. */
   readonly deniedSources: Map<NodeId, MonotonicMs>;
   /** Our last log position at each of the last two heartbeats, oldest first. */
-  lastAtBeats: readonly [Position, Position];
+  lastAtHeartbeats: readonly [Position, Position];
 };
 
 /** A pull request from a follower that is slightly ahead of us. It waits for us to catch up. */
@@ -248,9 +248,9 @@ export type Recovery = {
    */
   removedFrom: Position | undefined;
   /** The commit position most recently saved to disk. */
-  notedCommit: Position;
-  commitNotedAt: MonotonicMs;
-  isHopelessTold: boolean;
+  savedCommit: Position;
+  commitSavedAt: MonotonicMs;
+  isMajorityLossReported: boolean;
 };
 
 /** State for publishing this server's own fact (see gossip.ts). */
@@ -258,28 +258,28 @@ export type OwnFact = {
   /** The number of facts published since startup. */
   sequence: number;
   /** Forces a new fact before the next message, even if its content is unchanged. */
-  mustRenew: boolean;
+  mustRepublish: boolean;
   /** Opaque data that the host attaches to the fact. */
   note: string | undefined;
 };
 
 /** State used only while the server is waiting to bootstrap or join a cluster. */
-export type Newcomer = {
+export type JoinState = {
   /** The data directory of the bootstrap server that we have accepted. */
   sponsor: DirectoryId | undefined;
   /** The newest configuration that added us as pending or removed us. We join only a later one. */
-  awaitedIn: ConfigId;
+  pendingConfigId: ConfigId;
   /**
    * The cluster that we are joining or were removed from. Messages from other clusters are dropped.
    */
-  awaitedBy: ClusterId | undefined;
-  isForeignTold: boolean;
-  isWaitingTold: boolean;
-  missingTold: string;
+  pendingClusterId: ClusterId | undefined;
+  isMismatchReported: boolean;
+  isWaitingReported: boolean;
+  reportedMissing: string;
 };
 
 /** The progress of this server's removal from the cluster (see removal.ts). */
-export type Departure = {
+export type RemovalState = {
   /**
    * `awaited` means that the configuration excludes this server, but the cluster may still need it.
    */

@@ -1,23 +1,23 @@
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import type { ClusterReference } from './cluster-identity.ts';
 import type { Log } from './log.ts';
-import { isMember, memberOf } from './quorum.ts';
+import { findMember, isMember } from './quorum.ts';
 import type { RandomState } from './random.ts';
 import type {
-  Departure,
   DiskState,
   EarlyPuller,
   ElectionState,
   Freshness,
+  JoinState,
   LeaderEvidence,
   Leadership,
-  LeaseDebts,
-  Newcomer,
+  LeaseState,
   OwnFact,
   Peer,
   Puller,
-  Pulling,
+  PullState,
   Recovery,
+  RemovalState,
 } from './replica-state.ts';
 import type {
   Config,
@@ -51,7 +51,7 @@ export type Replica = {
   config: Config | undefined;
   readonly log: Log;
   /** Whether the data directory was rolled back. If so, the replica only halts. */
-  isOutdated: boolean;
+  isRolledBack: boolean;
   /** The newest known incarnation of each other member, kept across restarts. */
   readonly knownBoots: Map<NodeId, KnownBoot>;
 
@@ -85,18 +85,18 @@ export type Replica = {
   /** The number of rounds started only to confirm reads, since startup. */
   readRounds: number;
   /** When each rate-limited event type was last emitted. */
-  readonly rarelyTold: Map<ClusterEvent['type'], MonotonicMs>;
+  readonly lastEmittedAt: Map<ClusterEvent['type'], MonotonicMs>;
 
   readonly ownFact: OwnFact;
   readonly election: ElectionState;
   readonly evidence: LeaderEvidence;
-  readonly leases: LeaseDebts;
+  readonly leases: LeaseState;
   readonly freshness: Freshness;
-  readonly pulling: Pulling;
+  readonly pulling: PullState;
   readonly disk: DiskState;
   readonly recovery: Recovery;
-  readonly newcomer: Newcomer;
-  readonly departure: Departure;
+  readonly newcomer: JoinState;
+  readonly departure: RemovalState;
 };
 
 /** A time earlier than any clock reading. */
@@ -106,7 +106,7 @@ export const never = Number.NEGATIVE_INFINITY as MonotonicMs;
  * Updates `peers` to match the configuration, keeping the state of existing peers. A non-member
  * also contacts the servers in its configuration file.
  */
-export function followMembers(replica: Replica): void {
+export function syncPeers(replica: Replica): void {
   const { identity } = replica;
   const config = replica.config ?? replica.departure.leftConfig;
   const others = isMember(config, identity) ? [] : identity.listedServers;
@@ -122,16 +122,16 @@ export function followMembers(replica: Replica): void {
     if (id === replica.identity.id || replica.peers.has(id)) continue;
     replica.peers.set(id, {
       id,
-      told: new Map(),
+      sentFacts: new Map(),
       isOutsider: false,
       confirmedAt: never,
-      isReached: false,
+      isReachable: false,
       roundTripMs: 0,
       reportedAt: undefined,
       deniedTerm: 0 as Term,
-      hasShownItself: false,
+      isRollbackChecked: false,
       hasOtherTiming: false,
-      pace: { owedSince: undefined, neededMs: 0, neededAt: never },
+      latency: { waitingSince: undefined, latencyMs: 0, sampledAt: never },
     });
   }
 }
@@ -149,8 +149,8 @@ export function isLinkUp(replica: Replica, peer: NodeId, now: MonotonicMs): bool
  * Returns this server's cluster; the ID is undefined until it has one. A removed server keeps the
  * ID, because its data must not be used in another cluster.
  */
-export const clusterOf = ({ config, newcomer, identity }: Replica): ClusterReference => ({
-  clusterId: config?.clusterId ?? newcomer.awaitedBy,
+export const getCluster = ({ config, newcomer, identity }: Replica): ClusterReference => ({
+  clusterId: config?.clusterId ?? newcomer.pendingClusterId,
   clusterName: identity.clusterName,
 });
 
@@ -160,4 +160,4 @@ export const mayVote = (replica: Replica): boolean =>
 
 export const isVoter = (replica: Replica): boolean =>
   isMember(replica.config, replica.identity) &&
-  memberOf(replica.config, replica.identity.id)?.isVoter === true;
+  findMember(replica.config, replica.identity.id)?.isVoter === true;

@@ -1,5 +1,5 @@
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
-import type { Effect, MessageBody, MonotonicMs, NodeId, RequestAnswer } from './types.ts';
+import type { Effect, MessageBody, MonotonicMs, NodeId, RequestResult } from './types.ts';
 
 /**
  * The current time and the collected output of one call to `step`.
@@ -7,20 +7,20 @@ import type { Effect, MessageBody, MonotonicMs, NodeId, RequestAnswer } from './
  * Envelopes are built at the end of the step, so that every message carries the final state and
  * follows the step's durable writes.
  */
-export type Turn = {
+export type StepContext = {
   readonly now: MonotonicMs;
   readonly effects: Effect[];
   readonly outbox: { readonly to: NodeId; readonly body: MessageBody }[];
 };
 
-export const send = (turn: Turn, to: NodeId, body: MessageBody): void => {
-  turn.outbox.push({ to, body });
+export const send = (step: StepContext, to: NodeId, body: MessageBody): void => {
+  step.outbox.push({ to, body });
 };
 
-export const answer = (turn: Turn, id: number, what: RequestAnswer): void => {
-  turn.effects.push({ type: 'answered', id, answer: what });
+export const respond = (step: StepContext, id: number, result: RequestResult): void => {
+  step.effects.push({ type: 'answered', id, answer: result });
 };
 
-export const tell = (turn: Turn, event: ClusterEvent): void => {
-  turn.effects.push({ type: 'tell', event });
+export const emit = (step: StepContext, event: ClusterEvent): void => {
+  step.effects.push({ type: 'tell', event });
 };

@@ -1,6 +1,6 @@
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import type { Replica } from './replica.ts';
-import { type Turn, tell } from './step-context.ts';
+import { emit, type StepContext } from './step-context.ts';
 
 /**
  * A faulty peer can trigger the same event with every message, so these events are rate-limited.
@@ -8,9 +8,13 @@ import { type Turn, tell } from './step-context.ts';
 const intervalMs = 60_000;
 
 /** Emits the event unless one of the same type was emitted within the last minute. */
-export function tellRarely({ rarelyTold }: Replica, turn: Turn, event: ClusterEvent): void {
-  const toldAt = rarelyTold.get(event.type);
-  if (toldAt !== undefined && turn.now - toldAt < intervalMs) return;
-  rarelyTold.set(event.type, turn.now);
-  tell(turn, event);
+export function emitThrottled(
+  { lastEmittedAt }: Replica,
+  step: StepContext,
+  event: ClusterEvent,
+): void {
+  const emittedAt = lastEmittedAt.get(event.type);
+  if (emittedAt !== undefined && step.now - emittedAt < intervalMs) return;
+  lastEmittedAt.set(event.type, step.now);
+  emit(step, event);
 }

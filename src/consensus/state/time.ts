@@ -3,12 +3,12 @@ import type { Replica } from './replica.ts';
 import type { MonotonicMs } from './types.ts';
 
 /** Adds a duration, which may be negative, to a monotonic time. */
-export const later = (moment: MonotonicMs, durationMs: number): MonotonicMs =>
-  (moment + durationMs) as MonotonicMs;
+export const addMs = (time: MonotonicMs, durationMs: number): MonotonicMs =>
+  (time + durationMs) as MonotonicMs;
 
 /** Sets a randomized election deadline, which makes split votes unlikely (Raft §5.2). */
 export function restartElectionTimer(replica: Replica, from: MonotonicMs): void {
   const { electionTimeoutMs } = replica.timings;
   const timeoutMs = nextBetween(replica.random, electionTimeoutMs, 2 * electionTimeoutMs);
-  replica.election.deadline = later(from, timeoutMs);
+  replica.election.deadline = addMs(from, timeoutMs);
 }

@@ -12,7 +12,7 @@ export type {
   Timing,
   WallMs,
 } from '../../common/types.ts';
-export type { Effect, RefusalReason, RefusedRequest, RequestAnswer } from './effects.ts';
+export type { Effect, RefusalReason, RefusedRequest, RequestResult } from './effects.ts';
 export type { Event, Proposal } from './events.ts';
 export type {
   Config,
@@ -43,4 +43,4 @@ export type {
   UpdatePosition,
   UpdatePositionReply,
 } from './messages.ts';
-export type { KnownBoot, PersistentState, Remembered } from './persistent-state.ts';
+export type { KnownBoot, PersistentState, ReplicaMetadata } from './persistent-state.ts';

@@ -1,4 +1,4 @@
-import { viewCluster } from '../../client/cluster/cluster-view.ts';
+import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { GatewayContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { type Route, route } from '../http/route.ts';
@@ -9,16 +9,16 @@ export const healthRoutes: readonly Route[] = [
   route({
     method: 'get',
     path: '/livez',
-    answer(ctx) {
+    handle(ctx) {
       ctx.body = { status: 'alive' };
     },
   }),
-  route({ method: 'get', path: '/readyz', answer: showReadiness }),
+  route({ method: 'get', path: '/readyz', handle: showReadiness }),
   route({
     method: 'get',
     path: '/metrics',
-    async answer(ctx, { client, metrics }) {
-      metrics.observeCluster(await viewCluster(client, { wantsQueues: true }));
+    async handle(ctx, { client, metrics }) {
+      metrics.observeCluster(await fetchClusterView(client, { wantsQueues: true }));
       ctx.type = metrics.contentType;
       ctx.body = await metrics.text();
     },
@@ -27,7 +27,7 @@ export const healthRoutes: readonly Route[] = [
 
 /** Reports readiness, using the same health assessment as `/v1/cluster`. */
 async function showReadiness(ctx: Exchange, { client, ownServer }: GatewayContext): Promise<void> {
-  const view = await viewCluster(client);
+  const view = await fetchClusterView(client);
   assertReady(view, ownServer);
   const { health, reason, survives, leader } = view;
   ctx.body = { status: 'ready', health, reason, survives, leader };

@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import { RequestProblem } from '../../api/core/problem.ts';
-import { viewCluster } from '../../client/cluster/cluster-view.ts';
+import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import { addressText, problemOfAddress } from '../../common/addresses.ts';
+import { encodeAddress, findAddressError } from '../../common/addresses.ts';
 import { serverName, serverNameRule } from '../../common/server-name.ts';
 import type { DirectoryId, MemberChange, NodeId } from '../../common/types.ts';
 import type { Member } from '../../consensus/state/types.ts';
@@ -17,18 +17,18 @@ const name = z
   .transform(id => id as NodeId);
 const params = z.strictObject({ id: name });
 
-const addressShape = z
+const addressSchema = z
   .string({ error: 'expected an address like "localhost:50054"' })
   .superRefine((address, context) => {
-    const problem = problemOfAddress(address);
+    const problem = findAddressError(address);
     if (problem !== undefined) context.addIssue({ code: 'custom', message: problem });
   });
-const memberShape = z.strictObject({ address: addressShape });
+const memberSchema = z.strictObject({ address: addressSchema });
 
-const replaceShape = z
+const replaceSchema = z
   .strictObject({
     with: name.optional(),
-    address: addressShape.optional(),
+    address: addressSchema.optional(),
     /** Replaces the member even if it is still running with its old data directory. */
     force: z.boolean().default(false),
   })
@@ -38,7 +38,7 @@ const replaceShape = z
     context.addIssue({ code: 'custom', path: ['address'], message });
   });
 
-const ifUnknown = 'Check "changes" in GET /v1/cluster. The request is safe to retry.';
+const retryHint = 'Check "changes" in GET /v1/cluster. The request is safe to retry.';
 
 /**
  * Membership changes. The routes respond once a majority has accepted the change; `/v1/cluster`
@@ -49,37 +49,37 @@ export const memberRoutes: readonly Route[] = [
     method: 'put',
     path: '/v1/members/:id',
     params,
-    ifUnknown,
-    body: jsonBody(memberShape, '{"address":"localhost:50054"}'),
-    answer: (ctx, context, { params: { id }, body: { address }, deadlineMs }) =>
-      change(ctx, context, id, [{ type: 'put', id, address }], Date.now() + deadlineMs),
+    retryHint,
+    body: jsonBody(memberSchema, '{"address":"localhost:50054"}'),
+    handle: (ctx, context, { params: { id }, body: { address }, deadlineMs }) =>
+      submitChanges(ctx, context, id, [{ type: 'put', id, address }], Date.now() + deadlineMs),
   }),
   route({
     method: 'delete',
     path: '/v1/members/:id',
     params,
-    ifUnknown,
-    async answer(ctx, context, { params: { id }, deadlineMs }) {
+    retryHint,
+    async handle(ctx, context, { params: { id }, deadlineMs }) {
       const deadline = Date.now() + deadlineMs;
       await context.client.member(id, deadlineMs);
-      await change(ctx, context, id, [{ type: 'remove', id }], deadline);
+      await submitChanges(ctx, context, id, [{ type: 'remove', id }], deadline);
     },
   }),
   route({
     method: 'post',
     path: '/v1/members/:id/replace',
     params,
-    ifUnknown,
-    body: optionalJsonBody(replaceShape, '{"with":"n4","address":"localhost:50055"}'),
-    async answer(ctx, context, { params: { id }, body, deadlineMs }) {
+    retryHint,
+    body: optionalJsonBody(replaceSchema, '{"with":"n4","address":"localhost:50055"}'),
+    async handle(ctx, context, { params: { id }, body, deadlineMs }) {
       const deadline = Date.now() + deadlineMs;
       const { with: other, address, force } = body;
       const member = await context.client.member(id, deadlineMs);
       const changes =
         other === undefined
-          ? await givingUp(context.client, member, force)
-          : await takingOver(context, member, { id: other, address }, deadlineMs);
-      await change(ctx, context, id, changes, deadline);
+          ? await planDirectoryReset(context.client, member, force)
+          : await planServerReplacement(context, member, { id: other, address }, deadlineMs);
+      await submitChanges(ctx, context, id, changes, deadline);
     },
   }),
 ];
@@ -89,13 +89,13 @@ export const memberRoutes: readonly Route[] = [
  * replacement is a voter. An existing voter is rejected as the replacement, because the member
  * would leave immediately.
  */
-async function takingOver(
+async function planServerReplacement(
   context: GatewayContext,
   { id, isLeaving }: Member,
   other: { readonly id: NodeId; readonly address: string | undefined },
   deadlineMs: number,
 ): Promise<readonly MemberChange[]> {
-  const put = putOf(context, id, other.id, other.address);
+  const put = toPutChange(context, id, other.id, other.address);
   const { members } = await context.client.currentConfig(deadlineMs);
   const isVoter = members.some(member => member.id === other.id && member.isVoter);
   // On a retry, the member is already leaving and its replacement may have become a voter.
@@ -105,15 +105,15 @@ async function takingOver(
   throw new RequestProblem('alreadyMember', detail, hint);
 }
 
-function putOf(
+function toPutChange(
   { nodes }: GatewayContext,
   id: NodeId,
   other: NodeId,
   address: string | undefined,
 ): MemberChange {
-  const listed = nodes[other];
-  const place = address ?? (listed === undefined ? undefined : addressText(listed));
-  if (place !== undefined && other !== id) return { type: 'put', id: other, address: place };
+  const configured = nodes[other];
+  const resolved = address ?? (configured === undefined ? undefined : encodeAddress(configured));
+  if (resolved !== undefined && other !== id) return { type: 'put', id: other, address: resolved };
   const detail =
     other === id
       ? `"with" is "${id}", but a server cannot replace itself`
@@ -123,14 +123,14 @@ function putOf(
 }
 
 /** Returns the change that lets a member rejoin with an empty data directory. */
-async function givingUp(
+async function planDirectoryReset(
   client: ClusterClient,
   { id, directoryId }: Member,
   force: boolean,
 ): Promise<readonly MemberChange[]> {
   // A member with no registered directory can already join with any directory.
   if (directoryId === undefined) return [];
-  if (!force && (await stillAnswers(client, id, directoryId))) {
+  if (!force && (await isDirectoryInUse(client, id, directoryId))) {
     const detail = `${id} is still running with the data directory to be replaced`;
     const hint = `Stop ${id} first, or send {"force":true} to abandon the data in that directory.`;
     throw new RequestProblem('stillThere', detail, hint);
@@ -142,18 +142,18 @@ async function givingUp(
  * Checks whether the member is still running with this directory. The leader's view counts too,
  * because the gateway may be partitioned from the member.
  */
-async function stillAnswers(
+async function isDirectoryInUse(
   client: ClusterClient,
   id: NodeId,
   directoryId: DirectoryId,
 ): Promise<boolean> {
-  const { members } = await viewCluster(client);
-  const seen = members.find(member => member.id === id);
-  const isHeard = seen?.reachable === true || seen?.isFollowing === true;
-  return isHeard && seen?.fact?.directoryId === directoryId;
+  const { members } = await fetchClusterView(client);
+  const status = members.find(member => member.id === id);
+  const isAlive = status?.reachable === true || status?.isFollowing === true;
+  return isAlive && status?.fact?.directoryId === directoryId;
 }
 
-async function change(
+async function submitChanges(
   ctx: Exchange,
   { client }: GatewayContext,
   id: NodeId,

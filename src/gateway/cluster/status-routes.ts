@@ -2,8 +2,8 @@ import { z } from 'zod';
 import { RequestProblem } from '../../api/core/problem.ts';
 import {
   type ClusterView,
-  type ForeignView,
-  viewCluster,
+  type ForeignPeerView,
+  fetchClusterView,
 } from '../../client/cluster/cluster-view.ts';
 import type { MemberView } from '../../client/cluster/member-view.ts';
 import { readMemoryStatus } from '../../client/cluster/memory-status.ts';
@@ -13,7 +13,7 @@ import type { Exchange } from '../http/exchange.ts';
 import { optionalJsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 
-const transferShape = z.strictObject({
+const transferSchema = z.strictObject({
   to: z.string({ error: 'expected the name of a server' }).optional(),
 });
 
@@ -21,9 +21,9 @@ const transferShape = z.strictObject({
 const transferLeadership = route({
   method: 'post',
   path: '/v1/leader/transfer',
-  body: optionalJsonBody(transferShape, '{"to":"n2"}'),
-  ifUnknown: 'Check the current leader with GET /v1/cluster.',
-  async answer(ctx, { client }, { body, deadlineMs }) {
+  body: optionalJsonBody(transferSchema, '{"to":"n2"}'),
+  retryHint: 'Check the current leader with GET /v1/cluster.',
+  async handle(ctx, { client }, { body, deadlineMs }) {
     const startedAt = Date.now();
     const leader = await client.transferLeadership(body.to, deadlineMs);
     ctx.body = { leader, took_ms: Date.now() - startedAt };
@@ -34,7 +34,7 @@ const showGossip = route({
   method: 'get',
   path: '/v1/gossip',
   query: z.strictObject({ server: z.string().optional() }),
-  async answer(ctx, { client }, { query, deadlineMs }) {
+  async handle(ctx, { client }, { query, deadlineMs }) {
     const { server } = query;
     if (server === undefined || server === '') {
       const known = client.servers.map(({ id }) => id).join(', ');
@@ -46,20 +46,20 @@ const showGossip = route({
       server,
       leader: leader ?? null,
       connected_peers: connectedPeers,
-      facts: facts.map(factBody),
+      facts: facts.map(toFactBody),
     };
   },
 });
 
 /** Cluster status, the gossip map and leadership transfer. */
 export const clusterRoutes: readonly Route[] = [
-  route({ method: 'get', path: '/v1/cluster', answer: showCluster }),
+  route({ method: 'get', path: '/v1/cluster', handle: showCluster }),
   showGossip,
   transferLeadership,
 ];
 
 async function showCluster(ctx: Exchange, context: GatewayContext): Promise<void> {
-  const view = await viewCluster(context.client);
+  const view = await fetchClusterView(context.client);
   const { health, reason, survives, term, leader, commitIndex, members, changes } = view;
   ctx.body = {
     cluster: context.clusterName,
@@ -71,31 +71,31 @@ async function showCluster(ctx: Exchange, context: GatewayContext): Promise<void
     leader: leader ?? null,
     commit_index: commitIndex,
     changes,
-    members: members.map(member => memberBody(member, context)),
-    clients: view.callers.map(callerBody),
-    foreign: view.foreigners.map(foreignBody),
+    members: members.map(member => toMemberBody(member, context)),
+    clients: view.callers.map(toCallerBody),
+    foreign: view.foreigners.map(toForeignPeerBody),
   };
 }
 
 /** Describes a connected caller. Gateways have the role `broker`, and SDK clients `client`. */
-const callerBody = ({ address, door }: ClusterView['callers'][number]) => ({
-  role: door ? 'broker' : 'client',
+const toCallerBody = ({ address, door: gateway }: ClusterView['callers'][number]) => ({
+  role: gateway ? 'broker' : 'client',
   address,
-  url: door?.url ?? null,
-  server: door?.server ?? null,
+  url: gateway?.url ?? null,
+  server: gateway?.server ?? null,
 });
 
 /** Describes a peer from another cluster, contacted because of a misconfigured address. */
-const foreignBody = (foreigner: ForeignView) => ({
-  server: foreigner.server,
-  cluster_id: foreigner.clusterId,
-  met_by: foreigner.metBy,
-  address: foreigner.address,
-  has_our_address: !foreigner.isAnswer,
-  last_met: new Date(foreigner.lastMetWallMs).toISOString(),
+const toForeignPeerBody = (peer: ForeignPeerView) => ({
+  server: peer.server,
+  cluster_id: peer.clusterId,
+  met_by: peer.metBy,
+  address: peer.address,
+  has_our_address: !peer.isAnswer,
+  last_met: new Date(peer.lastMetWallMs).toISOString(),
 });
 
-function memberBody(member: MemberView, { nodes }: GatewayContext) {
+function toMemberBody(member: MemberView, { nodes }: GatewayContext) {
   const { id, address, reachable, standing, isLeaving, fact, ageMs, leaseRemainingMs } = member;
   return {
     id,
@@ -108,7 +108,7 @@ function memberBody(member: MemberView, { nodes }: GatewayContext) {
     recovering: member.isRecovering,
     damaged_files: member.damagedFiles,
     disk_full: member.isDiskFull,
-    ...memoryBody(member),
+    ...toMemoryFields(member),
     leaving: isLeaving,
     role: reachable ? (fact?.role ?? null) : null,
     term: fact?.term ?? null,
@@ -128,7 +128,7 @@ function memberBody(member: MemberView, { nodes }: GatewayContext) {
   };
 }
 
-function memoryBody({ figures, fact }: MemberView) {
+function toMemoryFields({ figures, fact }: MemberView) {
   const memory = readMemoryStatus(figures);
   return {
     memory_used_bytes: memory?.usedBytes ?? null,
@@ -137,7 +137,7 @@ function memoryBody({ figures, fact }: MemberView) {
   };
 }
 
-function factBody({ fact, ageMs }: GossipEntry) {
+function toFactBody({ fact, ageMs }: GossipEntry) {
   return {
     owner: fact.owner,
     incarnation: fact.incarnation,

@@ -1,10 +1,10 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { JobClaims } from '../../client/jobs/claims.ts';
-import type { RestingJobs } from '../../client/jobs/completion-waiters.ts';
-import type { LockLine } from '../../client/kv/lock-waiters.ts';
+import type { CompletionWaiters } from '../../client/jobs/completion-waiters.ts';
+import type { LockWaiters } from '../../client/kv/lock-waiters.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
-import type { Turnstile } from './guards/concurrency-limiter.ts';
+import type { ConcurrencyLimiter } from './guards/concurrency-limiter.ts';
 import type { StreamLimiter } from './guards/stream-limiter.ts';
 import type { GatewayMetrics } from './metrics/metrics.ts';
 
@@ -15,12 +15,12 @@ export type GatewayContext = {
   readonly watches: WatchHub;
   readonly streams: StreamLimiter;
   /** Requests waiting for a lock at this gateway. */
-  readonly lockWaiters: LockLine;
+  readonly lockWaiters: LockWaiters;
   /** Claim requests waiting for jobs at this gateway. */
   readonly claims: JobClaims;
   /** Requests waiting for a job to reach a terminal state. */
-  readonly jobWaiters: RestingJobs;
-  readonly turnstile: Turnstile;
+  readonly jobWaiters: CompletionWaiters;
+  readonly limiter: ConcurrencyLimiter;
   readonly clusterName: string;
   readonly bodyMaxBytes: number;
   /** Names accepted in the Host header, in addition to IP addresses and localhost. */

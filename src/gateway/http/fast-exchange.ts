@@ -5,9 +5,9 @@ import type { GatewayState } from './request-state.ts';
 /** Caches lowercase header names, because property lookup with a newly created string is slow. */
 const headerKeys = new Map<string, string>();
 
-function keyOfHeader(name: string): string {
-  const known = headerKeys.get(name);
-  if (known !== undefined) return known;
+function toHeaderKey(name: string): string {
+  const cached = headerKeys.get(name);
+  if (cached !== undefined) return cached;
   const key = name.toLowerCase();
   headerKeys.set(name, key);
   return key;
@@ -16,7 +16,7 @@ function keyOfHeader(name: string): string {
 const ignore = (): void => undefined;
 
 /** A minimal replacement for Koa's context, built directly on `node:http` for the fast path. */
-export class QuickExchange implements Exchange {
+export class FastExchange implements Exchange {
   readonly req: IncomingMessage;
   readonly res: ServerResponse;
   readonly method: string;
@@ -34,13 +34,13 @@ export class QuickExchange implements Exchange {
 
   constructor(req: IncomingMessage, res: ServerResponse, captures: readonly string[]) {
     const { method = '', url = '' } = req;
-    const place = url.indexOf('?');
+    const queryStart = url.indexOf('?');
     this.req = req;
     this.res = res;
     this.method = method;
     this.url = url;
-    this.path = place < 0 ? url : url.slice(0, place);
-    this.querystring = place < 0 ? '' : url.slice(place + 1);
+    this.path = queryStart < 0 ? url : url.slice(0, queryStart);
+    this.querystring = queryStart < 0 ? '' : url.slice(queryStart + 1);
     this.captures = captures;
   }
 
@@ -49,7 +49,7 @@ export class QuickExchange implements Exchange {
   }
 
   get(name: string): string {
-    const value = this.req.headers[keyOfHeader(name)] ?? '';
+    const value = this.req.headers[toHeaderKey(name)] ?? '';
     return typeof value === 'string' ? value : value.join(', ');
   }
 
@@ -96,10 +96,10 @@ export class QuickExchange implements Exchange {
       this.res.writeHead(this.status, this.#headers).end();
       return;
     }
-    const isWritten = typeof body === 'string' || Buffer.isBuffer(body);
-    const written = isWritten ? body : JSON.stringify(body);
-    if (!isWritten) this.type = 'application/json; charset=utf-8';
-    this.length = Buffer.byteLength(written);
-    this.res.writeHead(this.status, this.#headers).end(written);
+    const isSerialized = typeof body === 'string' || Buffer.isBuffer(body);
+    const content = isSerialized ? body : JSON.stringify(body);
+    if (!isSerialized) this.type = 'application/json; charset=utf-8';
+    this.length = Buffer.byteLength(content);
+    this.res.writeHead(this.status, this.#headers).end(content);
   }
 }

@@ -1,6 +1,6 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { GatewayContext } from './context.ts';
-import { QuickExchange } from './fast-exchange.ts';
+import { FastExchange } from './fast-exchange.ts';
 import type { Route } from './route.ts';
 import { serveRequest } from './serve-request.ts';
 
@@ -10,7 +10,7 @@ import { serveRequest } from './serve-request.ts';
  */
 
 /** The routes on the fast path. A path may have one parameter, at its end. */
-const quickRoutes: readonly string[] = [
+const fastRoutes: readonly string[] = [
   'post /put_all',
   'post /put_key',
   'get /v1/kv/*key',
@@ -21,21 +21,21 @@ const quickRoutes: readonly string[] = [
 /** Printable ASCII without `#`: URLs that Koa and the fast path parse identically. */
 const plainUrl = /^\/[\x21\x22\x24-\x7e]*$/;
 
-type Found = { readonly route: Route; readonly captures: readonly string[] };
+type RouteMatch = { readonly route: Route; readonly captures: readonly string[] };
 
 /** Creates a handler that serves a fast-path request, or returns false and leaves it untouched. */
-export function quickDoor(
+export function createFastPath(
   routes: readonly Route[],
   context: GatewayContext,
 ): (request: IncomingMessage, response: ServerResponse) => boolean {
-  const find = finderOf(routes);
+  const find = createRouteMatcher(routes);
   return (request, response) => {
-    const found = find(request);
-    if (found === undefined) return false;
-    const exchange = new QuickExchange(request, response, found.captures);
+    const match = find(request);
+    if (match === undefined) return false;
+    const exchange = new FastExchange(request, response, match.captures);
     serveRequest(exchange, context, {
-      run: () => found.route.run(exchange, context),
-      routeName: () => found.route.path,
+      run: () => match.route.run(exchange, context),
+      routeName: () => match.route.path,
     })
       .then(() => exchange.end())
       .catch((error: Error) => {
@@ -47,20 +47,22 @@ export function quickDoor(
 }
 
 /** Creates a matcher for the fast-path routes. Every match must agree with Koa's router. */
-export function finderOf(
+export function createRouteMatcher(
   routes: readonly Route[],
-): (request: Pick<IncomingMessage, 'method' | 'url'>) => Found | undefined {
-  const chosen = routes.filter(({ method, path }) => quickRoutes.includes(`${method} ${path}`));
-  const patterns = chosen.map(route => {
+): (request: Pick<IncomingMessage, 'method' | 'url'>) => RouteMatch | undefined {
+  const eligible = routes.filter(({ method, path }) => fastRoutes.includes(`${method} ${path}`));
+  const patterns = eligible.map(route => {
     const [start = '', name] = route.path.split('*');
     return { route, method: route.method.toUpperCase(), start, hasName: name !== undefined };
   });
   return ({ method, url = '' }) => {
-    const found = patterns.find(
-      one => one.method === method && (one.hasName ? url.startsWith(one.start) : url === one.start),
+    const match = patterns.find(
+      pattern =>
+        pattern.method === method &&
+        (pattern.hasName ? url.startsWith(pattern.start) : url === pattern.start),
     );
-    if (found === undefined) return undefined;
-    const { route, start, hasName } = found;
+    if (match === undefined) return undefined;
+    const { route, start, hasName } = match;
     if (!hasName) return { route, captures: [] };
     const queryAt = url.indexOf('?');
     const name = url.slice(start.length, queryAt < 0 ? url.length : queryAt);

@@ -2,7 +2,7 @@ import type { ReadView } from '../../client/read/query.ts';
 import type { Exchange } from './exchange.ts';
 
 /** Sets the headers that report which server served a read and how fresh it is. */
-export function describeRead(ctx: Exchange, view: ReadView): void {
+export function setReadHeaders(ctx: Exchange, view: ReadView): void {
   ctx.set('X-Raft-Consistency', view.consistency);
   ctx.set('X-Raft-Server', view.server);
   ctx.set('X-Raft-Term', String(view.term));

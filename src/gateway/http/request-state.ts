@@ -1,29 +1,33 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 
 /** A write's slot in the concurrency limiter. */
-export type Visit = {
+export type WritePermit = {
   /** Counts received body bytes. Returns an error if the shared byte limit is exceeded. */
-  took(bytes: number): Error | undefined;
+  addBytes(bytes: number): Error | undefined;
   /** Releases the slot early, for example before a long poll. */
-  leave(): void;
+  release(): void;
 };
 
 /** State that the gateway tracks for each request. */
 export type GatewayState = {
   requestId: string;
   /** The hint to send if the outcome of this request is unknown. */
-  ifUnknown?: string;
+  retryHint?: string;
   /** The deadline as a `performance.now()` time, counted from the arrival of the headers. */
   endsAtMs?: number;
   /** Set once the concurrency limiter admits a write. */
-  visit?: Visit;
+  permit?: WritePermit;
 };
 
 /**
  * Returns the time until the request's deadline. Throws `overloaded` if it has passed, so call this
  * only before the request can have had an effect.
  */
-export function leftMs({ state: { endsAtMs = 0 } }: { readonly state: GatewayState }): number {
+export function requireTimeLeftMs({
+  state: { endsAtMs = 0 },
+}: {
+  readonly state: GatewayState;
+}): number {
   const left = endsAtMs - performance.now();
   if (left > 0) return Math.ceil(left);
   throw new ClusterError('overloaded', 'the request timed out before the gateway could start it');

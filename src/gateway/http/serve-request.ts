@@ -1,9 +1,14 @@
 import { randomUUID } from 'node:crypto';
-import { oldestLeft, type Problem, problemOf, RequestProblem } from '../../api/core/problem.ts';
+import {
+  createProblem,
+  oldestRevisionField,
+  type Problem,
+  RequestProblem,
+} from '../../api/core/problem.ts';
 import { ClusterError, clusterErrors } from '../../common/errors/cluster-error.ts';
 import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
-import { labelAnswer, refuseForeignPages } from './guards/origin-check.ts';
+import { checkHostAndOrigin, setSecurityHeaders } from './guards/origin-check.ts';
 import { arrivedAtMs } from './guards/request-scheduler.ts';
 import type { GatewayState } from './request-state.ts';
 
@@ -22,34 +27,37 @@ export async function serveRequest(
     readonly routeName: () => string;
   },
 ): Promise<void> {
-  labelAnswer(ctx);
+  setSecurityHeaders(ctx);
   // The ID links the response to the gateway's log.
   ctx.state.requestId = randomUUID();
   ctx.set('X-Request-Id', ctx.state.requestId);
-  const hasEnded = context.metrics.begin(arrivedAtMs(ctx.req));
+  const recordDuration = context.metrics.begin(arrivedAtMs(ctx.req));
   try {
-    refuseForeignPages(ctx, context.allowedHosts);
+    checkHostAndOrigin(ctx, context.allowedHosts);
     await route.run();
   } catch (error) {
-    const problem = problemFor(error, ctx.state);
+    const problem = toProblem(error, ctx.state);
     if (problem.code === 'internal') context.onError(ctx.state.requestId, error as Error);
-    answer(ctx, problem);
+    sendProblem(ctx, problem);
   }
-  hasEnded(ctx, route.routeName());
+  recordDuration(ctx, route.routeName());
 }
 
-function problemFor(error: unknown, { requestId: request, ifUnknown }: GatewayState): Problem {
+function toProblem(error: unknown, { requestId: request, retryHint }: GatewayState): Problem {
   if (error instanceof RequestProblem) {
     const { code, message: detail, hint, more } = error;
-    return { ...problemOf({ code, detail, hint, request, outcome: 'rejected' }), ...more };
+    return { ...createProblem({ code, detail, hint, request, outcome: 'rejected' }), ...more };
   }
   if (error instanceof ClusterError) {
     const { code, message: detail, outcome, batchId: batch } = error;
-    const isOpen = outcome === 'unknown' && ifUnknown !== undefined;
-    const hint = isOpen ? ifUnknown : clusterErrors[code].hint;
-    return { ...problemOf({ code, detail, hint, request, outcome, batch }), ...oldestLeft(error) };
+    const useRouteHint = outcome === 'unknown' && retryHint !== undefined;
+    const hint = useRouteHint ? retryHint : clusterErrors[code].hint;
+    return {
+      ...createProblem({ code, detail, hint, request, outcome, batch }),
+      ...oldestRevisionField(error),
+    };
   }
-  return problemOf({
+  return createProblem({
     code: 'internal',
     detail: 'the gateway failed with an internal error',
     outcome: 'unknown',
@@ -58,7 +66,7 @@ function problemFor(error: unknown, { requestId: request, ifUnknown }: GatewaySt
   });
 }
 
-function answer(ctx: Exchange, problem: Problem): void {
+function sendProblem(ctx: Exchange, problem: Problem): void {
   ctx.status = problem.status;
   ctx.type = 'application/problem+json';
   ctx.body = JSON.stringify(problem);

@@ -2,7 +2,7 @@ import type { ServerResponse } from 'node:http';
 import type { WatchReader } from '../watch/shared-watch.ts';
 
 /** How long a slow client has to read the `end` event before it is disconnected. */
-const farewellMs = 5000;
+const closeGraceMs = 5000;
 
 /** The subset of ServerResponse that an event stream uses. */
 type Response = Pick<
@@ -14,7 +14,7 @@ type Response = Pick<
  * The server-sent event stream of one watch client. Writes after `end` are ignored: a stalled
  * client keeps the response open for a while, and writing to an ended stream is an error.
  */
-export class EventResponse implements WatchReader {
+export class SseResponse implements WatchReader {
   seen: number;
   readonly #response: Response;
 
@@ -38,11 +38,11 @@ export class EventResponse implements WatchReader {
     this.write(':\n\n');
   }
 
-  end(code: string, detail: string, more: object = {}): void {
+  end(code: string, detail: string, extra: object = {}): void {
     const response = this.#response;
     if (response.writableEnded) return;
-    response.end(`event:end\ndata:${JSON.stringify({ code, detail, ...more })}\n\n`);
-    const timer = setTimeout(() => response.destroy(), farewellMs);
+    response.end(`event:end\ndata:${JSON.stringify({ code, detail, ...extra })}\n\n`);
+    const timer = setTimeout(() => response.destroy(), closeGraceMs);
     response.once('close', () => clearTimeout(timer));
   }
 

@@ -1,9 +1,9 @@
-import { eventText, progressText } from '../../api/watch-events.ts';
+import { formatEvent, formatProgress } from '../../api/watch-events.ts';
 import type { WatchName } from '../../machines/runtime/registry.ts';
 import type { WatchSubject } from '../watch/shared-watch.ts';
 import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
-import { EventResponse } from './sse-response.ts';
+import { SseResponse } from './sse-response.ts';
 
 const retryMs = 1000;
 /** Well below the idle timeout of common proxies (60 s in nginx). */
@@ -16,44 +16,44 @@ type EventStream<Name extends WatchName> = {
   /** The stream starts after this revision. */
   readonly after: number;
   /** Sends periodic `progress` events instead of keep-alive comments. */
-  readonly tellsProgress: boolean;
+  readonly sendsProgress: boolean;
   /** Encoded events to send right after the `start` event. */
-  readonly opening?: string;
+  readonly initialEvents?: string;
 };
 
 /** Streams server-sent events until the connection closes. */
-export async function answerEvents<Name extends WatchName>(
+export async function streamEvents<Name extends WatchName>(
   ctx: Exchange,
   { watches }: GatewayContext,
-  { subject, after, tellsProgress, opening = '' }: EventStream<Name>,
-): Promise<EventResponse> {
+  { subject, after, sendsProgress, initialEvents = '' }: EventStream<Name>,
+): Promise<SseResponse> {
   ctx.respond = false;
   const { res } = ctx;
   res.writeHead(200, { 'Content-Type': 'text/event-stream', ...streamHeaders });
-  const reader = new EventResponse(res, after);
+  const reader = new SseResponse(res, after);
   // If the client disconnected during the revision lookup, `close` will not fire again.
   if (ctx.method === 'HEAD' || res.closed) {
     res.end();
     return reader;
   }
-  reader.write(`retry:${retryMs}\n\n${eventText('start', after, { after })}${opening}`);
-  const pinging = setInterval(() => {
-    if (tellsProgress) reader.write(progressText(reader.seen));
+  reader.write(`retry:${retryMs}\n\n${formatEvent('start', after, { after })}${initialEvents}`);
+  const pingTimer = setInterval(() => {
+    if (sendsProgress) reader.write(formatProgress(reader.seen));
     else reader.ping();
   }, pingMs);
   // The client may disconnect before `join` resolves.
-  let leave: (() => void) | undefined;
+  let unsubscribe: (() => void) | undefined;
   res.once('close', () => {
-    clearInterval(pinging);
-    leave?.();
+    clearInterval(pingTimer);
+    unsubscribe?.();
   });
-  leave = await watches.join(subject, reader);
-  if (res.closed) leave();
+  unsubscribe = await watches.join(subject, reader);
+  if (res.closed) unsubscribe();
   return reader;
 }
 
 /** Streams the events after revision `seen`, or after the current revision if it is undefined. */
-export async function answerEventsFrom<Name extends WatchName>(
+export async function streamEventsFrom<Name extends WatchName>(
   ctx: Exchange,
   context: GatewayContext,
   stream: Omit<EventStream<Name>, 'after'>,
@@ -62,18 +62,18 @@ export async function answerEventsFrom<Name extends WatchName>(
   context.streams.admit(ctx);
   const newest = context.watches.newestRevision(stream.subject.machine, deadlineMs);
   // A resuming client does not need the current revision, so it can reconnect without a leader.
-  const looked = newest.catch(() => undefined);
+  const newestIfKnown = newest.catch(() => undefined);
   const after = seen ?? (await newest);
-  const reader = await answerEvents(ctx, context, { ...stream, after });
-  endOfFuture(reader, seen, await looked);
+  const reader = await streamEvents(ctx, context, { ...stream, after });
+  endIfFutureRevision(reader, seen, await newestIfKnown);
 }
 
 /**
  * Ends a stream that resumes from a future revision, such as one from another or a re-created
  * cluster. The client would otherwise wait indefinitely.
  */
-function endOfFuture(
-  reader: EventResponse,
+function endIfFutureRevision(
+  reader: SseResponse,
   seen: number | undefined,
   newest: number | undefined,
 ): void {

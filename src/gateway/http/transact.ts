@@ -1,16 +1,16 @@
 import { abortProblem } from '../../api/abort-problem.ts';
-import { type AnswerTo, answerTo } from '../../api/core/operation-result.ts';
-import type { TransactAnswer } from '../../client/write/transact-response.ts';
-import type { Answer, Operation } from '../../machines/runtime/registry.ts';
-import { only, type Transaction } from '../../machines/runtime/transaction.ts';
+import { expectResult, type ResultFor } from '../../api/core/operation-result.ts';
+import type { TransactResponse } from '../../client/write/transact-response.ts';
+import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
+import { singleOperation, type Transaction } from '../../machines/runtime/transaction.ts';
 import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
-import type { Sending } from './route.ts';
+import type { WriteOptions } from './route.ts';
 
 /** The result of a transaction that was applied without aborting. */
-export type Done = {
+export type AppliedTransaction = {
   readonly succeeded: boolean;
-  readonly answers: readonly Answer[];
+  readonly answers: readonly OperationResult[];
   readonly leader: string;
   readonly term: number;
   readonly index: number;
@@ -21,28 +21,31 @@ export async function transact(
   ctx: Exchange,
   context: GatewayContext,
   transaction: Transaction,
-  sending: Sending,
-): Promise<Done> {
-  const { result, leader, term, index } = await send(ctx, context, transaction, sending);
+  options: WriteOptions,
+): Promise<AppliedTransaction> {
+  const { result, leader, term, index } = await sendTransaction(ctx, context, transaction, options);
   if (result.type === 'aborted') throw abortProblem(result.reason);
   const { succeeded, answers } = result;
   return { succeeded, answers, leader, term, index };
 }
 
 /** Like `transact`, but returns an aborted result so that the caller can build its own error. */
-export async function send(
+export async function sendTransaction(
   ctx: Exchange,
   { client }: GatewayContext,
   transaction: Transaction,
-  { deadlineMs, idempotency }: Sending,
-): Promise<TransactAnswer> {
+  { deadlineMs, idempotency }: WriteOptions,
+): Promise<TransactResponse> {
   const answer = await client.transact(transaction, { timeoutMs: deadlineMs, idempotency });
-  describeWrite(ctx, answer);
+  setWriteHeaders(ctx, answer);
   return answer;
 }
 
 /** Sets the log position and idempotency headers. Clients pass the index as a read's `minIndex`. */
-function describeWrite(ctx: Exchange, { term, index, isReplay, windowMs }: TransactAnswer): void {
+function setWriteHeaders(
+  ctx: Exchange,
+  { term, index, isReplay, windowMs }: TransactResponse,
+): void {
   ctx.set('X-Raft-Term', String(term));
   ctx.set('X-Raft-Index', String(index));
   if (isReplay) ctx.set('Idempotent-Replayed', 'true');
@@ -51,19 +54,19 @@ function describeWrite(ctx: Exchange, { term, index, isReplay, windowMs }: Trans
 }
 
 /** Runs a single operation as a transaction and returns its result. */
-export async function operate<Op extends Operation['op']>(
+export async function runOperation<Op extends Operation['op']>(
   ctx: Exchange,
   context: GatewayContext,
   operation: Operation & { readonly op: Op },
-  sending: Sending,
-): Promise<Done & { readonly answer: AnswerTo<Op> }> {
-  const transaction = only(operation);
-  const done = await transact(ctx, context, transaction, sending);
-  return { answer: answerTo(operation.op, done.answers[0]), ...done };
+  options: WriteOptions,
+): Promise<AppliedTransaction & { readonly answer: ResultFor<Op> }> {
+  const transaction = singleOperation(operation);
+  const applied = await transact(ctx, context, transaction, options);
+  return { answer: expectResult(operation.op, applied.answers[0]), ...applied };
 }
 
 /** Returns the key-value revision after a transaction, or undefined if no keys were involved. */
-export function revisionOf(answers: readonly Answer[]): number | undefined {
+export function findLatestRevision(answers: readonly OperationResult[]): number | undefined {
   const revisions = answers.filter(answer => 'revision' in answer).map(({ revision }) => revision);
   return revisions.length === 0 ? undefined : Math.max(...revisions);
 }

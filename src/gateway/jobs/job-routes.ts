@@ -1,49 +1,49 @@
 import { z } from 'zod';
-import { pageLimit, wholeNumber } from '../../api/core/fields.ts';
-import { listedJob, parentsText, wholeJobText } from '../../api/jobs/job-body.ts';
+import { integerParam, pageLimit } from '../../api/core/fields.ts';
+import { serializeJob, serializeParents, toJobSummary } from '../../api/jobs/job-body.ts';
 import {
+  formatJobCursor,
   jobCursor,
-  jobCursorText,
   jobId,
   jobType,
   milliseconds,
   queueName,
   workerName,
 } from '../../api/jobs/job-fields.ts';
-import { fitFor, jobNotFound, wrongState } from '../../api/jobs/job-problems.ts';
+import { formatAllowedStates, jobNotFound, wrongState } from '../../api/jobs/job-problems.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { isFit, type Steering } from '../../machines/jobs/admin-operations.ts';
+import { type AdminAction, isActionAllowed } from '../../machines/jobs/admin-operations.ts';
 import { jobStates, parentsMax } from '../../machines/jobs/job.ts';
-import type { JobPlace } from '../../machines/jobs/queue-index.ts';
+import type { JobCursor } from '../../machines/jobs/queue-index.ts';
 import type { GatewayContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { goneWith } from '../http/long-poll.ts';
-import { describeRead } from '../http/read-headers.ts';
+import { disconnectSignal } from '../http/long-poll.ts';
+import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
-import { type Route, route, type Sending } from '../http/route.ts';
-import { operate } from '../http/transact.ts';
-import { checkReadDemand, readDemandFields } from '../kv/key-parameters.ts';
+import { type Route, route, type WriteOptions } from '../http/route.ts';
+import { runOperation } from '../http/transact.ts';
+import { checkReadOptions, readOptionFields } from '../kv/key-parameters.ts';
 import { addJobs } from './add-jobs.ts';
-import { postedJobs } from './parse-jobs.ts';
+import { jobsBody } from './parse-jobs.ts';
 
 const path = '/v1/jobs';
-const onePath = '/v1/jobs/:id';
+const jobPath = '/v1/jobs/:id';
 const params = z.strictObject({ id: jobId });
 const state = z.enum(jobStates);
 const waitMaxSeconds = 600;
-const firstPlace: JobPlace = { line: 0, place: 0 };
+const firstPosition: JobCursor = { line: 0, place: 0 };
 
 const add = route({
   method: 'post',
   path,
-  body: postedJobs,
+  body: jobsBody,
   isWrite: true,
-  ifUnknown:
+  retryHint:
     'The request is safe to retry if every job has an "id": existing jobs are not added again.',
-  async answer(ctx, context, { body, ...sending }) {
-    const { added, ...where } = await addJobs(ctx, context, body, sending);
+  async handle(ctx, context, { body, ...options }) {
+    const { added, ...commitInfo } = await addJobs(ctx, context, body, options);
     ctx.status = added.every(job => 'duplicate' in job) ? 200 : 201;
-    ctx.body = { ...(body.isOne ? added[0] : { jobs: added }), ...where };
+    ctx.body = { ...(body.isSingle ? added[0] : { jobs: added }), ...commitInfo };
   },
 });
 
@@ -57,81 +57,91 @@ const list = route({
       type: jobType.optional(),
       worker: workerName.optional(),
       limit: pageLimit(),
-      cursor: jobCursor.default(firstPlace),
-      ...readDemandFields,
+      cursor: jobCursor.default(firstPosition),
+      ...readOptionFields,
     })
-    .superRefine(checkReadDemand),
-  async answer(ctx, { client }, { query, deadlineMs }) {
-    const { queue, state, type, worker, limit, cursor: from, ...demand } = query;
-    const asked = { queue, state, type, worker, limit, from };
-    const { answer, view } = await client.query('jobs.list', asked, demand, deadlineMs);
-    describeRead(ctx, view);
-    const cursor = answer.next === undefined ? null : jobCursorText(answer.next);
-    ctx.body = { jobs: answer.jobs.map(listedJob), cursor };
+    .superRefine(checkReadOptions),
+  async handle(ctx, { client }, { query, deadlineMs }) {
+    const { queue, state, type, worker, limit, cursor: from, ...readOptions } = query;
+    const args = { queue, state, type, worker, limit, from };
+    const { answer, view } = await client.query('jobs.list', args, readOptions, deadlineMs);
+    setReadHeaders(ctx, view);
+    const cursor = answer.next === undefined ? null : formatJobCursor(answer.next);
+    ctx.body = { jobs: answer.jobs.map(toJobSummary), cursor };
   },
 });
 
 const show = route({
   method: 'get',
-  path: onePath,
+  path: jobPath,
   params,
   query: z
     .strictObject({
-      wait: wholeNumber({ min: 0, max: waitMaxSeconds }).default(0),
-      ...readDemandFields,
+      wait: integerParam({ min: 0, max: waitMaxSeconds }).default(0),
+      ...readOptionFields,
     })
-    .superRefine(checkReadDemand),
-  async answer(ctx, context, { params: { id }, query: { wait, ...demand }, deadlineMs }) {
-    if (wait > 0) await untilAtRest(ctx, context, id, 1000 * wait);
-    const { answer, view } = await context.client.query('jobs.get', { id }, demand, deadlineMs);
+    .superRefine(checkReadOptions),
+  async handle(ctx, context, { params: { id }, query: { wait, ...readOptions }, deadlineMs }) {
+    if (wait > 0) await waitUntilFinished(ctx, context, id, 1000 * wait);
+    const { answer, view } = await context.client.query(
+      'jobs.get',
+      { id },
+      readOptions,
+      deadlineMs,
+    );
     if (answer.found === undefined) throw jobNotFound(id);
-    describeRead(ctx, view);
+    setReadHeaders(ctx, view);
     ctx.type = 'application/json';
-    ctx.body = wholeJobText(answer.found);
+    ctx.body = serializeJob(answer.found);
   },
 });
 
 /** Returns the results of a job's parents, paginated if they are large. */
 const parents = route({
   method: 'get',
-  path: `${onePath}/after`,
+  path: `${jobPath}/after`,
   params,
   query: z
     .strictObject({
-      from: wholeNumber({ min: 0, max: parentsMax }).default(0),
-      ...readDemandFields,
+      from: integerParam({ min: 0, max: parentsMax }).default(0),
+      ...readOptionFields,
     })
-    .superRefine(checkReadDemand),
-  async answer(ctx, { client }, { params: { id }, query: { from, ...demand }, deadlineMs }) {
-    const { answer, view } = await client.query('jobs.parents', { id, from }, demand, deadlineMs);
+    .superRefine(checkReadOptions),
+  async handle(ctx, { client }, { params: { id }, query: { from, ...readOptions }, deadlineMs }) {
+    const { answer, view } = await client.query(
+      'jobs.parents',
+      { id, from },
+      readOptions,
+      deadlineMs,
+    );
     if (answer.found === undefined) throw jobNotFound(id);
-    describeRead(ctx, view);
+    setReadHeaders(ctx, view);
     ctx.type = 'application/json';
-    ctx.body = parentsText(answer.found);
+    ctx.body = serializeParents(answer.found);
   },
 });
 
-function untilAtRest(
+function waitUntilFinished(
   ctx: Exchange,
   { jobWaiters }: GatewayContext,
   id: string,
   waitMs: number,
 ): Promise<unknown> {
-  const over = AbortSignal.any([goneWith(ctx, waitMs), AbortSignal.timeout(waitMs)]);
-  return jobWaiters.wait(id, over);
+  const signal = AbortSignal.any([disconnectSignal(ctx, waitMs), AbortSignal.timeout(waitMs)]);
+  return jobWaiters.wait(id, signal);
 }
 
 /** Creates the route that cancels, retries or promotes a single job. */
-const steer = (method: 'post' | 'delete', path: string, action: Steering): Route =>
+const jobActionRoute = (method: 'post' | 'delete', path: string, action: AdminAction): Route =>
   route({
     method,
     path,
     params,
     isWrite: true,
-    ifUnknown: "Check the job's state with GET /v1/jobs/{id}.",
-    async answer(ctx, context, { params: { id }, ...sending }) {
+    retryHint: "Check the job's state with GET /v1/jobs/{id}.",
+    async handle(ctx, context, { params: { id }, ...options }) {
       const operation = { op: 'jobs.steer', action, ids: [id] } as const;
-      const { answer, leader } = await operate(ctx, context, operation, sending);
+      const { answer, leader } = await runOperation(ctx, context, operation, options);
       const [{ type, state } = { type: 'notFound', state: undefined }] = answer.outcomes;
       if (type === 'notFound') throw jobNotFound(id);
       // Cancelling is idempotent.
@@ -142,7 +152,7 @@ const steer = (method: 'post' | 'delete', path: string, action: Steering): Route
     },
   });
 
-const manyShape = z
+const bulkSchema = z
   .strictObject({
     action: z.enum(['retry', 'cancel', 'remove', 'promote']),
     queue: queueName,
@@ -151,62 +161,65 @@ const manyShape = z
     dryRun: z.boolean({ error: 'expected true or false' }).default(false),
   })
   .superRefine(({ action, state }, context) => {
-    if (isFit[action]({ state })) return;
-    const message = `expected a state that allows "${action}": ${fitFor(action)}`;
+    if (isActionAllowed[action]({ state })) return;
+    const message = `expected a state that allows "${action}": ${formatAllowedStates(action)}`;
     context.addIssue({ code: 'custom', path: ['state'], message });
   });
-type Many = z.output<typeof manyShape>;
+type BulkRequest = z.output<typeof bulkSchema>;
 
-const steerMany = route({
+const bulkAction = route({
   method: 'post',
   path: '/v1/jobs/bulk',
-  body: jsonBody(manyShape, '{"action":"retry","queue":"mail","state":"dead"}'),
-  ifUnknown: 'The request is safe to retry: jobs already processed have left the selected state.',
-  async answer(ctx, context, { body, deadlineMs }) {
-    const gone = goneWith(ctx, 0);
-    const sending = { deadlineMs, idempotency: undefined };
+  body: jsonBody(bulkSchema, '{"action":"retry","queue":"mail","state":"dead"}'),
+  retryHint: 'The request is safe to retry: jobs already processed have left the selected state.',
+  async handle(ctx, context, { body, deadlineMs }) {
+    const disconnect = disconnectSignal(ctx, 0);
+    const options = { deadlineMs, idempotency: undefined };
     let count = 0;
-    for (let from: JobPlace | undefined = firstPlace; from !== undefined && !gone.aborted; ) {
-      const piece: Piece = await nextPiece(ctx, context, { ...body, from }, sending).catch(
+    for (
+      let from: JobCursor | undefined = firstPosition;
+      from !== undefined && !disconnect.aborted;
+    ) {
+      const chunk: ChunkResult = await processChunk(ctx, context, { ...body, from }, options).catch(
         error => {
-          throw body.dryRun || count === 0 ? error : stoppedAfter(count, error as Error);
+          throw body.dryRun || count === 0 ? error : partialBulkError(count, error as Error);
         },
       );
-      count += piece.count;
-      from = piece.next;
+      count += chunk.count;
+      from = chunk.next;
     }
     ctx.body = { action: body.action, count, dry_run: body.dryRun };
   },
 });
 
-type Piece = { readonly count: number; readonly next: JobPlace | undefined };
+type ChunkResult = { readonly count: number; readonly next: JobCursor | undefined };
 
-const stoppedAfter = (count: number, { message }: Error): ClusterError =>
+const partialBulkError = (count: number, { message }: Error): ClusterError =>
   new ClusterError('outcomeUnknown', `the bulk action stopped after ${count} jobs: ${message}`);
 
 /** Processes one bounded chunk of a bulk action, so that it does not block other requests. */
-async function nextPiece(
+async function processChunk(
   ctx: Exchange,
   context: GatewayContext,
-  { dryRun, ...choice }: Many & { readonly from: JobPlace },
-  sending: Sending,
-): Promise<Piece> {
+  { dryRun, ...filter }: BulkRequest & { readonly from: JobCursor },
+  options: WriteOptions,
+): Promise<ChunkResult> {
   if (!dryRun) {
-    return (await operate(ctx, context, { op: 'jobs.steerMany', ...choice }, sending)).answer;
+    return (await runOperation(ctx, context, { op: 'jobs.steerMany', ...filter }, options)).answer;
   }
-  const demand = { consistency: 'lease' } as const;
+  const readOptions = { consistency: 'lease' } as const;
   const { client } = context;
-  return (await client.query('jobs.countMany', choice, demand, sending.deadlineMs)).answer;
+  return (await client.query('jobs.countMany', filter, readOptions, options.deadlineMs)).answer;
 }
 
 /** Routes to add, inspect, cancel, retry and promote jobs. */
 export const jobRoutes: readonly Route[] = [
   add,
   list,
-  steerMany,
+  bulkAction,
   show,
   parents,
-  steer('delete', onePath, 'cancel'),
-  steer('post', `${onePath}/retry`, 'retry'),
-  steer('post', `${onePath}/promote`, 'promote'),
+  jobActionRoute('delete', jobPath, 'cancel'),
+  jobActionRoute('post', `${jobPath}/retry`, 'retry'),
+  jobActionRoute('post', `${jobPath}/promote`, 'promote'),
 ];

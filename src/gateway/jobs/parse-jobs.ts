@@ -1,76 +1,76 @@
 import { RequestProblem } from '../../api/core/problem.ts';
-import { type WrittenLimit, writtenMember } from '../../api/core/raw-json.ts';
-import { newJobsOf, newJobsShape } from '../../api/jobs/new-jobs.ts';
+import { extractRawMember, type JsonSizeLimit } from '../../api/core/raw-json.ts';
+import { newJobsSchema, parseNewJobs } from '../../api/jobs/new-jobs.ts';
 import { splitJsonArray, trimJson } from '../../common/codec/split-json-array.ts';
 import type { NewJob } from '../../machines/jobs/add.ts';
-import { requireJson, typeOf } from '../http/guards/origin-check.ts';
-import { type BodyRule, flagsOf, largeBody } from '../http/request/bodies.ts';
+import { getMediaType, requireJson } from '../http/guards/origin-check.ts';
+import { type BodyReader, formatCurlFlags, largeBodyLimit } from '../http/request/bodies.ts';
 import { parseJsonBody } from '../http/request/parse-json.ts';
 import { readBody } from '../http/request/read-body.ts';
 
 /** Newline-delimited JSON. It needs no CSRF check because HTML forms cannot send this type. */
-const linesType = 'application/x-ndjson';
+const ndjsonType = 'application/x-ndjson';
 const lineBreak = 0x0a;
 
 /** The parsed values of a body, with the raw bytes of each. */
-type Written = {
+type JsonValues = {
   readonly values: readonly unknown[];
   readonly texts: readonly Uint8Array[];
   /** True for a single object, whose errors omit the index. */
-  readonly isOne: boolean;
+  readonly isSingle: boolean;
 };
 
-export type PostedJobs = { readonly jobs: readonly NewJob[]; readonly isOne: boolean };
+export type ParsedJobs = { readonly jobs: readonly NewJob[]; readonly isSingle: boolean };
 
 /** Reads one job, an array of jobs, or NDJSON. Payloads keep their original bytes. */
-export const postedJobs: BodyRule<PostedJobs> = {
-  shape: newJobsShape,
+export const jobsBody: BodyReader<ParsedJobs> = {
+  schema: newJobsSchema,
   async read(ctx, bodyMaxBytes) {
-    const isInLines = typeOf(ctx) === linesType;
-    if (!isInLines) requireJson(ctx, flagsOf('{"payload":{"hello":"world"}}'));
-    const bytes = await readBody(ctx, largeBody(bodyMaxBytes));
-    const written = isInLines ? writtenInLines(bytes) : writtenAtOnce(bytes);
-    return { value: jobsOf(written), bytes };
+    const isNdjson = getMediaType(ctx) === ndjsonType;
+    if (!isNdjson) requireJson(ctx, formatCurlFlags('{"payload":{"hello":"world"}}'));
+    const bytes = await readBody(ctx, largeBodyLimit(bodyMaxBytes));
+    const parsed = isNdjson ? parseNdjson(bytes) : parseJsonValues(bytes);
+    return { value: parseJobs(parsed), bytes };
   },
 };
 
-function writtenAtOnce(body: Uint8Array): Written {
+function parseJsonValues(body: Uint8Array): JsonValues {
   const { value, bytes } = parseJsonBody(body);
   return Array.isArray(value)
-    ? { values: value, texts: splitJsonArray(bytes), isOne: false }
-    : { values: [value], texts: [bytes], isOne: true };
+    ? { values: value, texts: splitJsonArray(bytes), isSingle: false }
+    : { values: [value], texts: [bytes], isSingle: true };
 }
 
-function writtenInLines(body: Uint8Array): Written {
+function parseNdjson(body: Uint8Array): JsonValues {
   const values: unknown[] = [];
   const texts: Uint8Array[] = [];
-  let number = 0;
+  let lineNumber = 0;
   for (let start = 0; start < body.length; ) {
     const end = body.indexOf(lineBreak, start);
     const line = trimJson(body.subarray(start, end < 0 ? body.length : end));
     start = end < 0 ? body.length : end + 1;
-    number += 1;
+    lineNumber += 1;
     // Blank lines are allowed.
     if (line.length === 0) continue;
-    const { value, bytes } = parseLine(line, number);
+    const { value, bytes } = parseLine(line, lineNumber);
     values.push(value);
     texts.push(bytes);
   }
-  return { values, texts, isOne: false };
+  return { values, texts, isSingle: false };
 }
 
-function parseLine(line: Uint8Array, number: number) {
+function parseLine(line: Uint8Array, lineNumber: number) {
   try {
     return parseJsonBody(line);
   } catch (error) {
     if (!(error instanceof RequestProblem)) throw error;
-    throw new RequestProblem(error.code, `line ${number}: ${error.message}`, error.hint);
+    throw new RequestProblem(error.code, `line ${lineNumber}: ${error.message}`, error.hint);
   }
 }
 
-function jobsOf({ values, texts, isOne }: Written): PostedJobs {
-  const payloadAt = (place: number) => (limit: WrittenLimit) =>
-    writtenMember(texts[place] ?? none, 'payload', limit);
-  return { jobs: newJobsOf(values, payloadAt, { isOne }), isOne };
+function parseJobs({ values, texts, isSingle }: JsonValues): ParsedJobs {
+  const payloadAt = (index: number) => (limit: JsonSizeLimit) =>
+    extractRawMember(texts[index] ?? noBytes, 'payload', limit);
+  return { jobs: parseNewJobs(values, payloadAt, { isSingle }), isSingle };
 }
-const none = new Uint8Array(0);
+const noBytes = new Uint8Array(0);

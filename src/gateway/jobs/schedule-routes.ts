@@ -1,30 +1,30 @@
 import { z } from 'zod';
 import { pageLimit } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
-import { scheduleText } from '../../api/jobs/schedule-body.ts';
-import { putScheduleOf, scheduleName, scheduleShape } from '../../api/jobs/schedule-fields.ts';
-import { describeRead } from '../http/read-headers.ts';
+import { serializeSchedule } from '../../api/jobs/schedule-body.ts';
+import { scheduleName, scheduleSchema, toPutSchedule } from '../../api/jobs/schedule-fields.ts';
+import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
-import { operate } from '../http/transact.ts';
-import { checkReadDemand, readDemandFields } from '../kv/key-parameters.ts';
+import { runOperation } from '../http/transact.ts';
+import { checkReadOptions, readOptionFields } from '../kv/key-parameters.ts';
 
 const path = '/v1/schedules';
-const onePath = `${path}/:id`;
+const schedulePath = `${path}/:id`;
 const params = z.strictObject({ id: scheduleName });
 
 const put = route({
   method: 'put',
-  path: onePath,
+  path: schedulePath,
   params,
-  body: jsonBody(scheduleShape, '{"cron":"0 8 * * *","payload":{"report":"daily"}}', {
+  body: jsonBody(scheduleSchema, '{"cron":"0 8 * * *","payload":{"report":"daily"}}', {
     isLarge: true,
   }),
   isWrite: true,
-  ifUnknown: 'The request is safe to retry: it replaces the schedule with the same ID.',
-  async answer(ctx, context, { params: { id }, body, bytes, ...sending }) {
-    const operation = putScheduleOf(id, body, bytes);
-    const { answer, leader } = await operate(ctx, context, operation, sending);
+  retryHint: 'The request is safe to retry: it replaces the schedule with the same ID.',
+  async handle(ctx, context, { params: { id }, body, bytes, ...options }) {
+    const operation = toPutSchedule(id, body, bytes);
+    const { answer, leader } = await runOperation(ctx, context, operation, options);
     ctx.status = answer.isNew ? 201 : 200;
     ctx.body = { id, leader };
   },
@@ -32,15 +32,15 @@ const put = route({
 
 const show = route({
   method: 'get',
-  path: onePath,
+  path: schedulePath,
   params,
-  query: z.strictObject(readDemandFields).superRefine(checkReadDemand),
-  async answer(ctx, { client }, { params: { id }, query, deadlineMs }) {
+  query: z.strictObject(readOptionFields).superRefine(checkReadOptions),
+  async handle(ctx, { client }, { params: { id }, query, deadlineMs }) {
     const { answer, view } = await client.query('schedules.get', { id }, query, deadlineMs);
     if (answer.found === undefined) throw scheduleNotFound(id);
-    describeRead(ctx, view);
+    setReadHeaders(ctx, view);
     ctx.type = 'application/json';
-    ctx.body = scheduleText(answer.found);
+    ctx.body = serializeSchedule(answer.found);
   },
 });
 
@@ -51,15 +51,15 @@ const list = route({
     .strictObject({
       start: scheduleName.optional(),
       limit: pageLimit(),
-      ...readDemandFields,
+      ...readOptionFields,
     })
-    .superRefine(checkReadDemand),
-  async answer(ctx, { client }, { query: { start, limit, ...demand }, deadlineMs }) {
-    const asked = { start, limit };
-    const { answer, view } = await client.query('schedules.list', asked, demand, deadlineMs);
-    describeRead(ctx, view);
+    .superRefine(checkReadOptions),
+  async handle(ctx, { client }, { query: { start, limit, ...readOptions }, deadlineMs }) {
+    const args = { start, limit };
+    const { answer, view } = await client.query('schedules.list', args, readOptions, deadlineMs);
+    setReadHeaders(ctx, view);
     const { schedules, count, next = null } = answer;
-    const texts = schedules.map(scheduleText).join(',');
+    const texts = schedules.map(serializeSchedule).join(',');
     ctx.type = 'application/json';
     ctx.body = `{"schedules":[${texts}],"count":${count},"next":${JSON.stringify(next)}}`;
   },
@@ -67,13 +67,13 @@ const list = route({
 
 const remove = route({
   method: 'delete',
-  path: onePath,
+  path: schedulePath,
   params,
   isWrite: true,
-  ifUnknown: 'Retry the request. A 404 means that the schedule is already deleted.',
-  async answer(ctx, context, { params: { id }, ...sending }) {
+  retryHint: 'Retry the request. A 404 means that the schedule is already deleted.',
+  async handle(ctx, context, { params: { id }, ...options }) {
     const operation = { op: 'schedules.remove', id } as const;
-    const { answer, leader } = await operate(ctx, context, operation, sending);
+    const { answer, leader } = await runOperation(ctx, context, operation, options);
     if (!answer.wasThere) throw scheduleNotFound(id);
     ctx.body = { id, leader };
   },

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { writtenMember } from '../../api/core/raw-json.ts';
-import { claimedJobText } from '../../api/jobs/job-body.ts';
+import { extractRawMember } from '../../api/core/raw-json.ts';
+import { serializeClaimedJob } from '../../api/jobs/job-body.ts';
 import {
   claimMax,
   jobId,
@@ -11,30 +11,30 @@ import {
 } from '../../api/jobs/job-fields.ts';
 import { jobNotFound, staleJobToken } from '../../api/jobs/job-problems.ts';
 import {
-  type Said,
+  type SettleRequest,
+  settleRequestSchema,
+  settleSchemas,
+  toSettleInput,
   type WorkerAction,
-  wordOf,
-  workerWord,
-  workerWords,
 } from '../../api/jobs/settle-request.ts';
 import type { Claim, JobClaims } from '../../client/jobs/claims.ts';
 import type { ByteString } from '../../common/codec/byte-string.ts';
-import { jsonMember } from '../../common/codec/json-member.ts';
+import { findJsonMember } from '../../common/codec/json-member.ts';
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
 import { jobsPerClaimMax, queuesPerClaimMax } from '../../machines/jobs/worker-operations.ts';
-import type { Answer } from '../../machines/runtime/registry.ts';
+import type { OperationResult } from '../../machines/runtime/registry.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { goneWith } from '../http/long-poll.ts';
-import { describeRead } from '../http/read-headers.ts';
+import { disconnectSignal } from '../http/long-poll.ts';
+import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
-import { operate } from '../http/transact.ts';
+import { runOperation } from '../http/transact.ts';
 
 const waitMaxMs = 60_000;
 /** Only the leader is sure to know the current claims. */
-const byLease = { consistency: 'lease' } as const;
+const leaseRead = { consistency: 'lease' } as const;
 
-const claimShape = z.strictObject({
+const claimSchema = z.strictObject({
   worker: workerName,
   queues: z
     .array(queueName)
@@ -50,45 +50,48 @@ const claimShape = z.strictObject({
 const claim = route({
   method: 'post',
   path: '/v1/jobs/claim',
-  body: jsonBody(claimShape, '{"worker":"w1","queues":["mail"],"waitMs":30000}'),
-  ifUnknown: 'Claim again. Undelivered jobs are requeued, at the latest when their leases expire.',
-  async answer(ctx, { claims }, { body: { waitMs, leaseMs, ...wanted } }) {
-    const signal = goneWith(ctx, waitMs);
-    const claim = await claims.claim({ ...wanted, leaseMs }, { waitMs, signal });
-    if (claim.length > 0) handOver(ctx, claims, claim);
+  body: jsonBody(claimSchema, '{"worker":"w1","queues":["mail"],"waitMs":30000}'),
+  retryHint: 'Claim again. Undelivered jobs are requeued, at the latest when their leases expire.',
+  async handle(ctx, { claims }, { body: { waitMs, leaseMs, ...request } }) {
+    const signal = disconnectSignal(ctx, waitMs);
+    const claim = await claims.claim({ ...request, leaseMs }, { waitMs, signal });
+    if (claim.length > 0) releaseOnDisconnect(ctx, claims, claim);
     ctx.type = 'application/json';
-    ctx.body = `{"jobs":[${claim.map(claimedJobText).join(',')}]}`;
+    ctx.body = `{"jobs":[${claim.map(serializeClaimedJob).join(',')}]}`;
   },
 });
 
 /** Releases the jobs for other workers if the client disconnects before the response is sent. */
-function handOver({ res }: Exchange, claims: JobClaims, claim: Claim): void {
-  const giveBack = (): void => {
-    if (!res.writableFinished) claims.giveBack(claim);
+function releaseOnDisconnect({ res }: Exchange, claims: JobClaims, claim: Claim): void {
+  const release = (): void => {
+    if (!res.writableFinished) claims.release(claim);
   };
-  if (res.closed) giveBack();
-  else res.once('close', giveBack);
+  if (res.closed) release();
+  else res.once('close', release);
 }
 
-type Outcome = Extract<Answer, { readonly op: 'jobs.settle' }>['outcomes'][number];
+type Outcome = Extract<OperationResult, { readonly op: 'jobs.settle' }>['outcomes'][number];
 
-const writtenIn =
-  (text: Uint8Array, at = '') =>
+const rawFieldReader =
+  (text: Uint8Array, prefix = '') =>
   (name: string, maxBytes: number): ByteString | undefined =>
-    writtenMember(text, name, { maxBytes, place: `"${at}${name}"` });
+    extractRawMember(text, name, { maxBytes, fieldName: `"${prefix}${name}"` });
 
-const say = (action: WorkerAction, ifUnknown: string): Route =>
+const settleRoute = (action: WorkerAction, retryHint: string): Route =>
   route({
     method: 'post',
     path: `/v1/jobs/:id/${action}`,
     params: z.strictObject({ id: jobId }),
-    body: jsonBody<z.ZodType>(workerWords[action], '{"token":9}', { isLarge: true }),
+    body: jsonBody<z.ZodType>(settleSchemas[action], '{"token":9}', { isLarge: true }),
     isWrite: true,
-    ifUnknown,
-    async answer(ctx, context, { params: { id }, body, bytes, ...sending }) {
-      const said = { action, id, ...(body as object) } as Said;
-      const operation = { op: 'jobs.settle', words: [wordOf(said, writtenIn(bytes))] } as const;
-      const { answer, leader } = await operate(ctx, context, operation, sending);
+    retryHint,
+    async handle(ctx, context, { params: { id }, body, bytes, ...options }) {
+      const request = { action, id, ...(body as object) } as SettleRequest;
+      const operation = {
+        op: 'jobs.settle',
+        words: [toSettleInput(request, rawFieldReader(bytes))],
+      } as const;
+      const { answer, leader } = await runOperation(ctx, context, operation, options);
       const [{ type, state } = unknownJob] = answer.outcomes;
       if (type === 'notFound') throw jobNotFound(id);
       const isCancelled = type === 'cancelled';
@@ -104,24 +107,32 @@ const settle = route({
   method: 'post',
   path: '/v1/jobs/settle',
   body: jsonBody(
-    z.strictObject({ jobs: z.array(workerWord).min(1).max(jobsPerClaimMax) }),
+    z.strictObject({ jobs: z.array(settleRequestSchema).min(1).max(jobsPerClaimMax) }),
     '{"jobs":[{"id":"j-17","token":18,"action":"complete"}]}',
     { isLarge: true },
   ),
   isWrite: true,
-  ifUnknown: 'The request is safe to retry: accepted actions return their original result.',
-  async answer(ctx, context, { body: { jobs }, bytes, ...sending }) {
-    const texts = splitJsonArray(jsonMember(bytes, 'jobs') ?? bytes);
-    const words = jobs.map((said, at) =>
-      wordOf(said, writtenIn(texts[at] ?? bytes, `jobs.${at}.`)),
+  retryHint: 'The request is safe to retry: accepted actions return their original result.',
+  async handle(ctx, context, { body: { jobs }, bytes, ...options }) {
+    const texts = splitJsonArray(findJsonMember(bytes, 'jobs') ?? bytes);
+    const requests = jobs.map((request, index) =>
+      toSettleInput(request, rawFieldReader(texts[index] ?? bytes, `jobs.${index}.`)),
     );
-    const { answer, leader } = await operate(ctx, context, { op: 'jobs.settle', words }, sending);
-    ctx.body = { jobs: answer.outcomes.map((one, at) => settled(jobs[at]?.id, one)), leader };
+    const { answer, leader } = await runOperation(
+      ctx,
+      context,
+      { op: 'jobs.settle', words: requests },
+      options,
+    );
+    ctx.body = {
+      jobs: answer.outcomes.map((outcome, index) => toSettleResult(jobs[index]?.id, outcome)),
+      leader,
+    };
   },
 });
 
 /** Checks whether a worker still holds its jobs, without writing to the log. */
-const held = route({
+const checkHeld = route({
   method: 'post',
   path: '/v1/jobs/held',
   body: jsonBody(
@@ -134,14 +145,14 @@ const held = route({
     '{"jobs":[{"id":"j-17","token":18}]}',
     { isLarge: true },
   ),
-  async answer(ctx, { client }, { body: { jobs }, deadlineMs }) {
-    const { answer, view } = await client.query('jobs.held', { jobs }, byLease, deadlineMs);
-    describeRead(ctx, view);
-    ctx.body = { jobs: jobs.map(({ id }, at) => ({ id, standing: answer.standings[at] })) };
+  async handle(ctx, { client }, { body: { jobs }, deadlineMs }) {
+    const { answer, view } = await client.query('jobs.held', { jobs }, leaseRead, deadlineMs);
+    setReadHeaders(ctx, view);
+    ctx.body = { jobs: jobs.map(({ id }, index) => ({ id, standing: answer.standings[index] })) };
   },
 });
 
-const settled = (id: string | undefined, { type, state }: Outcome) => ({
+const toSettleResult = (id: string | undefined, { type, state }: Outcome) => ({
   id,
   accepted: type === 'accepted',
   cancelled: type === 'cancelled',
@@ -153,9 +164,9 @@ const settled = (id: string | undefined, { type, state }: Outcome) => ({
 export const jobWorkRoutes: readonly Route[] = [
   claim,
   settle,
-  held,
-  say('heartbeat', 'The heartbeat is safe to retry.'),
-  say('complete', 'The request is safe to retry: the same result is recorded only once.'),
-  say('fail', 'The request is safe to retry: the same failure is counted only once.'),
-  say('release', 'The request is safe to retry: the job is released only once.'),
+  checkHeld,
+  settleRoute('heartbeat', 'The heartbeat is safe to retry.'),
+  settleRoute('complete', 'The request is safe to retry: the same result is recorded only once.'),
+  settleRoute('fail', 'The request is safe to retry: the same failure is counted only once.'),
+  settleRoute('release', 'The request is safe to retry: the job is released only once.'),
 ];

@@ -1,38 +1,38 @@
 import { z } from 'zod';
-import { wholeNumber } from '../../api/core/fields.ts';
+import { integerParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import type { JournalPage } from '../../client/read/journal-page.ts';
-import { textInUtf8 } from '../../common/codec/byte-string.ts';
+import { decodeUtf8Bytes } from '../../common/codec/byte-string.ts';
 import { type Route, route } from '../http/route.ts';
 
 const defaultLimit = 100;
 const limitMax = 10_000;
 /** Long enough for the UUIDs that the gateway generates, and at most 256 bytes in UTF-8. */
-const batchMaxLength = 64;
+const batchIdMaxLength = 64;
 
 const readEntries = route({
   method: 'get',
   path: '/v1/entries',
   query: z.strictObject({
-    from: wholeNumber({ min: 1, max: Number.MAX_SAFE_INTEGER }).default(1),
-    limit: wholeNumber({ min: 1, max: limitMax }).default(defaultLimit),
+    from: integerParam({ min: 1, max: Number.MAX_SAFE_INTEGER }).default(1),
+    limit: integerParam({ min: 1, max: limitMax }).default(defaultLimit),
     server: z.string().min(1, { error: 'expected the name of a server' }).optional(),
   }),
-  async answer(ctx, { client }, { query, deadlineMs }) {
+  async handle(ctx, { client }, { query, deadlineMs }) {
     const { server, ...range } = query;
     const page =
       server === undefined
         ? await client.readEntries(range, deadlineMs)
         : await client.readEntriesAt(server, range, deadlineMs);
     ctx.type = 'application/json';
-    ctx.body = pageText(page, range.from, server !== undefined);
+    ctx.body = serializePage(page, range.from, server !== undefined);
   },
 });
 
 /** Builds the JSON by concatenation, so entries keep their exact bytes, including large numbers. */
-function pageText(page: JournalPage, from: number, isLocal: boolean): string {
+function serializePage(page: JournalPage, from: number, isLocal: boolean): string {
   const entries = page.entries.map(
-    ({ seq, term, data }) => `{"seq":${seq},"term":${term},"data":${textInUtf8(data)}}`,
+    ({ seq, term, data }) => `{"seq":${seq},"term":${term},"data":${decodeUtf8Bytes(data)}}`,
   );
   const last = page.entries.at(-1)?.seq ?? from - 1;
   const next = last < page.lastSeq ? last + 1 : null;
@@ -44,21 +44,21 @@ function pageText(page: JournalPage, from: number, isLocal: boolean): string {
         behind: Math.max(0, page.knownCommitIndex - page.appliedIndex),
       })}`
     : '';
-  const kept = `"first_kept":${page.firstKept}`;
-  return `{"entries":[${entries.join(',')}],"next":${next},"last":${page.lastSeq},${kept}${view}}`;
+  const firstKept = `"first_kept":${page.firstKept}`;
+  return `{"entries":[${entries.join(',')}],"next":${next},"last":${page.lastSeq},${firstKept}${view}}`;
 }
 
 const readBatch = route({
   method: 'get',
   path: '/v1/batches/:uuid',
-  params: z.strictObject({ uuid: z.string().max(batchMaxLength) }),
-  async answer(ctx, { client }, { params, deadlineMs }) {
+  params: z.strictObject({ uuid: z.string().max(batchIdMaxLength) }),
+  async handle(ctx, { client }, { params, deadlineMs }) {
     const { uuid: batch } = params;
-    const demand = { consistency: 'lease' } as const;
+    const readOptions = { consistency: 'lease' } as const;
     const { answer, view } = await client.query(
       'journal.batch',
       { batchId: batch },
-      demand,
+      readOptions,
       deadlineMs,
     );
     if (answer.found !== undefined) {
@@ -72,8 +72,8 @@ const readBatch = route({
       `${view.appliedIndex}; if it is still in flight, it may yet commit`;
     const hint = "Check again after the write's deadline, or retry with its Idempotency-Key.";
     // The batch's outcome is unknown: it may be in flight, or too old to be tracked.
-    const fateless = { batch, state: 'not found', outcome: 'unknown' };
-    throw new RequestProblem('batchNotFound', detail, hint, fateless);
+    const extraFields = { batch, state: 'not found', outcome: 'unknown' };
+    throw new RequestProblem('batchNotFound', detail, hint, extraFields);
   },
 });
 

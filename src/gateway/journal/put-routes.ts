@@ -1,27 +1,34 @@
 import { randomUUID } from 'node:crypto';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { type Batch, type BodyRule, manyObjects, oneObject } from '../http/request/bodies.ts';
+import {
+  type Batch,
+  type BodyReader,
+  objectArrayBody,
+  singleObjectBody,
+} from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
-import { operate } from '../http/transact.ts';
+import { runOperation } from '../http/transact.ts';
 
-const putRoute = (path: string, body: BodyRule<Batch>): Route =>
+const putRoute = (path: string, body: BodyReader<Batch>): Route =>
   route({
     method: 'post',
     path,
     isWrite: true,
     body,
-    ifUnknown:
+    retryHint:
       'Check GET /v1/batches/{batch} before retrying. Send writes with an Idempotency-Key ' +
       'to make retries safe.',
-    async answer(ctx, context, request) {
-      const { count, data, wasMended } = request.body;
+    async handle(ctx, context, request) {
+      const { count, data, wasRepaired } = request.body;
       const batchId = randomUUID();
       const operation = { op: 'journal.append', batchId, count, data } as const;
-      const done = await operate(ctx, context, operation, request).catch((error: unknown) => {
-        throw ofBatch(error, batchId);
-      });
-      if (wasMended) ctx.set('Warning', '299 - "trailing commas were removed"');
-      const { term, index, leader, answer } = done;
+      const applied = await runOperation(ctx, context, operation, request).catch(
+        (error: unknown) => {
+          throw attachBatchId(error, batchId);
+        },
+      );
+      if (wasRepaired) ctx.set('Warning', '299 - "trailing commas were removed"');
+      const { term, index, leader, answer } = applied;
       const { first, last, batchId: batch } = answer;
       ctx.body = {
         msg: 'Data entries have been acknowledged by the server: [ack].',
@@ -39,15 +46,15 @@ const putRoute = (path: string, body: BodyRule<Batch>): Route =>
 
 /** Routes that append one JSON object or a batch of them to the journal. */
 export const putRoutes: readonly Route[] = [
-  putRoute('/put_all', manyObjects),
-  putRoute('/put_key', oneObject),
+  putRoute('/put_all', objectArrayBody),
+  putRoute('/put_key', singleObjectBody),
 ];
 
 /**
  * Adds the batch ID to errors with an unknown outcome, so the client can check whether the write
  * committed.
  */
-function ofBatch(error: unknown, batchId: string): unknown {
-  const isOpen = error instanceof ClusterError && error.outcome === 'unknown';
-  return isOpen ? new ClusterError(error.code, error.message, { batchId }) : error;
+function attachBatchId(error: unknown, batchId: string): unknown {
+  const isUnknown = error instanceof ClusterError && error.outcome === 'unknown';
+  return isUnknown ? new ClusterError(error.code, error.message, { batchId }) : error;
 }

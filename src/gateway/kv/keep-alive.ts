@@ -3,7 +3,7 @@ import type { Read } from '../../client/read/query.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 
 /** Error codes that mean no leader responded, although one may have received the request. */
-const silences: readonly string[] = ['noLeader', 'overloaded'];
+const noResponseCodes: readonly string[] = ['noLeader', 'overloaded'];
 
 /** Renews leases. This is a query, because the leader tracks lease deadlines in memory. */
 export async function keepLeasesAlive(
@@ -11,12 +11,12 @@ export async function keepLeasesAlive(
   leases: readonly number[],
   timeoutMs: number,
 ): Promise<Read<'leases.keepAlive'>> {
-  const demand = { consistency: 'lease' } as const;
+  const readOptions = { consistency: 'lease' } as const;
   try {
-    return await client.query('leases.keepAlive', { leases }, demand, timeoutMs);
+    return await client.query('leases.keepAlive', { leases }, readOptions, timeoutMs);
   } catch (error) {
-    const isOpen = error instanceof ClusterError && silences.includes(error.code);
+    const isUnknown = error instanceof ClusterError && noResponseCodes.includes(error.code);
     // Unlike other queries, a keep-alive may have had an effect even though it got no response.
-    throw isOpen ? new ClusterError('outcomeUnknown', 'no leader responded in time') : error;
+    throw isUnknown ? new ClusterError('outcomeUnknown', 'no leader responded in time') : error;
   }
 }

@@ -1,28 +1,28 @@
 import {
   type ByteString,
-  byteStringOf,
-  bytesOf,
   isByteString,
+  toBuffer,
+  toByteString,
 } from '../../common/codec/byte-string.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
 import { isLongMigratedKey, storedKeyMaxBytes } from '../../machines/kv/migrated-key.ts';
 import { isReserved } from '../../machines/kv/reserved.ts';
 
 /** In the worst case, a key byte takes six characters in JSON, and so eight in base64. */
-const textMaxLength = 8 * storedKeyMaxBytes + 32;
+const cursorMaxLength = 8 * storedKeyMaxBytes + 32;
 
 /** The start key of the next page, and the revision at which the first page was read. */
 export type Cursor = { readonly revision: number; readonly start: ByteString };
 
-export const cursorText = ({ revision, start }: Cursor): string =>
+export const formatCursor = ({ revision, start }: Cursor): string =>
   Buffer.from(JSON.stringify([revision, start])).toString('base64url');
 
 /**
  * Parses a cursor. Returns 'none' for an empty string (the first page) and undefined if invalid.
  */
-export function cursorOf(text: string): Cursor | 'none' | undefined {
+export function parseCursor(text: string): Cursor | 'none' | undefined {
   if (text === '') return 'none';
-  if (text.length > textMaxLength) return undefined;
+  if (text.length > cursorMaxLength) return undefined;
   try {
     const [revision, start] = JSON.parse(Buffer.from(text, 'base64url').toString());
     if (!Number.isSafeInteger(revision) || revision < 1) return undefined;
@@ -38,11 +38,11 @@ export function cursorOf(text: string): Cursor | 'none' | undefined {
 
 /* A cursor over a lease's attached keys may start at an internal key, such as a lock. */
 
-export const attachedCursorText = (next: ByteString): string => bytesOf(next).toString('base64url');
+export const formatLeaseCursor = (next: ByteString): string => toBuffer(next).toString('base64url');
 
 /** Parses a cursor, or returns undefined if it is invalid. An empty cursor means the first page. */
-export function attachedCursorOf(text: string): ByteString | undefined {
+export function parseLeaseCursor(text: string): ByteString | undefined {
   const bytes = Buffer.from(text, 'base64url');
-  const isOurs = bytes.length <= storedKeyMaxBytes && bytes.toString('base64url') === text;
-  return isOurs ? byteStringOf(bytes) : undefined;
+  const isValid = bytes.length <= storedKeyMaxBytes && bytes.toString('base64url') === text;
+  return isValid ? toByteString(bytes) : undefined;
 }

@@ -1,8 +1,8 @@
 import { z } from 'zod';
-import { hasHalfCharacter, textOf, wholeNumber } from '../../api/core/fields.ts';
+import { customParam, hasLoneSurrogate, integerParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
-import type { ReadDemand } from '../../client/read/query.ts';
-import { type ByteString, utf8BytesOf } from '../../common/codec/byte-string.ts';
+import type { ReadOptions } from '../../client/read/query.ts';
+import { type ByteString, encodeUtf8 } from '../../common/codec/byte-string.ts';
 import { lockNameMaxLength } from '../../machines/contract/input-rules.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
 import { endOfStoredKey, isLongMigratedKey } from '../../machines/kv/migrated-key.ts';
@@ -13,9 +13,9 @@ const consistencyNames = ['lease', 'quorum', 'bounded', 'local'] as const;
 const stalenessMaxMs = 24 * 60 * 60 * 1000;
 
 /** Validates a key and returns its UTF-8 bytes. Throws `badParameter` if it is invalid. */
-export function keyOf(text: string): ByteString {
-  const problem = problemOfKey(text);
-  if (problem === undefined) return utf8BytesOf(text);
+export function parseKey(text: string): ByteString {
+  const problem = validateKey(text);
+  if (problem === undefined) return encodeUtf8(text);
   throw new RequestProblem(
     'badParameter',
     problem,
@@ -25,60 +25,60 @@ export function keyOf(text: string): ByteString {
 
 /** Like `parseKey`, for reads and deletes: also accepts a key that an upgrade has lengthened. */
 export const parseStoredKey = (text: string): ByteString =>
-  isMigrated(text) ? utf8BytesOf(text) : keyOf(text);
+  isMigrated(text) ? encodeUtf8(text) : parseKey(text);
 
 const isMigrated = (text: string): boolean =>
-  isLongMigratedKey(utf8BytesOf(text)) && !hasHalfCharacter(text);
+  isLongMigratedKey(encodeUtf8(text)) && !hasLoneSurrogate(text);
 
-function problemOfKey(text: string): string | undefined {
+function validateKey(text: string): string | undefined {
   if (text === '') return 'the key is empty';
   // Every unpaired surrogate encodes as U+FFFD, so different keys would collide.
-  if (hasHalfCharacter(text)) return 'the key contains an unpaired surrogate';
+  if (hasLoneSurrogate(text)) return 'the key contains an unpaired surrogate';
   if (isReserved(text)) {
     return 'the key begins with a zero byte, which is reserved for internal keys';
   }
-  const { length } = utf8BytesOf(text);
+  const { length } = encodeUtf8(text);
   return length <= keyMaxBytes ? undefined : `the key has ${length} bytes`;
 }
 
-const keyText = (use: 'write' | 'lookup' | 'range') =>
+const keySchema = (use: 'write' | 'lookup' | 'range') =>
   z.string().transform((text, context): ByteString => {
     if (use === 'range' && text === '') return '' as ByteString;
-    const problem = problemOfKey(text);
-    if (problem === undefined) return utf8BytesOf(text);
-    if (use !== 'write' && isMigrated(text)) return utf8BytesOf(text);
+    const problem = validateKey(text);
+    if (problem === undefined) return encodeUtf8(text);
+    if (use !== 'write' && isMigrated(text)) return encodeUtf8(text);
     context.addIssue({ code: 'custom', message: `${problem}, expected 1 to ${keyMaxBytes} bytes` });
     return z.NEVER;
   });
 
-export const keyField = () => keyText('lookup');
-export const writableKeyField = () => keyText('write');
+export const keyField = () => keySchema('lookup');
+export const writableKeyField = () => keySchema('write');
 /** A prefix or range bound. An empty string means unbounded. */
-export const rangeField = () => keyText('range');
+export const rangeField = () => keySchema('range');
 
 /** Query parameters that select the read consistency and the server. */
-export const readDemandFields = {
+export const readOptionFields = {
   consistency: z.enum(consistencyNames).default('lease'),
-  maxStalenessMs: wholeNumber({ min: 1, max: stalenessMaxMs }).optional(),
+  maxStalenessMs: integerParam({ min: 1, max: stalenessMaxMs }).optional(),
   server: z.string().min(1, { error: 'expected the name of a server' }).optional(),
-  minIndex: wholeNumber({ min: 1, max: Number.MAX_SAFE_INTEGER }).optional(),
+  minIndex: integerParam({ min: 1, max: Number.MAX_SAFE_INTEGER }).optional(),
 };
-export const revisionField = () => wholeNumber({ min: 1, max: Number.MAX_SAFE_INTEGER });
+export const revisionField = () => integerParam({ min: 1, max: Number.MAX_SAFE_INTEGER });
 
 /** Rejects contradictory read options. */
-export function checkReadDemand(demand: ReadDemand, context: z.RefinementCtx): void {
-  const { consistency, maxStalenessMs, server } = demand;
-  const refuse = (field: string, message: string): void =>
+export function checkReadOptions(readOptions: ReadOptions, context: z.RefinementCtx): void {
+  const { consistency, maxStalenessMs, server } = readOptions;
+  const reject = (field: string, message: string): void =>
     context.addIssue({ code: 'custom', path: [field], message });
   if (consistency === 'bounded' && maxStalenessMs === undefined) {
-    refuse('consistency', 'which needs a staleness bound, such as maxStalenessMs=1000');
+    reject('consistency', 'which needs a staleness bound, such as maxStalenessMs=1000');
   }
   if (consistency !== 'bounded' && maxStalenessMs !== undefined) {
-    refuse('maxStalenessMs', 'but only consistency=bounded accepts it');
+    reject('maxStalenessMs', 'but only consistency=bounded accepts it');
   }
   if (server !== undefined && (consistency === 'lease' || consistency === 'quorum')) {
-    const other = 'use consistency=local or bounded to choose a server';
-    refuse('server', `but consistency=${consistency} is served by the leader: ${other}`);
+    const advice = 'use consistency=local or bounded to choose a server';
+    reject('server', `but consistency=${consistency} is served by the leader: ${advice}`);
   }
 }
 
@@ -86,7 +86,7 @@ const quotedNumber = /^(?:W\/)?"?(\d{1,15})"?$/;
 
 /** Parses `*` or the revision in an ETag. */
 const etagField = () =>
-  textOf(text => {
+  customParam(text => {
     if (text === '*') return '*' as const;
     const [, digits] = quotedNumber.exec(text.trim()) ?? [];
     return digits === undefined ? undefined : Number(digits);
@@ -96,21 +96,21 @@ export const lockName = z
   .string()
   .min(1)
   .max(lockNameMaxLength)
-  .refine(name => !hasHalfCharacter(name), { error: 'which contains an unpaired surrogate' });
+  .refine(name => !hasLoneSurrogate(name), { error: 'which contains an unpaired surrogate' });
 
 /** Headers that fence a write with a lock and its token. */
 const lockFields = {
   'X-Lock': lockName.optional(),
-  'X-Fencing-Token': wholeNumber({ min: 0, max: Number.MAX_SAFE_INTEGER }).optional(),
+  'X-Fencing-Token': integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER }).optional(),
 };
 type LockHeaders = z.output<z.ZodObject<typeof lockFields>>;
 
 function checkLock(headers: LockHeaders, context: z.RefinementCtx): void {
   if ((headers['X-Lock'] === undefined) === (headers['X-Fencing-Token'] === undefined)) return;
-  const [there, missing] =
+  const [present, missing] =
     headers['X-Lock'] === undefined ? ['X-Fencing-Token', 'X-Lock'] : ['X-Lock', 'X-Fencing-Token'];
   const message = `but ${missing} is missing: send both headers or neither`;
-  context.addIssue({ code: 'custom', path: [there ?? ''], message });
+  context.addIssue({ code: 'custom', path: [present ?? ''], message });
 }
 
 export const lockHeaders = z.strictObject(lockFields).superRefine(checkLock);
@@ -133,7 +133,7 @@ export const writeHeaders = z
 export type WriteHeaders = z.output<typeof writeHeaders>;
 
 /** Converts If-Match and If-None-Match to transaction conditions. */
-export function preconditionsOf(headers: WriteHeaders, key: ByteString): Condition[] {
+export function toPreconditions(headers: WriteHeaders, key: ByteString): Condition[] {
   const conditions: Condition[] = [];
   const { 'If-Match': match, 'If-None-Match': noneMatch } = headers;
   const range = { start: key, end: endOfStoredKey(key) };
@@ -148,10 +148,10 @@ export function preconditionsOf(headers: WriteHeaders, key: ByteString): Conditi
   return conditions;
 }
 
-export const etagOf = (modRevision: number): string => `"${modRevision}"`;
+export const formatEtag = (modRevision: number): string => `"${modRevision}"`;
 
 /** Returns the operation that aborts a fenced write unless its token still holds the lock. */
-export function guardOf(headers: LockHeaders): Operation[] {
+export function toFencingGuard(headers: LockHeaders): Operation[] {
   const { 'X-Lock': lock, 'X-Fencing-Token': token } = headers;
   return lock === undefined || token === undefined ? [] : [{ op: 'keys.guard', lock, token }];
 }

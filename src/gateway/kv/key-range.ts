@@ -24,27 +24,27 @@ export function checkRange(
   { key, prefix, start, end }: RangeFields,
   context: z.RefinementCtx,
 ): void {
-  const refuse = (field: string, message: string): void =>
+  const reject = (field: string, message: string): void =>
     context.addIssue({ code: 'custom', path: [field], message });
   const isRange = start !== undefined || end !== undefined;
   if (key !== undefined && (prefix !== undefined || isRange)) {
-    refuse('key', 'but "prefix", "start" or "end" is given, too: use a single key or a range');
+    reject('key', 'but "prefix", "start" or "end" is given, too: use a single key or a range');
   }
   if (prefix !== undefined && isRange) {
-    refuse('prefix', 'but "start" or "end" is given, too: use either a prefix or a range');
+    reject('prefix', 'but "start" or "end" is given, too: use either a prefix or a range');
   }
-  const problem = problemOfBounds({ start, end });
-  if (problem !== undefined) refuse('end', problem);
+  const problem = validateBounds({ start, end });
+  if (problem !== undefined) reject('end', problem);
 }
 
 /** Returns an error message if the bounds cannot contain any key, which is likely a mistake. */
-export const problemOfBounds = ({ start, end }: RangeFields): string | undefined =>
+export const validateBounds = ({ start, end }: RangeFields): string | undefined =>
   start !== undefined && end !== undefined && end !== '' && start >= end
     ? 'which is not greater than "start", so the range is empty'
     : undefined;
 
 /** Converts a key, prefix or range to bounds. An empty `end` means no upper bound. */
-export function boundsOf(range: RangeFields): KeyBounds {
+export function toKeyBounds(range: RangeFields): KeyBounds {
   const {
     key,
     prefix = '' as ByteString,

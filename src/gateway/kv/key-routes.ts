@@ -1,9 +1,14 @@
 import { z } from 'zod';
-import { flag, seconds, wholeNumber } from '../../api/core/fields.ts';
-import { answerTo } from '../../api/core/operation-result.ts';
+import { flag, integerParam, seconds } from '../../api/core/fields.ts';
+import { expectResult } from '../../api/core/operation-result.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
-import { itemBody, keyBody, versionsBody } from '../../api/kv/item-body.ts';
-import { type ByteString, byteStringOf, bytesOf, textOf } from '../../common/codec/byte-string.ts';
+import { toItemBody, toKeyField, toVersionFields } from '../../api/kv/item-body.ts';
+import {
+  type ByteString,
+  decodeUtf8,
+  toBuffer,
+  toByteString,
+} from '../../common/codec/byte-string.ts';
 import { isContentType } from '../../machines/contract/input-rules.ts';
 import type { Item } from '../../machines/kv/item.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
@@ -11,25 +16,25 @@ import { endOfStoredKey } from '../../machines/kv/migrated-key.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { GatewayContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { valuePolicy } from '../http/guards/origin-check.ts';
-import { describeRead } from '../http/read-headers.ts';
-import { anyBytes } from '../http/request/bodies.ts';
-import { servedType } from '../http/request/content-type.ts';
-import { type Route, route, type Sending } from '../http/route.ts';
-import { type Done, transact } from '../http/transact.ts';
+import { storedValueCsp } from '../http/guards/origin-check.ts';
+import { setReadHeaders } from '../http/read-headers.ts';
+import { binaryBody } from '../http/request/bodies.ts';
+import { toSafeContentType } from '../http/request/content-type.ts';
+import { type Route, route, type WriteOptions } from '../http/route.ts';
+import { type AppliedTransaction, transact } from '../http/transact.ts';
 import {
-  checkReadDemand,
-  etagOf,
-  guardOf,
+  checkReadOptions,
+  formatEtag,
   keyField,
-  preconditionsOf,
-  readDemandFields,
+  readOptionFields,
   revisionField,
+  toFencingGuard,
+  toPreconditions,
   type WriteHeaders,
   writableKeyField,
   writeHeaders,
 } from './key-parameters.ts';
-import { problemOfHold } from './lease-fields.ts';
+import { validateTtlOrLease } from './lease-fields.ts';
 
 const path = '/v1/kv/*key';
 /** The key may contain slashes. */
@@ -41,38 +46,38 @@ const getKey = route({
   path,
   params,
   query: z
-    .strictObject({ ...readDemandFields, revision: revisionField().optional() })
-    .superRefine(checkReadDemand),
+    .strictObject({ ...readOptionFields, revision: revisionField().optional() })
+    .superRefine(checkReadOptions),
   headers: z.strictObject({ 'If-None-Match': z.string().optional() }),
-  async answer(ctx, { client }, { params: { key }, query, headers, deadlineMs }) {
+  async handle(ctx, { client }, { params: { key }, query, headers, deadlineMs }) {
     const { revision = 0 } = query;
     const withValues = ctx.method !== 'HEAD';
-    const range = keyRange({ limit: 1, revision, withValues, ...onlyKey(key) });
+    const range = keyRange({ limit: 1, revision, withValues, ...singleKeyRange(key) });
     const { answer, view } = await client.query('keys.range', range, query, deadlineMs);
-    describeRead(ctx, view);
+    setReadHeaders(ctx, view);
     ctx.set('X-Raft-Revision', String(answer.revision));
     const [item] = answer.items;
     if (item === undefined) {
-      const detail = `there is no key ${JSON.stringify(bytesOf(key).toString())}`;
+      const detail = `there is no key ${JSON.stringify(toBuffer(key).toString())}`;
       throw new RequestProblem('keyNotFound', detail, 'GET /v1/kv?prefix= lists the keys.');
     }
-    describeItem(ctx, item);
-    if (headers['If-None-Match'] === etagOf(item.modRevision)) {
+    setItemHeaders(ctx, item);
+    if (headers['If-None-Match'] === formatEtag(item.modRevision)) {
       ctx.status = 304;
       return;
     }
     ctx.status = 200;
-    ctx.set('Content-Type', servedType(item.type));
-    ctx.set('Content-Security-Policy', valuePolicy);
+    ctx.set('Content-Type', toSafeContentType(item.type));
+    ctx.set('Content-Security-Policy', storedValueCsp);
     if (item.value === undefined) ctx.length = item.bytes;
-    else ctx.body = bytesOf(item.value);
+    else ctx.body = toBuffer(item.value);
   },
 });
 
-const onlyKey = (key: ByteString) => ({ start: key, end: endOfStoredKey(key) });
+const singleKeyRange = (key: ByteString) => ({ start: key, end: endOfStoredKey(key) });
 
-function describeItem(ctx: Exchange, item: Item): void {
-  ctx.set('ETag', etagOf(item.modRevision));
+function setItemHeaders(ctx: Exchange, item: Item): void {
+  ctx.set('ETag', formatEtag(item.modRevision));
   ctx.set('X-Version', String(item.version));
   ctx.set('X-Create-Revision', String(item.createRevision));
   ctx.set('X-Mod-Revision', String(item.modRevision));
@@ -82,8 +87,8 @@ function describeItem(ctx: Exchange, item: Item): void {
 
 const previousField = { prev: flag().default(false) };
 /** Returns the `prev` field if the client requested the previous value. */
-const previousBody = (isWanted: boolean, previous: Item | undefined): object =>
-  isWanted ? { prev: previous === undefined ? null : itemBody(previous) } : {};
+const toPrevField = (isRequested: boolean, previous: Item | undefined): object =>
+  isRequested ? { prev: previous === undefined ? null : toItemBody(previous) } : {};
 
 const putKey = route({
   method: 'put',
@@ -92,38 +97,38 @@ const putKey = route({
   query: z
     .strictObject({
       ttl: seconds().optional(),
-      lease: wholeNumber({ min: 1, max: Number.MAX_SAFE_INTEGER }).optional(),
+      lease: integerParam({ min: 1, max: Number.MAX_SAFE_INTEGER }).optional(),
       ...previousField,
     })
     .superRefine((query, context) => {
-      const message = query.ttl === undefined ? undefined : problemOfHold(query);
+      const message = query.ttl === undefined ? undefined : validateTtlOrLease(query);
       if (message !== undefined) context.addIssue({ code: 'custom', path: ['lease'], message });
     }),
   headers: writeHeaders,
-  body: anyBytes,
+  body: binaryBody,
   isWrite: true,
-  ifUnknown:
+  retryHint:
     'Read the key and check X-Mod-Revision, or retry with If-Match to protect newer writes.',
-  async answer(ctx, context, request) {
+  async handle(ctx, context, request) {
     const { params, query, headers, body } = request;
     const { key } = params;
     const { ttl: ttlMs, lease, prev: wantsPrevious } = query;
-    const value = byteStringOf(body);
-    const type = contentTypeOf(ctx);
+    const value = toByteString(body);
+    const type = readContentType(ctx);
     const put: Operation = { op: 'keys.put', key, value, type, ttlMs, lease, wantsPrevious };
-    const { answers, leader } = await write(ctx, context, { key, headers, sending: request }, put);
-    const { item, revision, previous } = answerTo('keys.put', answers.at(-1));
+    const { answers, leader } = await write(ctx, context, { key, headers, options: request }, put);
+    const { item, revision, previous } = expectResult('keys.put', answers.at(-1));
     ctx.status = item.version === 1 ? 201 : 200;
-    ctx.set('ETag', etagOf(item.modRevision));
+    ctx.set('ETag', formatEtag(item.modRevision));
     ctx.body = {
       // The key came from the URL path, so it is valid UTF-8.
-      key: textOf(key),
+      key: decodeUtf8(key),
       revision,
-      ...versionsBody(item),
+      ...toVersionFields(item),
       ttl_ms: ttlMs ?? null,
       lease: item.lease ?? null,
       leader,
-      ...previousBody(wantsPrevious, previous),
+      ...toPrevField(wantsPrevious, previous),
     };
   },
 });
@@ -135,14 +140,19 @@ const deleteKey = route({
   query: z.strictObject(previousField),
   headers: writeHeaders,
   isWrite: true,
-  ifUnknown: 'Read the key to check, or retry with If-Match to protect newer writes.',
-  async answer(ctx, context, { params: { key }, query, headers, ...sending }) {
+  retryHint: 'Read the key to check, or retry with If-Match to protect newer writes.',
+  async handle(ctx, context, { params: { key }, query, headers, ...sending }) {
     const wantsPrevious = query.prev;
-    const operation = { op: 'keys.delete', ...onlyKey(key), wantsPrevious } as const;
-    const { answers, leader } = await write(ctx, context, { key, headers, sending }, operation);
-    const { deleted, revision, previous } = answerTo('keys.delete', answers.at(-1));
-    const before = previousBody(wantsPrevious, previous[0]);
-    ctx.body = { ...keyBody(key), deleted: deleted > 0, revision, leader, ...before };
+    const operation = { op: 'keys.delete', ...singleKeyRange(key), wantsPrevious } as const;
+    const { answers, leader } = await write(
+      ctx,
+      context,
+      { key, headers, options: sending },
+      operation,
+    );
+    const { deleted, revision, previous } = expectResult('keys.delete', answers.at(-1));
+    const before = toPrevField(wantsPrevious, previous[0]);
+    ctx.body = { ...toKeyField(key), deleted: deleted > 0, revision, leader, ...before };
   },
 });
 
@@ -151,18 +161,23 @@ const incrementKey = route({
   path: `${path}/incr`,
   params: writeParams,
   query: z.strictObject({
-    by: wholeNumber({ min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER }).default(1),
+    by: integerParam({ min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER }).default(1),
   }),
   headers: writeHeaders,
   isWrite: true,
-  ifUnknown: 'Read the key before retrying, or use If-Match; otherwise it may increment twice.',
-  async answer(ctx, context, { params: { key }, query: { by }, headers, ...sending }) {
+  retryHint: 'Read the key before retrying, or use If-Match; otherwise it may increment twice.',
+  async handle(ctx, context, { params: { key }, query: { by }, headers, ...sending }) {
     const operation = { op: 'keys.add', key, by } as const;
-    const { answers, leader } = await write(ctx, context, { key, headers, sending }, operation);
-    const { item, revision } = answerTo('keys.add', answers.at(-1));
-    ctx.set('ETag', etagOf(item.modRevision));
+    const { answers, leader } = await write(
+      ctx,
+      context,
+      { key, headers, options: sending },
+      operation,
+    );
+    const { item, revision } = expectResult('keys.add', answers.at(-1));
+    ctx.set('ETag', formatEtag(item.modRevision));
     // The value is a string because a 64-bit integer can lose precision as a JSON number.
-    ctx.body = { ...keyBody(key), value: item.value ?? '', revision, leader };
+    ctx.body = { ...toKeyField(key), value: item.value ?? '', revision, leader };
   },
 });
 
@@ -170,7 +185,7 @@ const incrementKey = route({
 export const keyRoutes: readonly Route[] = [getKey, putKey, deleteKey, incrementKey];
 
 /** Returns the content type to store. The form type, curl's default, is treated as plain text. */
-function contentTypeOf(ctx: Exchange): string {
+function readContentType(ctx: Exchange): string {
   const type = ctx.get('Content-Type');
   if (type === '') return 'application/octet-stream';
   if (type.startsWith('application/x-www-form-urlencoded')) return 'text/plain';
@@ -183,26 +198,26 @@ function contentTypeOf(ctx: Exchange): string {
 async function write(
   ctx: Exchange,
   context: GatewayContext,
-  { key, headers, sending }: WriteRequest,
+  { key, headers, options }: WriteRequest,
   operation: Operation,
-): Promise<Done> {
-  const compare = preconditionsOf(headers, key);
-  const success: Operation[] = [...guardOf(headers), operation];
-  const look = { limit: 1, withValues: false };
+): Promise<AppliedTransaction> {
+  const compare = toPreconditions(headers, key);
+  const success: Operation[] = [...toFencingGuard(headers), operation];
+  const lookup = { limit: 1, withValues: false };
   const failure: Operation[] =
-    compare.length === 0 ? [] : [{ op: 'keys.range', ...onlyKey(key), ...look }];
-  const done = await transact(ctx, context, { compare, success, failure }, sending);
-  if (!done.succeeded) {
-    const [item] = answerTo('keys.range', done.answers[0]).items;
+    compare.length === 0 ? [] : [{ op: 'keys.range', ...singleKeyRange(key), ...lookup }];
+  const applied = await transact(ctx, context, { compare, success, failure }, options);
+  if (!applied.succeeded) {
+    const [item] = expectResult('keys.range', applied.answers[0]).items;
     throw preconditionProblem(ctx, item);
   }
-  return done;
+  return applied;
 }
 
 type WriteRequest = {
   readonly key: ByteString;
   readonly headers: WriteHeaders;
-  readonly sending: Sending;
+  readonly options: WriteOptions;
 };
 
 function preconditionProblem(ctx: Exchange, item: Item | undefined): RequestProblem {
@@ -210,7 +225,7 @@ function preconditionProblem(ctx: Exchange, item: Item | undefined): RequestProb
   if (item === undefined) {
     return new RequestProblem('preconditionFailed', 'the key does not exist', hint);
   }
-  ctx.set('ETag', etagOf(item.modRevision));
+  ctx.set('ETag', formatEtag(item.modRevision));
   const detail = `the key exists, at revision ${item.modRevision}`;
   return new RequestProblem('preconditionFailed', detail, hint);
 }

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { hasHalfCharacter } from '../../api/core/fields.ts';
+import { hasLoneSurrogate } from '../../api/core/fields.ts';
 import { lockNameMaxLength } from '../../machines/contract/input-rules.ts';
 import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
 
@@ -29,17 +29,18 @@ export const holder = z
   .string({ error: 'expected a name' })
   .min(1)
   .max(lockNameMaxLength)
-  .refine(name => !hasHalfCharacter(name), { error: 'which contains an unpaired surrogate' });
+  .refine(name => !hasLoneSurrogate(name), { error: 'which contains an unpaired surrogate' });
 
-export const msOf = (seconds: number): number => Math.max(1, Math.round(msPerSecond * seconds));
+export const secondsToMs = (seconds: number): number =>
+  Math.max(1, Math.round(msPerSecond * seconds));
 
 /** Returns an error message unless exactly one of `ttl` and `lease` is set. */
-export function problemOfHold(hold: {
+export function validateTtlOrLease(fields: {
   readonly ttl?: number | undefined;
   readonly lease?: number | undefined;
 }): string | undefined {
-  if ((hold.ttl === undefined) !== (hold.lease === undefined)) return undefined;
-  return hold.ttl === undefined
+  if ((fields.ttl === undefined) !== (fields.lease === undefined)) return undefined;
+  return fields.ttl === undefined
     ? 'expected seconds, or a lease ID in "lease"'
     : 'but both "ttl" and "lease" are given: use only one of them';
 }

@@ -1,37 +1,46 @@
 import { z } from 'zod';
 import { abortProblem } from '../../api/abort-problem.ts';
-import { textOf, wholeNumber } from '../../api/core/fields.ts';
-import { keyBody } from '../../api/kv/item-body.ts';
+import { customParam, integerParam } from '../../api/core/fields.ts';
+import { toKeyField } from '../../api/kv/item-body.ts';
 import type { ReadView } from '../../client/read/query.ts';
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import { leasesPerOperationMax } from '../../machines/leases/machine.ts';
-import type { QueryAnswer } from '../../machines/runtime/registry.ts';
-import { describeRead } from '../http/read-headers.ts';
+import type { QueryResult } from '../../machines/runtime/registry.ts';
+import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
-import { operate } from '../http/transact.ts';
+import { runOperation } from '../http/transact.ts';
 import { keepLeasesAlive } from './keep-alive.ts';
-import { attachedCursorOf, attachedCursorText } from './key-cursor.ts';
+import { formatLeaseCursor, parseLeaseCursor } from './key-cursor.ts';
 import { lease as leaseField, ttlMs } from './lease-fields.ts';
 
 const defaultLimit = 100;
 const limitMax = 1000;
-const leaseNumber = wholeNumber({ min: 1, max: Number.MAX_SAFE_INTEGER });
-const params = z.strictObject({ id: leaseNumber });
-const limit = wholeNumber({ min: 1, max: limitMax }).default(defaultLimit);
+const leaseId = integerParam({ min: 1, max: Number.MAX_SAFE_INTEGER });
+const params = z.strictObject({ id: leaseId });
+const limit = integerParam({ min: 1, max: limitMax }).default(defaultLimit);
 /** Only the leader knows the remaining time of a lease. */
-const byLease = { consistency: 'lease' } as const;
+const leaseRead = { consistency: 'lease' } as const;
 
 const grant = route({
   method: 'post',
   path: '/v1/leases',
   body: jsonBody(z.strictObject({ ttlMs }), '{"ttlMs":10000}'),
   isWrite: true,
-  ifUnknown: 'Grant another lease. An unused lease expires on its own.',
-  async answer(ctx, context, { body, ...sending }) {
-    const done = await operate(ctx, context, { op: 'leases.grant', ttlMs: body.ttlMs }, sending);
+  retryHint: 'Grant another lease. An unused lease expires on its own.',
+  async handle(ctx, context, { body, ...options }) {
+    const applied = await runOperation(
+      ctx,
+      context,
+      { op: 'leases.grant', ttlMs: body.ttlMs },
+      options,
+    );
     ctx.status = 201;
-    ctx.body = { lease: done.answer.lease, ttl_ms: done.answer.ttlMs, leader: done.leader };
+    ctx.body = {
+      lease: applied.answer.lease,
+      ttl_ms: applied.answer.ttlMs,
+      leader: applied.leader,
+    };
   },
 });
 
@@ -44,42 +53,42 @@ const keepAliveMany = route({
     // A thousand large lease IDs exceed the small body limit.
     { isLarge: true },
   ),
-  ifUnknown: 'The keep-alive is safe to retry.',
-  async answer(ctx, { client }, { body: { leases }, deadlineMs }) {
+  retryHint: 'The keep-alive is safe to retry.',
+  async handle(ctx, { client }, { body: { leases }, deadlineMs }) {
     const { answer, view } = await keepLeasesAlive(client, leases, deadlineMs);
-    describeRead(ctx, view);
-    const kept = keptIn(answer);
+    setReadHeaders(ctx, view);
+    const renewed = getRenewedTtls(answer);
     ctx.body = {
       leases: leases.map(lease => ({
         lease,
-        alive: kept.has(lease),
-        ttl_ms: kept.get(lease) ?? 0,
+        alive: renewed.has(lease),
+        ttl_ms: renewed.get(lease) ?? 0,
       })),
       leader: view.server,
     };
   },
 });
 
-const keptIn = ({ leases }: QueryAnswer<'leases.keepAlive'>): ReadonlyMap<number, number> =>
+const getRenewedTtls = ({ leases }: QueryResult<'leases.keepAlive'>): ReadonlyMap<number, number> =>
   new Map(leases.filter(({ ttlMs }) => ttlMs > 0).map(({ lease, ttlMs }) => [lease, ttlMs]));
 
 const keepAlive = route({
   method: 'post',
   path: '/v1/leases/:id/keepalive',
   params,
-  ifUnknown: 'The keep-alive is safe to retry.',
-  async answer(ctx, { client }, { params: { id: lease }, deadlineMs }) {
+  retryHint: 'The keep-alive is safe to retry.',
+  async handle(ctx, { client }, { params: { id: lease }, deadlineMs }) {
     const { answer, view } = await keepLeasesAlive(client, [lease], deadlineMs);
-    const keptMs = keptIn(answer).get(lease);
-    if (keptMs === undefined) throw abortProblem('leaseNotFound');
-    describeRead(ctx, view);
-    ctx.body = { lease, ttl_ms: keptMs, leader: view.server };
+    const renewedTtlMs = getRenewedTtls(answer).get(lease);
+    if (renewedTtlMs === undefined) throw abortProblem('leaseNotFound');
+    setReadHeaders(ctx, view);
+    ctx.body = { lease, ttl_ms: renewedTtlMs, leader: view.server };
   },
 });
 
-type LeaseShown = NonNullable<QueryAnswer<'leases.get'>['found']>;
+type LeaseInfo = NonNullable<QueryResult<'leases.get'>['found']>;
 
-const leaseBody = ({ lease, ttlMs, remainingMs, isPrivate }: LeaseShown) => ({
+const toLeaseBody = ({ lease, ttlMs, remainingMs, isPrivate }: LeaseInfo) => ({
   lease,
   ttl_ms: ttlMs,
   remaining_ms: remainingMs ?? null,
@@ -89,12 +98,12 @@ const leaseBody = ({ lease, ttlMs, remainingMs, isPrivate }: LeaseShown) => ({
 const list = route({
   method: 'get',
   path: '/v1/leases',
-  query: z.strictObject({ start: leaseNumber.default(1), limit }),
-  async answer(ctx, { client }, { query, deadlineMs }) {
-    const { answer, view } = await client.query('leases.list', query, byLease, deadlineMs);
-    describeRead(ctx, view);
+  query: z.strictObject({ start: leaseId.default(1), limit }),
+  async handle(ctx, { client }, { query, deadlineMs }) {
+    const { answer, view } = await client.query('leases.list', query, leaseRead, deadlineMs);
+    setReadHeaders(ctx, view);
     const { leases, count, next = null } = answer;
-    ctx.body = { leases: leases.map(leaseBody), count, next };
+    ctx.body = { leases: leases.map(toLeaseBody), count, next };
   },
 });
 
@@ -105,40 +114,40 @@ const show = route({
   path: '/v1/leases/:id',
   params,
   query: z.strictObject({
-    cursor: textOf(attachedCursorOf, 'the cursor returned with the previous page').default(
+    cursor: customParam(parseLeaseCursor, 'the cursor returned with the previous page').default(
       firstPage,
     ),
     limit,
   }),
-  async answer(ctx, { client }, { params: { id: lease }, query, deadlineMs }) {
-    const { answer, view } = await client.query('leases.get', { lease }, byLease, deadlineMs);
+  async handle(ctx, { client }, { params: { id: lease }, query, deadlineMs }) {
+    const { answer, view } = await client.query('leases.get', { lease }, leaseRead, deadlineMs);
     if (answer.found === undefined) throw abortProblem('leaseNotFound');
-    const asked = { lease, start: query.cursor, limit: query.limit };
-    const attached = await client.query('keys.attached', asked, byLease, deadlineMs);
-    describeRead(ctx, newerOf(view, attached.view));
+    const args = { lease, start: query.cursor, limit: query.limit };
+    const attached = await client.query('keys.attached', args, leaseRead, deadlineMs);
+    setReadHeaders(ctx, pickNewerView(view, attached.view));
     const { keys, locks, next, count } = attached.answer;
     ctx.body = {
-      ...leaseBody(answer.found),
-      keys: keys.map(keyBody),
+      ...toLeaseBody(answer.found),
+      keys: keys.map(toKeyField),
       locks,
       count,
-      cursor: next === undefined ? null : attachedCursorText(next),
+      cursor: next === undefined ? null : formatLeaseCursor(next),
     };
   },
 });
 
-const newerOf = (one: ReadView, other: ReadView): ReadView =>
-  one.appliedIndex > other.appliedIndex ? one : other;
+const pickNewerView = (first: ReadView, second: ReadView): ReadView =>
+  first.appliedIndex > second.appliedIndex ? first : second;
 
 const revoke = route({
   method: 'delete',
   path: '/v1/leases/:id',
   params,
   isWrite: true,
-  ifUnknown: 'Retry the request. "revoked": false means that the lease has already ended.',
-  async answer(ctx, context, { params: { id: lease }, ...sending }) {
+  retryHint: 'Retry the request. "revoked": false means that the lease has already ended.',
+  async handle(ctx, context, { params: { id: lease }, ...options }) {
     const operation = { op: 'leases.revoke', leases: [lease] } as const;
-    const { answer, leader } = await operate(ctx, context, operation, sending);
+    const { answer, leader } = await runOperation(ctx, context, operation, options);
     ctx.body = { lease, revoked: answer.ended > 0, leader };
   },
 });

@@ -1,21 +1,21 @@
 import { z } from 'zod';
-import { pageLimit, wholeNumber } from '../../api/core/fields.ts';
-import { eventText, lockWords } from '../../api/watch-events.ts';
+import { integerParam, pageLimit } from '../../api/core/fields.ts';
+import { formatEvent, serializeLockEvent } from '../../api/watch-events.ts';
 import { endOfKey } from '../../common/codec/byte-string.ts';
 import { lockKey } from '../../machines/kv/reserved.ts';
-import type { QueryAnswer } from '../../machines/runtime/registry.ts';
-import { describeRead } from '../http/read-headers.ts';
+import type { QueryResult } from '../../machines/runtime/registry.ts';
+import { setReadHeaders } from '../http/read-headers.ts';
 import { type Route, route } from '../http/route.ts';
-import { answerEvents } from '../http/sse.ts';
+import { streamEvents } from '../http/sse.ts';
 import { lockName } from './key-parameters.ts';
 
 const limit = pageLimit();
 const params = z.strictObject({ name: lockName });
-const byLease = { consistency: 'lease' } as const;
+const leaseRead = { consistency: 'lease' } as const;
 
-type Held = NonNullable<QueryAnswer<'keys.lock'>['found']>;
+type HeldLock = NonNullable<QueryResult<'keys.lock'>['found']>;
 
-const heldBody = ({ holder, token, lease, remainingMs, revision, waiting }: Held) => ({
+const toLockBody = ({ holder, token, lease, remainingMs, revision, waiting }: HeldLock) => ({
   holder,
   token,
   lease,
@@ -28,12 +28,12 @@ const list = route({
   method: 'get',
   path: '/v1/locks',
   query: z.strictObject({ start: lockName.optional(), limit }),
-  async answer(ctx, { client }, { query: { start = '', limit }, deadlineMs }) {
-    const asked = { start, limit };
-    const { answer, view } = await client.query('keys.locks', asked, byLease, deadlineMs);
-    describeRead(ctx, view);
+  async handle(ctx, { client }, { query: { start = '', limit }, deadlineMs }) {
+    const args = { start, limit };
+    const { answer, view } = await client.query('keys.locks', args, leaseRead, deadlineMs);
+    setReadHeaders(ctx, view);
     ctx.body = {
-      locks: answer.locks.map(held => ({ lock: held.name, ...heldBody(held) })),
+      locks: answer.locks.map(held => ({ lock: held.name, ...toLockBody(held) })),
       count: answer.count,
       next: answer.next ?? null,
     };
@@ -45,15 +45,15 @@ const show = route({
   path: '/v1/locks/:name',
   params,
   query: z.strictObject({ limit }),
-  async answer(ctx, { client }, { params: { name: lock }, query, deadlineMs }) {
-    const asked = { lock, limit: query.limit };
-    const { answer, view } = await client.query('keys.lock', asked, byLease, deadlineMs);
+  async handle(ctx, { client }, { params: { name: lock }, query, deadlineMs }) {
+    const args = { lock, limit: query.limit };
+    const { answer, view } = await client.query('keys.lock', args, leaseRead, deadlineMs);
     const { found, waiters } = answer;
-    describeRead(ctx, view);
+    setReadHeaders(ctx, view);
     ctx.body = {
       lock,
       held: found !== undefined,
-      ...(found === undefined ? {} : heldBody(found)),
+      ...(found === undefined ? {} : toLockBody(found)),
       waiters: waiters.map(({ holder, lease, remainingMs }) => ({
         holder,
         lease,
@@ -69,19 +69,19 @@ const watch = route({
   path: '/v1/locks/:name/watch',
   params,
   headers: z.strictObject({
-    'Last-Event-ID': wholeNumber({ min: 0, max: Number.MAX_SAFE_INTEGER }).optional(),
+    'Last-Event-ID': integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER }).optional(),
   }),
-  async answer(ctx, context, { params: { name: lock }, headers, deadlineMs }) {
+  async handle(ctx, context, { params: { name: lock }, headers, deadlineMs }) {
     context.streams.admit(ctx);
     // Read the revision first, so a change between the two reads is sent twice rather than lost.
     const newest = await context.watches.newestRevision('keys', deadlineMs);
-    const asked = { lock, limit: 1 };
-    const { answer } = await context.client.query('keys.lock', asked, byLease, deadlineMs);
+    const args = { lock, limit: 1 };
+    const { answer } = await context.client.query('keys.lock', args, leaseRead, deadlineMs);
     const { found } = answer;
-    const opening =
+    const initialEvents =
       found === undefined
-        ? eventText('free', newest, { lock, revision: newest })
-        : eventText('held', newest, {
+        ? formatEvent('free', newest, { lock, revision: newest })
+        : formatEvent('held', newest, {
             lock,
             holder: found.holder,
             token: found.token,
@@ -89,11 +89,11 @@ const watch = route({
             revision: found.revision,
           });
     const key = lockKey(lock);
-    const wants = { puts: true, deletes: true, withPrevious: false };
-    const filter = { start: key, end: endOfKey(key), ...wants };
-    const subject = { machine: 'keys', filter, serialize: lockWords } as const;
+    const eventOptions = { puts: true, deletes: true, withPrevious: false };
+    const filter = { start: key, end: endOfKey(key), ...eventOptions };
+    const subject = { machine: 'keys', filter, serialize: serializeLockEvent } as const;
     const after = Math.min(newest, headers['Last-Event-ID'] ?? newest);
-    await answerEvents(ctx, context, { subject, after, tellsProgress: false, opening });
+    await streamEvents(ctx, context, { subject, after, sendsProgress: false, initialEvents });
   },
 });
 

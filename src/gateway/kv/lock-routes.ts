@@ -2,19 +2,19 @@ import { z } from 'zod';
 import { RequestProblem } from '../../api/core/problem.ts';
 import type { GatewayContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { goneWith } from '../http/long-poll.ts';
-import { describeRead } from '../http/read-headers.ts';
+import { disconnectSignal } from '../http/long-poll.ts';
+import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
-import { type Route, route, type Sending } from '../http/route.ts';
-import { operate } from '../http/transact.ts';
+import { type Route, route, type WriteOptions } from '../http/route.ts';
+import { runOperation } from '../http/transact.ts';
 import { keepLeasesAlive } from './keep-alive.ts';
 import { lockName } from './key-parameters.ts';
-import { holder, lease, lockTtl, msOf, problemOfHold, token } from './lease-fields.ts';
+import { holder, lease, lockTtl, secondsToMs, token, validateTtlOrLease } from './lease-fields.ts';
 
 const waitMaxMs = 600_000;
 const params = z.strictObject({ name: lockName });
 
-const acquireShape = z
+const acquireSchema = z
   .strictObject({
     holder,
     ttl: lockTtl.optional(),
@@ -27,7 +27,7 @@ const acquireShape = z
       .default(0),
   })
   .superRefine((body, context) => {
-    const message = problemOfHold(body);
+    const message = validateTtlOrLease(body);
     if (message !== undefined) context.addIssue({ code: 'custom', path: ['ttl'], message });
   });
 
@@ -36,32 +36,36 @@ const acquire = route({
   method: 'post',
   path: '/v1/locks/:name/acquire',
   params,
-  body: jsonBody(acquireShape, '{"holder":"me","ttl":10}'),
+  body: jsonBody(acquireSchema, '{"holder":"me","ttl":10}'),
   isWrite: true,
-  ifUnknown: 'Retry as the same holder. If it already holds the lock, its token is returned.',
-  async answer(ctx, context, { params: { name: lock }, body, ...sending }) {
+  retryHint: 'Retry as the same holder. If it already holds the lock, its token is returned.',
+  async handle(ctx, context, { params: { name: lock }, body, ...options }) {
     const { holder, ttl, lease, waitMs } = body;
-    const hold = { ttlMs: ttl === undefined ? undefined : msOf(ttl), lease, waits: waitMs > 0 };
-    const operation = { op: 'keys.acquire', lock, holder, ...hold } as const;
+    const leaseOptions = {
+      ttlMs: ttl === undefined ? undefined : secondsToMs(ttl),
+      lease,
+      waits: waitMs > 0,
+    };
+    const operation = { op: 'keys.acquire', lock, holder, ...leaseOptions } as const;
     // A client that disconnects leaves the wait queue.
-    const gone = goneWith(ctx, waitMs);
+    const disconnect = disconnectSignal(ctx, waitMs);
     const untilMs = Date.now() + waitMs;
-    for (let sendingNow = sending; ; sendingNow = { ...sending, idempotency: undefined }) {
-      const { answer, leader } = await operate(ctx, context, operation, sendingNow);
+    for (let attemptOptions = options; ; attemptOptions = { ...options, idempotency: undefined }) {
+      const { answer, leader } = await runOperation(ctx, context, operation, attemptOptions);
       const { ticket = 0, ttlMs } = answer;
-      const place = { ...answer, lock, holder, ticket, isPrivate: lease === undefined };
-      const leftMs = Math.max(1, untilMs - Date.now());
-      const ended = hasToken(answer)
+      const waiter = { ...answer, lock, holder, ticket, isPrivate: lease === undefined };
+      const remainingMs = Math.max(1, untilMs - Date.now());
+      const outcome = hasToken(answer)
         ? answer
-        : await context.lockWaiters.wait(place, { waitMs: leftMs, signal: gone });
-      if ('token' in ended) {
-        const { token, revision } = ended;
-        ctx.body = { lock, token, ttl_ms: ttlMs, lease: ended.lease, revision, leader };
+        : await context.lockWaiters.wait(waiter, { waitMs: remainingMs, signal: disconnect });
+      if ('token' in outcome) {
+        const { token, revision } = outcome;
+        ctx.body = { lock, token, ttl_ms: ttlMs, lease: outcome.lease, revision, leader };
         return;
       }
       // A request with an idempotency key joins the wait queue at most once.
-      if (ended.type === 'late' || sending.idempotency !== undefined) {
-        throw notGiven(ended.type, waitMs, sending);
+      if (outcome.type === 'late' || options.idempotency !== undefined) {
+        throw notAcquiredError(outcome.type, waitMs, options);
       }
     }
   },
@@ -71,13 +75,13 @@ const hasToken = <Held extends { readonly token: number | undefined }>(
   held: Held,
 ): held is Held & { readonly token: number } => held.token !== undefined;
 
-function notGiven(
-  ended: 'late' | 'lost',
+function notAcquiredError(
+  outcome: 'late' | 'lost',
   waitMs: number,
-  { idempotency }: Sending,
+  { idempotency }: WriteOptions,
 ): RequestProblem {
   const detail =
-    ended === 'late'
+    outcome === 'late'
       ? `the lock was not acquired within ${waitMs} ms`
       : 'the request is no longer in the wait queue: its lease ended or the wait was cancelled';
   const key = idempotency === undefined ? '' : ' with another Idempotency-Key';
@@ -91,16 +95,16 @@ const renew = route({
   params,
   body: jsonBody(z.strictObject({ token, ttl: lockTtl }), '{"token":9,"ttl":10}'),
   isWrite: true,
-  ifUnknown: 'The renewal is safe to retry.',
-  async answer(ctx, context, { params: { name: lock }, body, ...sending }) {
-    const renewal = { lock, token: body.token, ttlMs: msOf(body.ttl) };
-    if (sending.idempotency === undefined && (await keepAlive(ctx, context, renewal, sending)))
+  retryHint: 'The renewal is safe to retry.',
+  async handle(ctx, context, { params: { name: lock }, body, ...options }) {
+    const renewal = { lock, token: body.token, ttlMs: secondsToMs(body.ttl) };
+    if (options.idempotency === undefined && (await keepAlive(ctx, context, renewal, options)))
       return;
-    const { answer, leader } = await operate(
+    const { answer, leader } = await runOperation(
       ctx,
       context,
       { op: 'keys.renew', ...renewal },
-      sending,
+      options,
     );
     const { token, lease, ttlMs, revision } = answer;
     ctx.body = { lock, token, lease, ttl_ms: ttlMs, revision, leader };
@@ -117,17 +121,17 @@ async function keepAlive(
   ctx: Exchange,
   { client }: GatewayContext,
   { lock, token, ttlMs }: Renewal,
-  { deadlineMs }: Sending,
+  { deadlineMs }: WriteOptions,
 ): Promise<boolean> {
-  const demand = { consistency: 'lease' } as const;
-  const named = await client.query('keys.lock', { lock, limit: 1 }, demand, deadlineMs);
-  const { found } = named.answer;
+  const readOptions = { consistency: 'lease' } as const;
+  const lookup = await client.query('keys.lock', { lock, limit: 1 }, readOptions, deadlineMs);
+  const { found } = lookup.answer;
   if (found?.token !== token) return false;
   const { lease, revision } = found;
   const { answer, view } = await keepLeasesAlive(client, [lease], deadlineMs);
-  const isKept = answer.leases.some(one => one.lease === lease && one.ttlMs === ttlMs);
-  if (!isKept) return false;
-  describeRead(ctx, view);
+  const isRenewed = answer.leases.some(entry => entry.lease === lease && entry.ttlMs === ttlMs);
+  if (!isRenewed) return false;
+  setReadHeaders(ctx, view);
   ctx.body = { lock, token, lease, ttl_ms: ttlMs, revision, leader: view.server };
   return true;
 }
@@ -138,10 +142,10 @@ const release = route({
   params,
   body: jsonBody(z.strictObject({ token }), '{"token":9}'),
   isWrite: true,
-  ifUnknown: 'Retry the request. 409 staleToken means that the lock is already released.',
-  async answer(ctx, context, { params: { name: lock }, body, ...sending }) {
+  retryHint: 'Retry the request. 409 staleToken means that the lock is already released.',
+  async handle(ctx, context, { params: { name: lock }, body, ...options }) {
     const operation = { op: 'keys.release', lock, token: body.token } as const;
-    const { answer, leader } = await operate(ctx, context, operation, sending);
+    const { answer, leader } = await runOperation(ctx, context, operation, options);
     ctx.body = { lock, released: true, revision: answer.revision, leader };
   },
 });

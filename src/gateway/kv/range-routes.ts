@@ -1,21 +1,21 @@
 import { z } from 'zod';
-import { flag, textOf, wholeNumber } from '../../api/core/fields.ts';
-import { answerTo } from '../../api/core/operation-result.ts';
-import { itemBody } from '../../api/kv/item-body.ts';
+import { customParam, flag, integerParam } from '../../api/core/fields.ts';
+import { expectResult } from '../../api/core/operation-result.ts';
+import { toItemBody } from '../../api/kv/item-body.ts';
 import { type KeyRangeQuery, keyRange } from '../../machines/kv/key-range.ts';
-import { describeRead } from '../http/read-headers.ts';
+import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
-import { operate, transact } from '../http/transact.ts';
-import { cursorOf, cursorText } from './key-cursor.ts';
+import { runOperation, transact } from '../http/transact.ts';
+import { formatCursor, parseCursor } from './key-cursor.ts';
 import {
-  checkReadDemand,
-  guardOf,
+  checkReadOptions,
   lockHeaders,
-  readDemandFields,
+  readOptionFields,
   revisionField,
+  toFencingGuard,
 } from './key-parameters.ts';
-import { boundsOf, checkRange, rangeFields } from './key-range.ts';
+import { checkRange, rangeFields, toKeyBounds } from './key-range.ts';
 
 const defaultLimit = 100;
 const limitMax = 10_000;
@@ -30,12 +30,12 @@ const sortFields = {
 } as const satisfies Readonly<Record<string, KeyRangeQuery['sort']>>;
 const sortNames = Object.keys(sortFields) as (keyof typeof sortFields)[];
 
-const listShape = z
+const listSchema = z
   .strictObject({
-    ...readDemandFields,
+    ...readOptionFields,
     ...rangeFields,
     revision: revisionField().optional(),
-    limit: wholeNumber({ min: 1, max: limitMax }).default(defaultLimit),
+    limit: integerParam({ min: 1, max: limitMax }).default(defaultLimit),
     keys_only: flag().default(false),
     count_only: flag().default(false),
     sort: z.enum(sortNames).default('key'),
@@ -44,31 +44,31 @@ const listShape = z
     max_mod_revision: revisionField().optional(),
     min_create_revision: revisionField().optional(),
     max_create_revision: revisionField().optional(),
-    cursor: textOf(cursorOf, 'the cursor returned with the previous page').optional(),
+    cursor: customParam(parseCursor, 'the cursor returned with the previous page').optional(),
   })
-  .superRefine(checkReadDemand)
+  .superRefine(checkReadOptions)
   .superRefine(checkRange)
   .superRefine((query, context) => {
     const { cursor, revision, sort, order } = query;
-    const refuse = (field: string, message: string): void =>
+    const reject = (field: string, message: string): void =>
       context.addIssue({ code: 'custom', path: [field], message });
     if (typeof cursor !== 'object') return;
-    if (revision !== undefined) refuse('revision', 'but the cursor already specifies one');
+    if (revision !== undefined) reject('revision', 'but the cursor already specifies one');
     if (sort !== 'key' || order !== 'ascend') {
-      refuse('cursor', 'but cursors require sort=key and order=ascend');
+      reject('cursor', 'but cursors require sort=key and order=ascend');
     }
-    const range = boundsOf(query);
+    const range = toKeyBounds(query);
     if (cursor.start < range.start || (range.end !== '' && cursor.start >= range.end)) {
-      refuse('cursor', 'which belongs to another range: use the same prefix, start and end');
+      reject('cursor', 'which belongs to another range: use the same prefix, start and end');
     }
   });
-type ListQuery = z.output<typeof listShape>;
+type ListQuery = z.output<typeof listSchema>;
 
-function queryOf(query: ListQuery): KeyRangeQuery {
+function toRangeQuery(query: ListQuery): KeyRangeQuery {
   const { limit, keys_only: keysOnly, count_only: countOnly, cursor, revision } = query;
   const page = typeof cursor === 'object' ? cursor : { revision: revision ?? 0 };
   return keyRange({
-    ...boundsOf(query),
+    ...toKeyBounds(query),
     ...page,
     limit,
     withValues: !keysOnly,
@@ -86,23 +86,23 @@ function queryOf(query: ListQuery): KeyRangeQuery {
 const listKeys = route({
   method: 'get',
   path: '/v1/kv',
-  query: listShape,
-  async answer(ctx, { client }, { query, deadlineMs }) {
+  query: listSchema,
+  async handle(ctx, { client }, { query, deadlineMs }) {
     const { consistency, maxStalenessMs, minIndex, server } = query;
-    const demand = { consistency, maxStalenessMs, minIndex, server };
-    const page = await client.query('keys.range', queryOf(query), demand, deadlineMs);
+    const readOptions = { consistency, maxStalenessMs, minIndex, server };
+    const page = await client.query('keys.range', toRangeQuery(query), readOptions, deadlineMs);
     const { items, next, isMore, revision, oldest } = page.answer;
-    describeRead(ctx, page.view);
+    setReadHeaders(ctx, page.view);
     ctx.set('X-Raft-Revision', String(revision));
     // The query counts keys from the cursor onward, so only the first page has the total.
     const isFirst = typeof query.cursor !== 'object';
     ctx.body = {
-      keys: items.map(itemBody),
+      keys: items.map(toItemBody),
       ...(isFirst ? { count: page.answer.count } : {}),
       more: isMore,
       revision,
       oldest_revision: oldest,
-      cursor: next === undefined ? null : cursorText({ revision, start: next }),
+      cursor: next === undefined ? null : formatCursor({ revision, start: next }),
     };
   },
 });
@@ -114,28 +114,28 @@ const deleteRange = route({
     .strictObject({ ...rangeFields, prev: flag().default(false) })
     .superRefine(checkRange)
     .superRefine(({ prefix, start, end }, context) => {
-      const refuse = (field: string, message: string): void =>
+      const reject = (field: string, message: string): void =>
         context.addIssue({ code: 'custom', path: [field], message });
-      const meant = 'use end= to delete all keys from "start" onward';
-      if (prefix === '') refuse('prefix', 'expected a prefix; use start=&end= to delete all keys');
+      const advice = 'use end= to delete all keys from "start" onward';
+      if (prefix === '') reject('prefix', 'expected a prefix; use start=&end= to delete all keys');
       else if (prefix === undefined && start === undefined && end === undefined) {
-        refuse('prefix', 'expected a prefix, or "start" and "end", to select the keys to delete');
+        reject('prefix', 'expected a prefix, or "start" and "end", to select the keys to delete');
       } else if (prefix === undefined && start === undefined) {
-        refuse('start', 'expected a start key; use start= to delete from the first key');
+        reject('start', 'expected a start key; use start= to delete from the first key');
       } else if (prefix === undefined && end === undefined)
-        refuse('end', `expected an end key; ${meant}`);
+        reject('end', `expected an end key; ${advice}`);
     }),
   headers: lockHeaders,
   isWrite: true,
-  ifUnknown: 'Count the keys with GET /v1/kv?count_only=true, or delete them again.',
-  async answer(ctx, context, { query, headers, ...sending }) {
+  retryHint: 'Count the keys with GET /v1/kv?count_only=true, or delete them again.',
+  async handle(ctx, context, { query, headers, ...options }) {
     const wantsPrevious = query.prev;
-    const operation = { op: 'keys.delete', ...boundsOf(query), wantsPrevious } as const;
-    const success = [...guardOf(headers), operation];
-    const done = await transact(ctx, context, { compare: [], success, failure: [] }, sending);
-    const { deleted, revision, previous } = answerTo('keys.delete', done.answers.at(-1));
-    const prev = wantsPrevious ? { prev: previous.map(itemBody) } : {};
-    ctx.body = { deleted, revision, leader: done.leader, ...prev };
+    const operation = { op: 'keys.delete', ...toKeyBounds(query), wantsPrevious } as const;
+    const success = [...toFencingGuard(headers), operation];
+    const applied = await transact(ctx, context, { compare: [], success, failure: [] }, options);
+    const { deleted, revision, previous } = expectResult('keys.delete', applied.answers.at(-1));
+    const prev = wantsPrevious ? { prev: previous.map(toItemBody) } : {};
+    ctx.body = { deleted, revision, leader: applied.leader, ...prev };
   },
 });
 
@@ -149,11 +149,11 @@ const compact = route({
   path: '/v1/kv/compact',
   body: jsonBody(z.strictObject({ revision }), '{"revision":17}'),
   isWrite: true,
-  ifUnknown: 'Compaction is safe to retry.',
-  async answer(ctx, context, { body, ...sending }) {
-    const done = await operate(ctx, context, { op: 'keys.compact', ...body }, sending);
-    const { revision, oldest } = done.answer;
-    ctx.body = { revision, oldest_revision: oldest, leader: done.leader };
+  retryHint: 'Compaction is safe to retry.',
+  async handle(ctx, context, { body, ...options }) {
+    const applied = await runOperation(ctx, context, { op: 'keys.compact', ...body }, options);
+    const { revision, oldest } = applied.answer;
+    ctx.body = { revision, oldest_revision: oldest, leader: applied.leader };
   },
 });
 

@@ -1,15 +1,15 @@
 import { z } from 'zod';
-import { flag, wholeNumber } from '../../api/core/fields.ts';
-import { keyWords } from '../../api/watch-events.ts';
+import { flag, integerParam } from '../../api/core/fields.ts';
+import { createKeySerializer } from '../../api/watch-events.ts';
 import { type Route, route } from '../http/route.ts';
-import { answerEventsFrom } from '../http/sse.ts';
+import { streamEventsFrom } from '../http/sse.ts';
 import { keyField } from './key-parameters.ts';
-import { boundsOf, checkRange, rangeFields } from './key-range.ts';
+import { checkRange, rangeFields, toKeyBounds } from './key-range.ts';
 
-const revision = wholeNumber({ min: 0, max: Number.MAX_SAFE_INTEGER });
+const revision = integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER });
 const headers = z.strictObject({ 'Last-Event-ID': revision.optional() });
 
-const watchShape = z
+const watchSchema = z
   .strictObject({
     key: keyField().optional(),
     ...rangeFields,
@@ -32,21 +32,21 @@ export const watchRoutes: readonly Route[] = [
   route({
     method: 'get',
     path: '/v1/watch',
-    query: watchShape,
+    query: watchSchema,
     headers,
-    async answer(ctx, context, { query, headers, deadlineMs }) {
+    async handle(ctx, context, { query, headers, deadlineMs }) {
       const { from, filter, prev: withPrevious } = query;
-      const named = query.after ?? (from === undefined ? undefined : Math.max(0, from - 1));
+      const requested = query.after ?? (from === undefined ? undefined : Math.max(0, from - 1));
       // EventSource reconnects with the original URL, so Last-Event-ID takes precedence.
-      const seen = headers['Last-Event-ID'] ?? named;
-      const wants = { puts: filter !== 'delete', deletes: filter !== 'put', withPrevious };
+      const seen = headers['Last-Event-ID'] ?? requested;
+      const eventOptions = { puts: filter !== 'delete', deletes: filter !== 'put', withPrevious };
       const subject = {
         machine: 'keys',
-        filter: { ...boundsOf(query), ...wants },
-        serialize: keyWords({ withPrevious }),
+        filter: { ...toKeyBounds(query), ...eventOptions },
+        serialize: createKeySerializer({ withPrevious }),
       } as const;
-      const stream = { subject, tellsProgress: query.progress };
-      await answerEventsFrom(ctx, context, stream, { seen, deadlineMs });
+      const stream = { subject, sendsProgress: query.progress };
+      await streamEventsFrom(ctx, context, stream, { seen, deadlineMs });
     },
   }),
 ];

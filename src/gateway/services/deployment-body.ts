@@ -1,27 +1,27 @@
-import { textOf } from '../../common/codec/byte-string.ts';
-import type { QueryAnswer } from '../../machines/runtime/registry.ts';
+import { decodeUtf8 } from '../../common/codec/byte-string.ts';
+import type { QueryResult } from '../../machines/runtime/registry.ts';
 import type { Instance } from '../../machines/services/instance.ts';
 import type { ServiceNode } from '../../machines/services/node.ts';
 import type { Policy } from '../../machines/services/state.ts';
 
-type Deployment = NonNullable<QueryAnswer<'services.get'>['found']>;
-type Decision = QueryAnswer<'services.decisions'>['decisions'][number];
+type Deployment = NonNullable<QueryResult<'services.get'>['found']>;
+type Decision = QueryResult<'services.decisions'>['decisions'][number];
 
-const dateOf = (ms: number): string => new Date(ms).toISOString();
+const formatDate = (ms: number): string => new Date(ms).toISOString();
 
-const instanceBody = (one: Instance) => ({
-  id: one.id,
-  node: one.node ?? null,
-  state: one.state,
-  epoch: one.epoch,
-  replaces: one.replaces ?? null,
-  restarts: Math.max(0, one.starts - 1),
-  addresses: one.addresses,
-  message: textOf(one.message),
-  changed_at: dateOf(one.changedAtMs),
+const toInstanceBody = (instance: Instance) => ({
+  id: instance.id,
+  node: instance.node ?? null,
+  state: instance.state,
+  epoch: instance.epoch,
+  replaces: instance.replaces ?? null,
+  restarts: Math.max(0, instance.starts - 1),
+  addresses: instance.addresses,
+  message: decodeUtf8(instance.message),
+  changed_at: formatDate(instance.changedAtMs),
 });
 
-export const deploymentBody = (
+export const toDeploymentBody = (
   { name, plan, before, by, changedAtMs }: Deployment,
   instances: readonly Instance[],
 ) => ({
@@ -30,16 +30,16 @@ export const deploymentBody = (
   services: plan.units.flatMap(({ unit: { name: unit, replicas, services } }) =>
     services.map(service => ({
       ...{ name: service, replicas },
-      instances: instances.filter(one => one.unit === unit).map(instanceBody),
+      instances: instances.filter(instance => instance.unit === unit).map(toInstanceBody),
     })),
   ),
   can_roll_back: before !== undefined,
   by,
-  changed_at: dateOf(changedAtMs),
+  changed_at: formatDate(changedAtMs),
 });
 
 /** Lists a deployment's published ports and the nodes currently listening on each. */
-export const publishedBody = ({ plan }: Deployment, nodes: readonly ServiceNode[]) =>
+export const toPublishedPorts = ({ plan }: Deployment, nodes: readonly ServiceNode[]) =>
   plan.units
     .flatMap(({ unit }) => unit.publishes)
     .map(({ host, port, service, target }) => {
@@ -56,18 +56,18 @@ export const publishedBody = ({ plan }: Deployment, nodes: readonly ServiceNode[
     });
 
 /** Describes an instance that the plan stops without replacing it. */
-export const endBody = ({ id, unit, node }: Instance) => ({
+export const toStoppedInstanceBody = ({ id, unit, node }: Instance) => ({
   ...{ service: unit, instance: id, node: node ?? null, why: 'the deployment no longer needs it' },
 });
 
-export const nodeBody = (
+export const toNodeBody = (
   { name, standing, ...node }: ServiceNode,
   instances: readonly Instance[],
   { fenceMs }: Pick<Policy, 'fenceMs'>,
 ) => ({
   name,
   /** Whether the node accepts new instances. */
-  state: stateOf({ standing, ...node }),
+  state: getNodeState({ standing, ...node }),
   level: standing?.level ?? null,
   cpu: (standing?.cpuMille ?? 0) / 1000,
   memory: (standing?.memoryMille ?? 0) / 1000,
@@ -79,26 +79,26 @@ export const nodeBody = (
   ),
   labels: Object.fromEntries((standing?.labels ?? []).map(({ label, value }) => [label, value])),
   /** The node must stop its services at this time unless its lease is renewed. */
-  lease_until: node.isLost ? null : dateOf(node.heardAtMs + fenceMs),
-  instances: instances.filter(one => one.node === name).map(({ id }) => id),
+  lease_until: node.isLost ? null : formatDate(node.heardAtMs + fenceMs),
+  instances: instances.filter(instance => instance.node === name).map(({ id }) => id),
 });
 
-function stateOf(node: Omit<ServiceNode, 'name'>): string {
+function getNodeState(node: Omit<ServiceNode, 'name'>): string {
   if (node.isLost) return 'lost';
   if (node.standing === undefined) return 'without services';
   if (node.isDraining) return 'draining';
   return node.isCordoned ? 'cordoned' : 'open';
 }
 
-export const decisionBody = ({ number, atMs, term, ...what }: Decision) => ({
+export const toDecisionBody = ({ number, atMs, term, ...decision }: Decision) => ({
   number,
-  at: dateOf(atMs),
+  at: formatDate(atMs),
   term,
-  deployment: what.deployment,
-  service: what.unit,
-  instance: what.instance,
-  from: what.from ?? null,
-  to: what.to ?? null,
-  why: what.why,
-  scores: what.scores.map(({ node, score = null, why }) => ({ node, score, why })),
+  deployment: decision.deployment,
+  service: decision.unit,
+  instance: decision.instance,
+  from: decision.from ?? null,
+  to: decision.to ?? null,
+  why: decision.why,
+  scores: decision.scores.map(({ node, score = null, why }) => ({ node, score, why })),
 });

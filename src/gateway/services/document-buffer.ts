@@ -1,32 +1,32 @@
 import { sourceMaxBytes } from '../../machines/services/state.ts';
 
-const endLine = /(?:^|\n)\.\.\.\r?\n/;
-const endLineMaxBytes = 6;
+const endMarker = /(?:^|\n)\.\.\.\r?\n/;
+const endMarkerMaxBytes = 6;
 /** Chunks are merged above this count, to bound the memory overhead of many tiny buffers. */
-const piecesMax = 1000;
+const chunksMax = 1000;
 
 /** Buffers a YAML document up to its end marker, a line containing `...`. */
-export class PiecedText {
-  #pieces: Buffer[] = [];
-  #end = '';
+export class DocumentBuffer {
+  #chunks: Buffer[] = [];
+  #tail = '';
   bytes = 0;
 
-  add(piece: Buffer): void {
-    this.#pieces.push(piece);
-    this.bytes += piece.length;
-    this.#end = `${this.#end.slice(-endLineMaxBytes)}${piece.toString('latin1')}`;
-    if (this.#pieces.length > piecesMax) this.#pieces = [Buffer.concat(this.#pieces)];
+  add(chunk: Buffer): void {
+    this.#chunks.push(chunk);
+    this.bytes += chunk.length;
+    this.#tail = `${this.#tail.slice(-endMarkerMaxBytes)}${chunk.toString('latin1')}`;
+    if (this.#chunks.length > chunksMax) this.#chunks = [Buffer.concat(this.#chunks)];
   }
 
   /** The document, without the end marker and anything after it. */
   get text(): Buffer {
-    const text = Buffer.concat(this.#pieces);
-    const end = this.hasEnded ? endLine.exec(text.toString('latin1')) : null;
+    const text = Buffer.concat(this.#chunks);
+    const end = this.hasEnded ? endMarker.exec(text.toString('latin1')) : null;
     return end === null ? text : text.subarray(0, end.index);
   }
 
   get hasEnded(): boolean {
-    return endLine.test(this.#end);
+    return endMarker.test(this.#tail);
   }
 
   get isTooLong(): boolean {

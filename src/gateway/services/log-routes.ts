@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { flag, wholeNumber } from '../../api/core/fields.ts';
+import { flag, integerParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { readLogs } from '../../orchestrator/proxy/log-client.ts';
 import { type Route, route } from '../http/route.ts';
@@ -16,25 +16,25 @@ export const serviceLogRoutes: readonly Route[] = [
     query: z.strictObject({
       service: serviceName.optional(),
       instance: instanceName.optional(),
-      tail: wholeNumber({ min: 0, max: 10_000 }).default(100),
+      tail: integerParam({ min: 0, max: 10_000 }).default(100),
       follow: flag().default(false),
     }),
-    async answer(ctx, { client, streams }, { params: { name }, query }) {
-      const { follow, ...choice } = query;
+    async handle(ctx, { client, streams }, { params: { name }, query }) {
+      const { follow, ...filter } = query;
       if (follow) {
         streams.admit(ctx);
         // A service may log nothing for hours. TCP keep-alive detects a dead client instead.
         ctx.req.socket.setTimeout(0).setKeepAlive(true, pingMs);
       }
-      const wanted = { deployment: name, ...choice, follows: follow };
-      const { text, count, silent } = await readLogs(client, wanted);
+      const request = { deployment: name, ...filter, follows: follow };
+      const { text, count, silent } = await readLogs(client, request);
       const missing = silent.join(', ');
       if (count === 0) {
         text.destroy();
-        const why = missing === '' ? '' : ` (could not reach ${missing})`;
+        const suffix = missing === '' ? '' : ` (could not reach ${missing})`;
         throw new RequestProblem(
           'deploymentNotFound',
-          `no logs found for deployment ${JSON.stringify(name)}${why}`,
+          `no logs found for deployment ${JSON.stringify(name)}${suffix}`,
           'GET /v1/deployments/{name} shows its services and instances.',
         );
       }

@@ -2,81 +2,88 @@ import { z } from 'zod';
 import { pageLimit } from '../../api/core/fields.ts';
 import type { GatewayContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
-import { describeRead } from '../http/read-headers.ts';
+import { setReadHeaders } from '../http/read-headers.ts';
 import { type Route, route } from '../http/route.ts';
-import { operate } from '../http/transact.ts';
-import { checkReadDemand, readDemandFields } from '../kv/key-parameters.ts';
-import { decisionBody, nodeBody } from './deployment-body.ts';
+import { runOperation } from '../http/transact.ts';
+import { checkReadOptions, readOptionFields } from '../kv/key-parameters.ts';
+import { toDecisionBody, toNodeBody } from './deployment-body.ts';
 import { deploymentName, instanceName, serviceName } from './deployment-fields.ts';
 
 const list = route({
   method: 'get',
   path: '/v1/nodes',
-  query: z.strictObject(readDemandFields).superRefine(checkReadDemand),
-  async answer(ctx, { client }, { query, deadlineMs }) {
+  query: z.strictObject(readOptionFields).superRefine(checkReadOptions),
+  async handle(ctx, { client }, { query, deadlineMs }) {
     const [{ answer, view }, running] = await Promise.all([
       client.query('services.nodes', {}, query, deadlineMs),
       client.query('services.instances', { node: undefined }, query, deadlineMs),
     ]);
-    describeRead(ctx, view);
+    setReadHeaders(ctx, view);
     const { instances } = running.answer;
-    ctx.body = { nodes: answer.nodes.map(node => nodeBody(node, instances, answer.policy)) };
+    ctx.body = { nodes: answer.nodes.map(node => toNodeBody(node, instances, answer.policy)) };
   },
 });
 
 const states = { drain: 'draining', cordon: 'cordoned', uncordon: 'open' } as const;
-const marking = (Object.keys(states) as (keyof typeof states)[]).map(word =>
+const nodeActionRoutes = (Object.keys(states) as (keyof typeof states)[]).map(action =>
   route({
     method: 'post',
-    path: `/v1/nodes/:node/${word}`,
+    path: `/v1/nodes/:node/${action}`,
     params: z.strictObject({ node: serviceName }),
     isWrite: true,
-    ifUnknown: 'Check GET /v1/nodes. The request is safe to retry.',
-    async answer(ctx, context, { params: { node }, ...sending }) {
-      const operation = { op: 'services.mark', node, as: states[word], by: ctx.ip } as const;
-      const { leader } = await operate(ctx, context, operation, sending);
-      ctx.body = { node, state: states[word], leader };
+    retryHint: 'Check GET /v1/nodes. The request is safe to retry.',
+    async handle(ctx, context, { params: { node }, ...options }) {
+      const operation = { op: 'services.mark', node, as: states[action], by: ctx.ip } as const;
+      const { leader } = await runOperation(ctx, context, operation, options);
+      ctx.body = { node, state: states[action], leader };
     },
   }),
 );
 
-const chosen = z
+const decisionsQuery = z
   .strictObject({
     instance: instanceName.optional(),
     limit: pageLimit(),
-    ...readDemandFields,
+    ...readOptionFields,
   })
-  .superRefine(checkReadDemand);
+  .superRefine(checkReadOptions);
 
 /** Responds with the placement decisions for one deployment or for all of them. */
-async function answerDecisions(
+async function sendDecisions(
   ctx: Exchange,
   { client }: GatewayContext,
   deployment: string | undefined,
-  { query, deadlineMs }: { readonly query: z.output<typeof chosen>; readonly deadlineMs: number },
+  {
+    query,
+    deadlineMs,
+  }: { readonly query: z.output<typeof decisionsQuery>; readonly deadlineMs: number },
 ): Promise<void> {
-  const { instance, limit, ...demand } = query;
-  const asked = { deployment, instance, limit };
-  const { answer, view } = await client.query('services.decisions', asked, demand, deadlineMs);
-  describeRead(ctx, view);
-  ctx.body = { placements: answer.decisions.map(decisionBody) };
+  const { instance, limit, ...readOptions } = query;
+  const args = { deployment, instance, limit };
+  const { answer, view } = await client.query('services.decisions', args, readOptions, deadlineMs);
+  setReadHeaders(ctx, view);
+  ctx.body = { placements: answer.decisions.map(toDecisionBody) };
 }
 
 const placements = route({
   method: 'get',
   path: '/v1/placements',
-  query: chosen,
-  answer: (ctx, context, asked) => answerDecisions(ctx, context, undefined, asked),
+  query: decisionsQuery,
+  handle: (ctx, context, args) => sendDecisions(ctx, context, undefined, args),
 });
 
-const placementsOf = route({
+const deploymentPlacements = route({
   method: 'get',
   path: '/v1/placements/:name',
   params: z.strictObject({ name: deploymentName }),
-  query: chosen,
-  answer: (ctx, context, { params: { name }, ...asked }) =>
-    answerDecisions(ctx, context, name, asked),
+  query: decisionsQuery,
+  handle: (ctx, context, { params: { name }, ...args }) => sendDecisions(ctx, context, name, args),
 });
 
 /** Routes to list, cordon and drain nodes and to inspect placement decisions. */
-export const nodeRoutes: readonly Route[] = [list, ...marking, placements, placementsOf];
+export const nodeRoutes: readonly Route[] = [
+  list,
+  ...nodeActionRoutes,
+  placements,
+  deploymentPlacements,
+];

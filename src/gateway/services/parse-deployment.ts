@@ -1,30 +1,33 @@
 import { RequestProblem } from '../../api/core/problem.ts';
-import { shapedBy, type Wording } from '../../api/core/validate.ts';
+import { type ValidationErrorFormat, validateInput } from '../../api/core/validate.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import type { Unit } from '../../machines/services/unit.ts';
 import { BadDeployment } from '../../orchestrator/compose/bad-deployment.ts';
-import { type ReadDeployment, readDeployment } from '../../orchestrator/compose/read-deployment.ts';
+import {
+  type ParsedDeployment,
+  readDeployment,
+} from '../../orchestrator/compose/read-deployment.ts';
 import { composeName } from '../../orchestrator/spec/field-rules.ts';
 import { jsonType, requireType } from '../http/guards/origin-check.ts';
-import { type BodyRule, largeBody } from '../http/request/bodies.ts';
+import { type BodyReader, largeBodyLimit } from '../http/request/bodies.ts';
 import { readBody } from '../http/request/read-body.ts';
 
 const yamlType = /^(?:application|text)\/(?:x-)?yaml$/;
 const curlFlags = "-H 'content-type: application/yaml' --data-binary @app.yaml";
 
 /** Reads a Compose file in YAML or JSON. */
-export const composeBody: BodyRule<Uint8Array> = {
-  shape: undefined,
+export const composeBody: BodyReader<Uint8Array> = {
+  schema: undefined,
   async read(ctx, bodyMaxBytes) {
     requireType(ctx, [jsonType, yamlType], 'YAML or JSON', curlFlags);
-    const bytes = await readBody(ctx, largeBody(bodyMaxBytes));
+    const bytes = await readBody(ctx, largeBodyLimit(bodyMaxBytes));
     return { value: bytes, bytes };
   },
 };
 
-export type DeploymentSender = {
+export type DeploymentContext = {
   /** The target cluster. Services may not publish its servers' ports. */
   readonly client: Pick<ClusterClient, 'servers'>;
   /** The restrictions on workloads. If undefined, only the servers enforce them. */
@@ -34,8 +37,8 @@ export type DeploymentSender = {
   /** The sender's identity, which is recorded with the deployment. */
   readonly by: string;
 };
-type WrittenDeployment = {
-  readonly wanted: QueryFields<'services.plan'>;
+type SubmittedDeployment = {
+  readonly desired: QueryFields<'services.plan'>;
   /** Warnings about ignored parts of the document. */
   readonly warnings: readonly string[];
 };
@@ -43,32 +46,32 @@ type WrittenDeployment = {
 const codes = { unreadable: 'badJson', tooLarge: 'tooLarge', wrong: 'wrongShape' } as const;
 
 /** Parses a Compose file into the input of `services.deploy`. Throws a RequestProblem. */
-export function writtenDeployment(
+export function parseDeploymentRequest(
   text: Uint8Array,
-  { client, workloads, nameOf, by }: DeploymentSender,
-): WrittenDeployment {
+  { client, workloads, nameOf, by }: DeploymentContext,
+): SubmittedDeployment {
   const { allow, gatewayPort = 0 } = workloads ?? {};
   // Servers on the same machine listen on consecutive ports, starting at `gatewayPort`.
   const takenPorts = new Set(
-    client.servers.flatMap(({ port }, place) => [port, gatewayPort + place]),
+    client.servers.flatMap(({ port }, index) => [port, gatewayPort + index]),
   );
   const rules = { takenPorts, allow, addresses: allow?.addresses ?? [] };
-  const { source, units, warnings, ...said } = read(text, rules);
-  const name = shapedBy(composeName, said.name ?? nameOf(units), nameWording);
-  return { wanted: { name, source, units, by }, warnings };
+  const { source, units, warnings, ...document } = read(text, rules);
+  const name = validateInput(composeName, document.name ?? nameOf(units), nameErrorFormat);
+  return { desired: { name, source, units, by }, warnings };
 }
 
-const nameWording: Wording = {
+const nameErrorFormat: ValidationErrorFormat = {
   ...{ code: 'wrongShape', noun: 'name' },
-  placeOf: () => 'the name of the deployment',
+  describePath: () => 'the name of the deployment',
   hint: 'Begin the document with a line such as "name: shop".',
 };
 
-function read(...[text, rules]: Parameters<typeof readDeployment>): ReadDeployment {
+function read(...[text, rules]: Parameters<typeof readDeployment>): ParsedDeployment {
   try {
     return readDeployment(text, rules);
   } catch (error) {
     if (!(error instanceof BadDeployment)) throw error;
-    throw new RequestProblem(codes[error.is], error.message, error.hint);
+    throw new RequestProblem(codes[error.kind], error.message, error.hint);
   }
 }

@@ -1,10 +1,10 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import { textOf } from '../../common/codec/byte-string.ts';
+import { decodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
-import type { Answer } from '../../machines/runtime/registry.ts';
+import type { OperationResult } from '../../machines/runtime/registry.ts';
 import type { Unit } from '../../machines/services/unit.ts';
 
-type Placed = Extract<Answer, { readonly op: 'services.deploy' }>['placed'];
+type Placed = Extract<OperationResult, { readonly op: 'services.deploy' }>['placed'];
 export type PlacedService = {
   readonly service: string;
   readonly instance: string;
@@ -16,23 +16,26 @@ export type PlacedService = {
 };
 
 /** Lists the placement of each service. Services in the same unit share an instance. */
-export const placedServices = (units: readonly Unit[], placed: Placed): readonly PlacedService[] =>
+export const listPlacedServices = (
+  units: readonly Unit[],
+  placed: Placed,
+): readonly PlacedService[] =>
   units.flatMap(({ name, services }) =>
     services.flatMap(service =>
       placed
         .filter(({ unit }) => unit === name)
         .map(({ instance, node = null, level, message }) => ({
-          ...{ service, instance, node, level, message: textOf(message) },
+          ...{ service, instance, node, level, message: decodeUtf8(message) },
         })),
     ),
   );
 
 /** Formats the assigned node, or the reason the instance is still waiting. */
-export const whereText = ({ node, level, message }: PlacedService): string =>
+export const formatPlacement = ({ node, level, message }: PlacedService): string =>
   node === null ? `waits: ${message.replaceAll('\n', ' ')}` : `${node} (load ${level})`;
 
 /** Collects fresh load reports from a majority of servers if the placement mode is `ballot`. */
-export async function holdBallot(
+export async function collectLoadReports(
   client: ClusterClient,
   workloads: Pick<Workloads, 'placement'> | undefined,
   timeoutMs: number,

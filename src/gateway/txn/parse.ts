@@ -1,72 +1,74 @@
 import { randomUUID } from 'node:crypto';
 import { RequestProblem } from '../../api/core/problem.ts';
-import { type WrittenLimit, writtenMember } from '../../api/core/raw-json.ts';
-import { newJobOf } from '../../api/jobs/new-jobs.ts';
-import { type ByteString, byteStringOf, utf8BytesOf } from '../../common/codec/byte-string.ts';
-import { jsonMember } from '../../common/codec/json-member.ts';
+import { extractRawMember, type JsonSizeLimit } from '../../api/core/raw-json.ts';
+import { toNewJob } from '../../api/jobs/new-jobs.ts';
+import { type ByteString, encodeUtf8, toByteString } from '../../common/codec/byte-string.ts';
+import { findJsonMember } from '../../common/codec/json-member.ts';
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
 import { resultMaxBytes } from '../../machines/jobs/job.ts';
 import type { KeyBounds } from '../../machines/kv/reserved.ts';
 import type { Condition, Operation } from '../../machines/runtime/registry.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
 import { countObjects } from '../http/request/parse-json.ts';
-import { keyOf, parseStoredKey } from '../kv/key-parameters.ts';
-import { boundsOf, problemOfBounds } from '../kv/key-range.ts';
-import { msOf } from '../kv/lease-fields.ts';
+import { parseKey, parseStoredKey } from '../kv/key-parameters.ts';
+import { toKeyBounds, validateBounds } from '../kv/key-range.ts';
+import { secondsToMs } from '../kv/lease-fields.ts';
 import type { ComparisonBody, OperationBody, TransactionBody } from './schema.ts';
 
 type BranchName = 'then' | 'else';
 
 /** Converts a validated request body to a transaction. Embedded user JSON keeps its exact bytes. */
-export const transactionOf = (body: TransactionBody, bytes: Uint8Array): Transaction => ({
-  compare: body.compare.map(conditionOf),
-  success: operationsOf(body, 'then', bytes),
-  failure: operationsOf(body, 'else', bytes),
+export const parseTransaction = (body: TransactionBody, bytes: Uint8Array): Transaction => ({
+  compare: body.compare.map(parseCondition),
+  success: parseBranch(body, 'then', bytes),
+  failure: parseBranch(body, 'else', bytes),
 });
 
 /** Operations that embed user JSON. */
-type Writing = Extract<OperationBody, { op: 'put_all' | 'add_jobs' | 'complete_job' }>;
-const isWriting = (body: OperationBody): body is Writing =>
+type RawJsonOperation = Extract<OperationBody, { op: 'put_all' | 'add_jobs' | 'complete_job' }>;
+const hasRawJson = (body: OperationBody): body is RawJsonOperation =>
   body.op === 'put_all' || body.op === 'add_jobs' || body.op === 'complete_job';
 
-function operationsOf(body: TransactionBody, branch: BranchName, bytes: Uint8Array): Operation[] {
+function parseBranch(body: TransactionBody, branch: BranchName, bytes: Uint8Array): Operation[] {
   const operations = body[branch];
-  const written = operations.some(isWriting) ? splitJsonArray(memberOf(bytes, branch)) : [];
-  return operations.map((operation, place) =>
-    isWriting(operation)
-      ? writtenOperationOf(operation, written[place] ?? bytes, `${branch}.${place}`)
-      : operationOf(operation),
+  const rawOperations = operations.some(hasRawJson)
+    ? splitJsonArray(getRawMember(bytes, branch))
+    : [];
+  return operations.map((operation, index) =>
+    hasRawJson(operation)
+      ? parseRawOperation(operation, rawOperations[index] ?? bytes, `${branch}.${index}`)
+      : parseOperation(operation),
   );
 }
 
-function writtenOperationOf(body: Writing, text: Uint8Array, at: string): Operation {
+function parseRawOperation(body: RawJsonOperation, text: Uint8Array, path: string): Operation {
   switch (body.op) {
     case 'put_all':
-      return appendOf(body.entries, memberOf(text, 'entries'));
+      return toAppendOperation(body.entries, getRawMember(text, 'entries'));
     case 'add_jobs': {
-      const texts = splitJsonArray(memberOf(text, 'jobs'));
-      const jobs = body.jobs.map((job, place) =>
-        newJobOf(
+      const texts = splitJsonArray(getRawMember(text, 'jobs'));
+      const jobs = body.jobs.map((job, index) =>
+        toNewJob(
           job,
-          limit => writtenMember(texts[place] ?? text, 'payload', limit),
-          ` of "${at}.jobs.${place}"`,
+          limit => extractRawMember(texts[index] ?? text, 'payload', limit),
+          ` of "${path}.jobs.${index}"`,
         ),
       );
       return { op: 'jobs.add', jobs };
     }
     case 'complete_job': {
-      const limit: WrittenLimit = { maxBytes: resultMaxBytes, place: `"${at}.result"` };
-      const result = writtenMember(text, 'result', limit);
+      const limit: JsonSizeLimit = { maxBytes: resultMaxBytes, fieldName: `"${path}.result"` };
+      const result = extractRawMember(text, 'result', limit);
       return { op: 'jobs.finish', id: body.job, token: body.token, result };
     }
   }
 }
 
 /** The validated body was parsed from these bytes, so the member exists. */
-const memberOf = (bytes: Uint8Array, name: string): Uint8Array =>
-  jsonMember(bytes, name) ?? Buffer.from('[]');
+const getRawMember = (bytes: Uint8Array, name: string): Uint8Array =>
+  findJsonMember(bytes, name) ?? Buffer.from('[]');
 
-const appendOf = (entries: readonly unknown[], data: Uint8Array): Operation => ({
+const toAppendOperation = (entries: readonly unknown[], data: Uint8Array): Operation => ({
   op: 'journal.append',
   batchId: randomUUID(),
   count: countObjects(entries),
@@ -83,28 +85,28 @@ type KeyFields = {
 const endHint = 'An empty "end" means no upper bound.';
 
 /** Returns the bounds of a single key, a prefix or a range. */
-function placeOf({ key, prefix, start, end }: KeyFields): KeyBounds {
-  const given = [key, prefix, start].filter(one => one !== undefined);
+function parseBounds({ key, prefix, start, end }: KeyFields): KeyBounds {
+  const given = [key, prefix, start].filter(field => field !== undefined);
   if (given.length !== 1 || (start === undefined) !== (end === undefined)) {
     const detail = 'expected a "key", or a "prefix", or "start" and "end"';
     throw new RequestProblem('wrongShape', detail, endHint);
   }
   const range = {
     key: key === undefined ? undefined : parseStoredKey(key),
-    prefix: boundOf(prefix),
-    start: boundOf(start),
-    end: boundOf(end),
+    prefix: parseBound(prefix),
+    start: parseBound(start),
+    end: parseBound(end),
   };
-  const problem = problemOfBounds(range);
-  if (problem === undefined) return boundsOf(range);
+  const problem = validateBounds(range);
+  if (problem === undefined) return toKeyBounds(range);
   throw new RequestProblem('wrongShape', `"end" is ${JSON.stringify(end)}, ${problem}`, endHint);
 }
 
-const boundOf = (text: string | undefined): ByteString | undefined =>
+const parseBound = (text: string | undefined): ByteString | undefined =>
   text === undefined || text === '' ? (text as ByteString | undefined) : parseStoredKey(text);
 
 /** The schema guarantees that each comparison tests exactly one field. */
-function conditionOf(body: ComparisonBody): Condition {
+function parseCondition(body: ComparisonBody): Condition {
   const { lock = '', job, token, is = '=' } = body;
   if (token !== undefined) {
     return job === undefined
@@ -113,25 +115,25 @@ function conditionOf(body: ComparisonBody): Condition {
   }
   if (body.alive !== undefined) return { on: 'leases.alive', lease: body.lease ?? 0 };
   const { key, prefix, start, end } = body;
-  const place = placeOf({ key, prefix, start, end: start === undefined ? end : (end ?? '') });
+  const bounds = parseBounds({ key, prefix, start, end: start === undefined ? end : (end ?? '') });
   if (body.exists !== undefined) {
-    return { on: 'keys.version', ...place, is: body.exists ? '>' : '=', number: 0 };
+    return { on: 'keys.version', ...bounds, is: body.exists ? '>' : '=', number: 0 };
   }
-  const numbers = { ...place, is };
+  const comparison = { ...bounds, is };
   if (body.version !== undefined) {
-    return { on: 'keys.version', ...numbers, number: body.version };
+    return { on: 'keys.version', ...comparison, number: body.version };
   }
   if (body.create_revision !== undefined) {
-    return { on: 'keys.createRevision', ...numbers, number: body.create_revision };
+    return { on: 'keys.createRevision', ...comparison, number: body.create_revision };
   }
   if (body.mod_revision !== undefined) {
-    return { on: 'keys.modRevision', ...numbers, number: body.mod_revision };
+    return { on: 'keys.modRevision', ...comparison, number: body.mod_revision };
   }
-  if (body.lease !== undefined) return { on: 'keys.lease', ...numbers, number: body.lease };
-  return { on: 'keys.value', ...numbers, value: bytesGiven(body) };
+  if (body.lease !== undefined) return { on: 'keys.lease', ...comparison, number: body.lease };
+  return { on: 'keys.value', ...comparison, value: parseValue(body) };
 }
 
-function bytesGiven(body: {
+function parseValue(body: {
   readonly value?: string | undefined;
   readonly value_base64?: string | undefined;
 }): ByteString {
@@ -141,54 +143,54 @@ function bytesGiven(body: {
     throw new RequestProblem('wrongShape', detail, 'Use "value_base64" for binary data.');
   }
   return value === undefined
-    ? byteStringOf(Buffer.from(base64 ?? '', 'base64'))
-    : utf8BytesOf(value);
+    ? toByteString(Buffer.from(base64 ?? '', 'base64'))
+    : encodeUtf8(value);
 }
 
-function operationOf(body: Exclude<OperationBody, Writing>): Operation {
+function parseOperation(body: Exclude<OperationBody, RawJsonOperation>): Operation {
   switch (body.op) {
     case 'put':
-      return putOf(body);
+      return parsePut(body);
     case 'delete':
-      return { op: 'keys.delete', ...placeOf(body), wantsPrevious: body.prev ?? false };
+      return { op: 'keys.delete', ...parseBounds(body), wantsPrevious: body.prev ?? false };
     case 'get': {
       const { key } = body;
-      return { op: 'keys.range', ...placeOf({ key }), limit: 1, withValues: true };
+      return { op: 'keys.range', ...parseBounds({ key }), limit: 1, withValues: true };
     }
     case 'range': {
       const { limit, keys_only: keysOnly } = body;
-      return { op: 'keys.range', ...placeOf(body), limit, withValues: !keysOnly };
+      return { op: 'keys.range', ...parseBounds(body), limit, withValues: !keysOnly };
     }
     case 'incr':
-      return { op: 'keys.add', key: keyOf(body.key), by: body.by };
+      return { op: 'keys.add', key: parseKey(body.key), by: body.by };
     case 'grant':
       return { op: 'leases.grant', ttlMs: body.ttlMs };
     case 'revoke':
       return { op: 'leases.revoke', leases: body.leases };
     default:
-      return lockOperationOf(body);
+      return parseLockOperation(body);
   }
 }
 
-function putOf(body: Extract<OperationBody, { op: 'put' }>): Operation {
+function parsePut(body: Extract<OperationBody, { op: 'put' }>): Operation {
   const { ttl, lease, type = 'text/plain', prev: wantsPrevious = false } = body;
-  const ttlMs = ttl === undefined ? undefined : msOf(ttl);
-  const value = bytesGiven(body);
-  return { op: 'keys.put', key: keyOf(body.key), value, type, ttlMs, lease, wantsPrevious };
+  const ttlMs = ttl === undefined ? undefined : secondsToMs(ttl);
+  const value = parseValue(body);
+  return { op: 'keys.put', key: parseKey(body.key), value, type, ttlMs, lease, wantsPrevious };
 }
 
 type LockOperation = Extract<OperationBody, { op: 'acquire' | 'renew' | 'release' | 'guard' }>;
 
-function lockOperationOf(body: LockOperation): Operation {
+function parseLockOperation(body: LockOperation): Operation {
   const { lock } = body;
   switch (body.op) {
     case 'acquire': {
       const { holder, ttl, lease } = body;
-      const ttlMs = ttl === undefined ? undefined : msOf(ttl);
+      const ttlMs = ttl === undefined ? undefined : secondsToMs(ttl);
       return { op: 'keys.acquire', lock, holder, ttlMs, lease, waits: false };
     }
     case 'renew':
-      return { op: 'keys.renew', lock, token: body.token, ttlMs: msOf(body.ttl) };
+      return { op: 'keys.renew', lock, token: body.token, ttlMs: secondsToMs(body.ttl) };
     case 'release':
       return { op: 'keys.release', lock, token: body.token };
     case 'guard':

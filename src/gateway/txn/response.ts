@@ -1,58 +1,63 @@
-import { answerTo } from '../../api/core/operation-result.ts';
-import { addedJobs } from '../../api/jobs/job-body.ts';
-import { itemBody, valueBody, versionsBody } from '../../api/kv/item-body.ts';
+import { expectResult } from '../../api/core/operation-result.ts';
+import { toAddedJobs } from '../../api/jobs/job-body.ts';
+import { toItemBody, toValueField, toVersionFields } from '../../api/kv/item-body.ts';
 import type { Item } from '../../machines/kv/item.ts';
-import type { Answer } from '../../machines/runtime/registry.ts';
+import type { OperationResult } from '../../machines/runtime/registry.ts';
 import type { OperationBody } from './schema.ts';
 
 /** Converts an operation's result to its response body, using the HTTP API's names. */
-export function answerBody(asked: OperationBody, answer: Answer | undefined): object {
-  return { op: asked.op, ...outcomeOf(asked, answer) };
+export function toResultBody(
+  operation: OperationBody,
+  result: OperationResult | undefined,
+): object {
+  return { op: operation.op, ...toResultFields(operation, result) };
 }
 
-function outcomeOf(asked: OperationBody, answer: Answer | undefined): object {
-  switch (asked.op) {
+function toResultFields(operation: OperationBody, result: OperationResult | undefined): object {
+  switch (operation.op) {
     case 'put': {
-      const { item, previous } = answerTo('keys.put', answer);
-      const before = previous === undefined ? null : itemBody(previous);
-      return asked.prev ? Object.assign(standing(item), { prev: before }) : standing(item);
+      const { item, previous } = expectResult('keys.put', result);
+      const before = previous === undefined ? null : toItemBody(previous);
+      return operation.prev
+        ? Object.assign(toItemMetadata(item), { prev: before })
+        : toItemMetadata(item);
     }
     case 'delete': {
-      const { deleted, previous } = answerTo('keys.delete', answer);
-      const isOne = asked.key !== undefined;
-      const before = asked.prev ? { prev: previous.map(itemBody) } : {};
-      return { deleted: isOne ? deleted > 0 : deleted, ...before };
+      const { deleted, previous } = expectResult('keys.delete', result);
+      const isSingleKey = operation.key !== undefined;
+      const before = operation.prev ? { prev: previous.map(toItemBody) } : {};
+      return { deleted: isSingleKey ? deleted > 0 : deleted, ...before };
     }
     case 'get': {
-      const [item] = answerTo('keys.range', answer).items;
+      const [item] = expectResult('keys.range', result).items;
       if (item?.value === undefined) return { exists: false };
-      return { exists: true, ...valueBody(item.value), ...standing(item) };
+      return { exists: true, ...toValueField(item.value), ...toItemMetadata(item) };
     }
     case 'range': {
-      const { items, count } = answerTo('keys.range', answer);
-      return { count, keys: items.map(itemBody) };
+      const { items, count } = expectResult('keys.range', result);
+      return { count, keys: items.map(toItemBody) };
     }
     case 'incr': {
-      const { item } = answerTo('keys.add', answer);
-      return { value: item.value ?? '', ...standing(item) };
+      const { item } = expectResult('keys.add', result);
+      return { value: item.value ?? '', ...toItemMetadata(item) };
     }
     case 'put_all': {
-      const { batchId: batch, first, last } = answerTo('journal.append', answer);
+      const { batchId: batch, first, last } = expectResult('journal.append', result);
       return { batch, first, last };
     }
     case 'grant': {
-      const { lease, ttlMs } = answerTo('leases.grant', answer);
+      const { lease, ttlMs } = expectResult('leases.grant', result);
       return { lease, ttl_ms: ttlMs };
     }
     case 'revoke':
-      return { ended: answerTo('leases.revoke', answer).ended };
+      return { ended: expectResult('leases.revoke', result).ended };
     case 'acquire':
-      return heldBody(answerTo('keys.acquire', answer));
+      return toLockBody(expectResult('keys.acquire', result));
     case 'renew':
-      return heldBody(answerTo('keys.renew', answer));
+      return toLockBody(expectResult('keys.renew', result));
     case 'add_jobs': {
-      const names = asked.jobs.map(({ id: name }) => ({ name }));
-      return { jobs: addedJobs(names, answerTo('jobs.add', answer)) };
+      const names = operation.jobs.map(({ id: name }) => ({ name }));
+      return { jobs: toAddedJobs(names, expectResult('jobs.add', result)) };
     }
     case 'complete_job':
     case 'release':
@@ -61,10 +66,13 @@ function outcomeOf(asked: OperationBody, answer: Answer | undefined): object {
   }
 }
 
-const standing = (item: Item): object =>
-  Object.assign(versionsBody(item), item.lease === undefined ? undefined : { lease: item.lease });
+const toItemMetadata = (item: Item): object =>
+  Object.assign(
+    toVersionFields(item),
+    item.lease === undefined ? undefined : { lease: item.lease },
+  );
 
-const heldBody = ({
+const toLockBody = ({
   token,
   lease,
   ttlMs,

@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { hasHalfCharacter } from '../../api/core/fields.ts';
+import { hasLoneSurrogate } from '../../api/core/fields.ts';
 import { anyJson, jobId, jobToken } from '../../api/jobs/job-fields.ts';
-import { newJobsShape } from '../../api/jobs/new-jobs.ts';
+import { newJobsSchema } from '../../api/jobs/new-jobs.ts';
 import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
 import { leasesPerOperationMax } from '../../machines/leases/machine.ts';
 import { operationsMax } from '../../machines/runtime/transaction.ts';
@@ -12,9 +12,9 @@ import {
   lease,
   lockTtl,
   msPerSecond,
-  problemOfHold,
   token,
   ttlMs,
+  validateTtlOrLease,
 } from '../kv/lease-fields.ts';
 
 /* The request schema for `POST /v1/txn`. */
@@ -22,9 +22,9 @@ import {
 const itemsMax = 10_000;
 const key = z.string({ error: 'expected a key' });
 const text = z.string({ error: 'expected a string' });
-const whole = z.number({ error: 'expected an integer' }).int().nonnegative();
+const nonNegativeInt = z.number({ error: 'expected an integer' }).int().nonnegative();
 const relation = z.enum(['=', '!=', '<', '>']);
-const value = text.refine(value => !hasHalfCharacter(value), {
+const value = text.refine(value => !hasLoneSurrogate(value), {
   error: 'which contains an unpaired surrogate: use "value_base64" for binary data',
 });
 const valueFields = { value: value.optional(), value_base64: z.base64().optional() };
@@ -43,45 +43,45 @@ const comparable = [
   'lease',
 ] as const;
 
-type Named = { readonly [Name in string]?: unknown };
+type Fields = { readonly [Name in string]?: unknown };
 
-const comparisonShape = z
+const comparisonSchema = z
   .strictObject({
     key: key.optional(),
     ...rangeFields,
     lock: lock.optional(),
     job: jobId.optional(),
     exists: z.boolean().optional(),
-    version: whole.optional(),
-    create_revision: whole.optional(),
-    mod_revision: whole.optional(),
+    version: nonNegativeInt.optional(),
+    create_revision: nonNegativeInt.optional(),
+    mod_revision: nonNegativeInt.optional(),
     ...valueFields,
-    token: whole.optional(),
-    lease: whole.optional(),
+    token: nonNegativeInt.optional(),
+    lease: nonNegativeInt.optional(),
     alive: z.literal(true, { error: 'expected true; for the opposite use "else"' }).optional(),
     is: relation.optional(),
   })
   .superRefine((body, context) => {
-    const problem = problemOfComparison(body);
+    const problem = validateComparison(body);
     if (problem !== undefined) context.addIssue({ code: 'custom', message: problem });
   });
 
-function problemOfComparison(body: Named): string | undefined {
-  const isOfLease = body['alive'] !== undefined;
+function validateComparison(body: Fields): string | undefined {
+  const isLeaseCheck = body['alive'] !== undefined;
   const values = comparable.filter(
-    name => body[name] !== undefined && !(isOfLease && name === 'lease'),
+    name => body[name] !== undefined && !(isLeaseCheck && name === 'lease'),
   );
   if (values.length !== 1) {
     const found = values.length === 0 ? 'none' : values.join(' and ');
     return `expected one of ${comparable.join(', ')}, got ${found}`;
   }
   const [compared = ''] = values;
-  const subjects = subjectsOf(compared);
-  const others = ['key', 'prefix', 'start', 'lock', 'job'].filter(name => !subjects.includes(name));
-  const found = subjects.filter(name => body[name] !== undefined);
+  const targets = getTargetFields(compared);
+  const others = ['key', 'prefix', 'start', 'lock', 'job'].filter(name => !targets.includes(name));
+  const found = targets.filter(name => body[name] !== undefined);
   if (found.length !== 1 || others.some(name => body[name] !== undefined)) {
-    const other = subjects.includes('lock') ? 'key' : 'lock';
-    return `expected a "${subjects[0]}" with "${compared}", and no "${other}"`;
+    const other = targets.includes('lock') ? 'key' : 'lock';
+    return `expected a "${targets[0]}" with "${compared}", and no "${other}"`;
   }
   if (body['end'] !== undefined && body['start'] === undefined) {
     return 'expected a "start" with "end"';
@@ -92,7 +92,7 @@ function problemOfComparison(body: Named): string | undefined {
     : `"${compared}" cannot be combined with "is"`;
 }
 
-function subjectsOf(compared: string): readonly string[] {
+function getTargetFields(compared: string): readonly string[] {
   if (compared === 'token') return ['lock', 'job'];
   return compared === 'alive' ? ['lease'] : ['key', 'prefix', 'start'];
 }
@@ -103,14 +103,14 @@ const seconds = z
   .max(ttlMaxMs / msPerSecond);
 const flag = z.boolean({ error: 'expected true or false' });
 /** Creates a cross-field check that reports its error on `field`. */
-const checked =
-  <Body>(field: string, problemOf: (body: Body) => string | undefined) =>
+const refineField =
+  <Body>(field: string, validate: (body: Body) => string | undefined) =>
   (body: Body, context: z.RefinementCtx): void => {
-    const message = problemOf(body);
+    const message = validate(body);
     if (message !== undefined) context.addIssue({ code: 'custom', path: [field], message });
   };
 
-const operationShape = z.discriminatedUnion('op', [
+const operationSchema = z.discriminatedUnion('op', [
   z
     .strictObject({
       op: z.literal('put'),
@@ -122,7 +122,7 @@ const operationShape = z.discriminatedUnion('op', [
       prev: flag.optional(),
     })
     .superRefine(
-      checked('lease', body => (body.ttl === undefined ? undefined : problemOfHold(body))),
+      refineField('lease', body => (body.ttl === undefined ? undefined : validateTtlOrLease(body))),
     ),
   z.strictObject({
     op: z.literal('delete'),
@@ -159,11 +159,11 @@ const operationShape = z.discriminatedUnion('op', [
       ttl: lockTtl.optional(),
       lease: lease.optional(),
     })
-    .superRefine(checked('ttl', problemOfHold)),
+    .superRefine(refineField('ttl', validateTtlOrLease)),
   z.strictObject({ op: z.literal('renew'), lock, token, ttl: lockTtl }),
   z.strictObject({ op: z.literal('release'), lock, token }),
   z.strictObject({ op: z.literal('guard'), lock, token }),
-  z.strictObject({ op: z.literal('add_jobs'), jobs: newJobsShape }),
+  z.strictObject({ op: z.literal('add_jobs'), jobs: newJobsSchema }),
   z.strictObject({
     op: z.literal('complete_job'),
     job: jobId,
@@ -175,12 +175,12 @@ const operationShape = z.discriminatedUnion('op', [
 /** Bounds the array length, because validating a million invalid elements takes many seconds. */
 const tooMany = { error: `expected at most ${operationsMax} elements` };
 
-export const transactionShape = z.strictObject({
-  compare: z.array(comparisonShape).max(operationsMax, tooMany).default([]),
+export const transactionSchema = z.strictObject({
+  compare: z.array(comparisonSchema).max(operationsMax, tooMany).default([]),
   // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
-  then: z.array(operationShape).max(operationsMax, tooMany).default([]),
-  else: z.array(operationShape).max(operationsMax, tooMany).default([]),
+  then: z.array(operationSchema).max(operationsMax, tooMany).default([]),
+  else: z.array(operationSchema).max(operationsMax, tooMany).default([]),
 });
-export type TransactionBody = z.infer<typeof transactionShape>;
-export type ComparisonBody = z.infer<typeof comparisonShape>;
-export type OperationBody = z.infer<typeof operationShape>;
+export type TransactionBody = z.infer<typeof transactionSchema>;
+export type ComparisonBody = z.infer<typeof comparisonSchema>;
+export type OperationBody = z.infer<typeof operationSchema>;

@@ -1,6 +1,11 @@
 import { setImmediate as turnOfTheOthers } from 'node:timers/promises';
-import { oldestLeft } from '../../api/core/problem.ts';
-import { type ChangeWords, messageOf, newsIn, type WatchMessage } from '../../api/watch-events.ts';
+import { oldestRevisionField } from '../../api/core/problem.ts';
+import {
+  type EventSerializer,
+  encodeChanges,
+  sliceEventsAfter,
+  type WatchMessage,
+} from '../../api/watch-events.ts';
 import type { ClusterWatch, WatchOptions } from '../../client/watch/cluster-watch.ts';
 import type { ClusterError } from '../../common/errors/cluster-error.ts';
 import { mebibyte } from '../../common/types.ts';
@@ -14,7 +19,7 @@ export type WatchReader = {
   readonly backlogBytes: number;
   write(bytes: Buffer): void;
   /** Sends an `end` event and closes the stream. */
-  end(code: string, detail: string, more?: object): void;
+  end(code: string, detail: string, extra?: object): void;
   /** Calls `run` once the backlog has been flushed. */
   onceDrained(run: () => void): void;
 };
@@ -29,22 +34,22 @@ export type OpenWatch<Name extends WatchName> = (
 export type WatchSubject<Name extends WatchName> = {
   readonly machine: Name;
   readonly filter: WatchFilter<Name>;
-  readonly serialize: ChangeWords<WatchChange<Name>>;
+  readonly serialize: EventSerializer<WatchChange<Name>>;
 };
 
 /** The size of the replay buffer, which holds recent events for reconnecting clients. */
-const keptMaxBytes = 3 * mebibyte;
-const keptMaxMessages = 4096;
+const bufferMaxBytes = 3 * mebibyte;
+const bufferMaxMessages = 4096;
 /** A reader with a larger backlog is disconnected. All readers share the same buffers. */
 const backlogMaxBytes = 4 * mebibyte;
 /** Leaves room in the backlog for the whole replay buffer, which a joining reader gets at once. */
-const joinMaxBytes = backlogMaxBytes - keptMaxBytes;
+const joinMaxBytes = backlogMaxBytes - bufferMaxBytes;
 /** Fan-out yields to the event loop after this many readers, so that it does not delay writes. */
-const readersPerTurn = 64;
+const readersPerBatch = 64;
 /** The maximum number of concurrent catch-up watches, for readers behind the replay buffer. */
 const catchUpsMax = 32;
 /** A reader that stalls this long while catching up is disconnected. */
-const patienceMs = 10_000;
+const drainTimeoutMs = 10_000;
 
 /**
  * Fans one upstream watch out to all readers with the same filter. Events are encoded once and held
@@ -55,17 +60,17 @@ export class SharedWatch<Name extends WatchName> {
   readonly #open: OpenWatch<Name>;
   readonly #subject: WatchSubject<Name>;
   readonly #upstream: Upstream;
-  readonly #onOver: () => void;
+  readonly #onClose: () => void;
   readonly #bufferShare: (readerCount: number) => number;
-  #kept: WatchMessage[] = [];
-  #keptBytes = 0;
+  #buffer: WatchMessage[] = [];
+  #bufferBytes = 0;
   /** The buffer holds all events after this revision. */
-  #floor: number;
-  #through: number;
+  #bufferStart: number;
+  #lastRevision: number;
   readonly #readers = new Set<WatchReader>();
-  readonly #behind: WatchReader[] = [];
+  readonly #catchUpQueue: WatchReader[] = [];
   readonly #catchUps = new Map<WatchReader, Upstream>();
-  #isTelling = false;
+  #isBroadcasting = false;
 
   constructor(options: {
     readonly open: OpenWatch<Name>;
@@ -74,20 +79,20 @@ export class SharedWatch<Name extends WatchName> {
     /** The fraction of a full replay buffer that this watch may use. Defaults to 1. */
     readonly bufferShare?: (readerCount: number) => number;
     /** Called when the last reader leaves or the cluster ends the watch. */
-    readonly onOver: () => void;
+    readonly onClose: () => void;
   }) {
-    const { open, subject, after, onOver } = options;
+    const { open, subject, after, onClose } = options;
     this.#open = open;
     this.#subject = subject;
-    this.#floor = after;
-    this.#through = after;
-    this.#onOver = onOver;
+    this.#bufferStart = after;
+    this.#lastRevision = after;
+    this.#onClose = onClose;
     this.#bufferShare = options.bufferShare ?? (() => 1);
     this.#upstream = open({
       machine: subject.machine,
       filter: subject.filter,
       after,
-      onChanges: (changes, through) => this.#hear(changes, through),
+      onChanges: (changes, through) => this.#onChanges(changes, through),
       onEnd: error => this.#end(error),
     });
   }
@@ -99,98 +104,98 @@ export class SharedWatch<Name extends WatchName> {
 
   join(reader: WatchReader): void {
     this.#readers.add(reader);
-    this.#tell(reader);
+    this.#deliver(reader);
   }
 
   leave(reader: WatchReader): void {
     this.#readers.delete(reader);
-    const place = this.#behind.indexOf(reader);
-    if (place >= 0) this.#behind.splice(place, 1);
+    const index = this.#catchUpQueue.indexOf(reader);
+    if (index >= 0) this.#catchUpQueue.splice(index, 1);
     this.#stopCatchUp(reader);
-    const count = this.#readers.size + this.#behind.length + this.#catchUps.size;
+    const count = this.#readers.size + this.#catchUpQueue.length + this.#catchUps.size;
     if (count > 0) return;
     this.#upstream.close();
-    this.#onOver();
+    this.#onClose();
   }
 
-  #hear(changes: readonly WatchChange<Name>[], through: number): void {
-    const message = this.#inWords(changes, this.#through, through);
-    this.#through = Math.max(this.#through, through);
-    const last = this.#kept.at(-1);
+  #onChanges(changes: readonly WatchChange<Name>[], through: number): void {
+    const message = this.#encode(changes, this.#lastRevision, through);
+    this.#lastRevision = Math.max(this.#lastRevision, through);
+    const last = this.#buffer.at(-1);
     // Merge consecutive progress messages so that they do not fill the buffer.
     if (message.isProgress && last?.isProgress === true) {
-      this.#kept.pop();
-      this.#keptBytes -= last.bytes.length;
-      this.#keep({ ...message, before: last.before });
-    } else this.#keep(message);
-    this.#forgetOldest();
-    this.#tellAll().catch(() => undefined);
+      this.#buffer.pop();
+      this.#bufferBytes -= last.bytes.length;
+      this.#append({ ...message, before: last.before });
+    } else this.#append(message);
+    this.#evictOldest();
+    this.#broadcast().catch(() => undefined);
   }
 
-  #inWords(changes: readonly WatchChange<Name>[], before: number, through: number): WatchMessage {
-    return messageOf(changes, { before, through }, this.#subject.serialize);
+  #encode(changes: readonly WatchChange<Name>[], before: number, through: number): WatchMessage {
+    return encodeChanges(changes, { before, through }, this.#subject.serialize);
   }
 
-  #keep(message: WatchMessage): void {
-    this.#kept.push(message);
-    this.#keptBytes += message.bytes.length;
+  #append(message: WatchMessage): void {
+    this.#buffer.push(message);
+    this.#bufferBytes += message.bytes.length;
   }
 
   /** Evicts old messages. The newest always stays, because the readers have not received it yet. */
-  #forgetOldest(): void {
+  #evictOldest(): void {
     const share = Math.min(1, this.#bufferShare(this.#readers.size + this.#catchUps.size));
     let count = 0;
-    for (const { through, bytes } of this.#kept.slice(0, -1)) {
-      const isFine =
-        this.#keptBytes <= share * keptMaxBytes &&
-        this.#kept.length - count <= share * keptMaxMessages;
-      if (isFine) break;
+    for (const { through, bytes } of this.#buffer.slice(0, -1)) {
+      const fits =
+        this.#bufferBytes <= share * bufferMaxBytes &&
+        this.#buffer.length - count <= share * bufferMaxMessages;
+      if (fits) break;
       count += 1;
-      this.#keptBytes -= bytes.length;
-      this.#floor = through;
+      this.#bufferBytes -= bytes.length;
+      this.#bufferStart = through;
     }
-    if (count > 0) this.#kept = this.#kept.slice(count);
+    if (count > 0) this.#buffer = this.#buffer.slice(count);
   }
 
-  async #tellAll(): Promise<void> {
-    if (this.#isTelling) return;
-    this.#isTelling = true;
-    for (let told = -1; told < this.#through; ) {
-      told = this.#through;
+  async #broadcast(): Promise<void> {
+    if (this.#isBroadcasting) return;
+    this.#isBroadcasting = true;
+    for (let delivered = -1; delivered < this.#lastRevision; ) {
+      delivered = this.#lastRevision;
       let count = 0;
       for (const reader of this.#readers) {
-        this.#tell(reader);
+        this.#deliver(reader);
         count += 1;
-        if (count % readersPerTurn === 0) await turnOfTheOthers();
+        if (count % readersPerBatch === 0) await turnOfTheOthers();
       }
     }
-    this.#isTelling = false;
+    this.#isBroadcasting = false;
   }
 
   /** Sends the reader the buffered events it has not seen, or queues it for catch-up. */
-  #tell(reader: WatchReader): void {
-    if (reader.seen < this.#floor) {
+  #deliver(reader: WatchReader): void {
+    if (reader.seen < this.#bufferStart) {
       this.#readers.delete(reader);
-      this.#behind.push(reader);
+      this.#catchUpQueue.push(reader);
       this.#catchUpNext();
       return;
     }
-    if (reader.seen >= this.#through) return;
+    if (reader.seen >= this.#lastRevision) return;
     for (const message of this.#messagesAfter(reader.seen)) {
-      if (!this.#give(reader, newsIn(message, reader.seen))) return;
+      if (!this.#tryWrite(reader, sliceEventsAfter(message, reader.seen))) return;
       reader.seen = message.through;
     }
   }
 
   /** Searches from the end, because most readers lack only the newest message. */
   #messagesAfter(seen: number): readonly WatchMessage[] {
-    let place = this.#kept.length;
-    while ((this.#kept[place - 1]?.through ?? 0) > seen) place -= 1;
-    return this.#kept.slice(place);
+    let index = this.#buffer.length;
+    while ((this.#buffer[index - 1]?.through ?? 0) > seen) index -= 1;
+    return this.#buffer.slice(index);
   }
 
   /** Writes to the reader, or disconnects it and returns false if its backlog is too large. */
-  #give(reader: WatchReader, bytes: Buffer): boolean {
+  #tryWrite(reader: WatchReader, bytes: Buffer): boolean {
     if (reader.backlogBytes > backlogMaxBytes) {
       this.#endAsLagging(reader);
       return false;
@@ -206,7 +211,7 @@ export class SharedWatch<Name extends WatchName> {
 
   #catchUpNext(): void {
     while (this.#catchUps.size < catchUpsMax) {
-      const reader = this.#behind.shift();
+      const reader = this.#catchUpQueue.shift();
       if (reader === undefined) return;
       this.#catchUp(reader);
     }
@@ -220,31 +225,31 @@ export class SharedWatch<Name extends WatchName> {
       filter,
       after: reader.seen,
       onChanges: (changes, through) => {
-        reader.write(this.#inWords(changes, reader.seen, through).bytes);
+        reader.write(this.#encode(changes, reader.seen, through).bytes);
         reader.seen = through;
         if (reader.backlogBytes <= joinMaxBytes) {
-          this.#hasCaughtUp(reader);
+          this.#tryRejoin(reader);
           return;
         }
         watch.pause();
         // A stalled reader must not hold a catch-up slot that other readers are waiting for.
-        const timer = setTimeout(() => this.#endAsLagging(reader), patienceMs);
+        const timer = setTimeout(() => this.#endAsLagging(reader), drainTimeoutMs);
         reader.onceDrained(() => {
           clearTimeout(timer);
-          if (!this.#hasCaughtUp(reader)) watch.resume();
+          if (!this.#tryRejoin(reader)) watch.resume();
         });
       },
       onEnd: error => {
         this.leave(reader);
-        reader.end(error.code, error.message, oldestLeft(error));
+        reader.end(error.code, error.message, oldestRevisionField(error));
       },
     });
     this.#catchUps.set(reader, watch);
   }
 
   /** Moves the reader to the shared watch if it has reached the current start of the buffer. */
-  #hasCaughtUp(reader: WatchReader): boolean {
-    if (reader.seen < this.#floor || !this.#catchUps.has(reader)) return false;
+  #tryRejoin(reader: WatchReader): boolean {
+    if (reader.seen < this.#bufferStart || !this.#catchUps.has(reader)) return false;
     this.#stopCatchUp(reader);
     this.join(reader);
     return true;
@@ -256,10 +261,10 @@ export class SharedWatch<Name extends WatchName> {
   }
 
   #end(error: ClusterError): void {
-    const readers = [...this.#readers, ...this.#behind, ...this.#catchUps.keys()];
+    const readers = [...this.#readers, ...this.#catchUpQueue, ...this.#catchUps.keys()];
     for (const reader of readers) {
       this.leave(reader);
-      reader.end(error.code, error.message, oldestLeft(error));
+      reader.end(error.code, error.message, oldestRevisionField(error));
     }
   }
 }

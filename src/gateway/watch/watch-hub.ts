@@ -1,11 +1,11 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import type { ReadDemand } from '../../client/read/query.ts';
+import type { ReadOptions } from '../../client/read/query.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
 import type { WatchName } from '../../machines/runtime/registry.ts';
 import type { StreamLimiter } from '../http/guards/stream-limiter.ts';
 import { SharedWatch, type WatchReader, type WatchSubject } from './shared-watch.ts';
 
-const askTimeoutMs = 1000;
+const revisionTimeoutMs = 1000;
 /** All watches together retain as many recent events as this number of full replay buffers. */
 const replayBuffersMax = 16;
 
@@ -31,7 +31,7 @@ export class WatchHub {
 
   /** Returns the state machine's current revision, using a linearizable read. */
   newestRevision(machine: WatchName, timeoutMs: number): Promise<number> {
-    return this.#revision(machine, { consistency: 'lease' }, timeoutMs);
+    return this.#readRevision(machine, { consistency: 'lease' }, timeoutMs);
   }
 
   /** Subscribes the reader to changes after `reader.seen`. Returns a function that unsubscribes. */
@@ -41,7 +41,7 @@ export class WatchHub {
   ): Promise<() => void> {
     const name = JSON.stringify([subject.machine, subject.filter]);
     if (!this.#watches.has(name)) {
-      const after = await this.#beginning(subject.machine, reader.seen);
+      const after = await this.#getStartRevision(subject.machine, reader.seen);
       // Another request may have opened the watch during the await.
       if (!this.#watches.has(name)) this.#openShared(name, subject, after);
     }
@@ -60,7 +60,7 @@ export class WatchHub {
       subject,
       after,
       bufferShare: readers => (replayBuffersMax * readers) / Math.max(1, this.#streams.count),
-      onOver: () => {
+      onClose: () => {
         if (this.#watches.get(name) === watch) this.#watches.delete(name);
       },
     });
@@ -71,18 +71,22 @@ export class WatchHub {
    * Picks the starting revision of a shared watch: the current revision on any server. Starting at
    * the first reader's revision would delay later readers if it were far in the past or future.
    */
-  #beginning(machine: WatchName, seen: number): Promise<number> {
-    const demand = { consistency: 'local' } as const;
-    return this.#revision(machine, demand, askTimeoutMs).catch(() => seen);
+  #getStartRevision(machine: WatchName, seen: number): Promise<number> {
+    const readOptions = { consistency: 'local' } as const;
+    return this.#readRevision(machine, readOptions, revisionTimeoutMs).catch(() => seen);
   }
 
-  async #revision(machine: WatchName, demand: ReadDemand, timeoutMs: number): Promise<number> {
+  async #readRevision(
+    machine: WatchName,
+    readOptions: ReadOptions,
+    timeoutMs: number,
+  ): Promise<number> {
     if (machine === 'jobs') {
-      const { answer } = await this.#client.query('jobs.newest', {}, demand, timeoutMs);
+      const { answer } = await this.#client.query('jobs.newest', {}, readOptions, timeoutMs);
       return answer.revision;
     }
     const query = keyRange({ limit: 1, countOnly: true });
-    const { answer } = await this.#client.query('keys.range', query, demand, timeoutMs);
+    const { answer } = await this.#client.query('keys.range', query, readOptions, timeoutMs);
     return answer.revision;
   }
 }

@@ -12,7 +12,7 @@ import type { Timers } from './environment.ts';
 const readMaxBytes = 256 * 1024;
 /** Maximum time spent applying entries before yielding, so that peer messages are handled. */
 const sliceMaxMs = 5;
-const vainReadsMax = 100;
+const emptyReadsMax = 100;
 
 export type ApplyListener = {
   /** Called before an entry is applied. */
@@ -68,7 +68,7 @@ export class ApplyLoop {
 
   async #run(): Promise<void> {
     try {
-      let vainCount = 0;
+      let emptyReads = 0;
       while (this.state.appliedIndex < this.#target && !this.#isStopped) {
         const entries = await this.#log.read({
           fromIndex: (this.state.appliedIndex + 1) as LogIndex,
@@ -77,9 +77,9 @@ export class ApplyLoop {
         });
         // A concurrent truncation of later entries can make a read return nothing, but only
         // briefly. If reads stay empty, the log has failed and the server is about to stop.
-        vainCount = entries.length === 0 ? vainCount + 1 : 0;
-        if (vainCount > vainReadsMax) return;
-        if (vainCount > 0) await this.#timers.turnOfTheOthers();
+        emptyReads = entries.length === 0 ? emptyReads + 1 : 0;
+        if (emptyReads > emptyReadsMax) return;
+        if (emptyReads > 0) await this.#timers.yieldToEventLoop();
         await this.#applyChunk(entries);
       }
     } finally {
@@ -88,25 +88,25 @@ export class ApplyLoop {
   }
 
   async #applyChunk(entries: readonly Entry[]): Promise<void> {
-    for (let place = 0; place < entries.length && !this.#isStopped; ) {
-      place = this.#applySlice(entries, place);
+    for (let offset = 0; offset < entries.length && !this.#isStopped; ) {
+      offset = this.#applySlice(entries, offset);
       this.#listener.advanced(this.state.appliedIndex as LogIndex);
       // Reads from the in-memory tail resolve immediately, so yield to avoid starving peer
       // messages.
-      if (this.state.appliedIndex < this.#target) await this.#timers.turnOfTheOthers();
+      if (this.state.appliedIndex < this.#target) await this.#timers.yieldToEventLoop();
     }
   }
 
   /** Applies `entries` starting at `from` for one time slice. Returns the offset to resume at. */
   #applySlice(entries: readonly Entry[], from: number): number {
-    const isOver = this.#timers.slice(sliceMaxMs);
-    for (let place = from; place < entries.length; place += 1) {
-      const entry = entries[place];
+    const isSliceOver = this.#timers.slice(sliceMaxMs);
+    for (let offset = from; offset < entries.length; offset += 1) {
+      const entry = entries[offset];
       // A snapshot has replaced the state since these entries were read.
       if (entry?.index !== this.state.appliedIndex + 1) return entries.length;
       this.#listener.applying?.();
       this.#listener.applied(entry, applyEntry(this.state, entry));
-      if (isOver()) return place + 1;
+      if (isSliceOver()) return offset + 1;
     }
     return entries.length;
   }

@@ -1,7 +1,12 @@
 import type { LogIndex, Position } from '../../consensus/state/types.ts';
 import type { Retention } from '../../storage/archive/journal-archive.ts';
 import type { Clock, CompactableLog } from './environment.ts';
-import { archivable, gapBeforeLog, type JournalSources, journalOf } from './journal-reader.ts';
+import {
+  findJournalGap,
+  getJournal,
+  type JournalSources,
+  readUnarchivedBatches,
+} from './journal-reader.ts';
 
 export type CompactorOptions = {
   readonly sources: JournalSources & { readonly log: Pick<CompactableLog, 'compact'> };
@@ -21,7 +26,7 @@ export class Compactor {
   /** Index of the newest snapshot. The next compaction goes up to this index. */
   #snapshotIndex: number;
   /** Serializes compactions. */
-  #cutting: Promise<unknown> = Promise.resolve();
+  #compaction: Promise<unknown> = Promise.resolve();
 
   constructor(options: CompactorOptions) {
     this.#options = options;
@@ -32,14 +37,14 @@ export class Compactor {
     const { sources, clock, retention } = this.#options;
     const { archive, state } = sources;
     // Skip lost journal entries, which would block compaction forever. Peers may still have them.
-    const gap = gapBeforeLog(sources);
+    const gap = findJournalGap(sources);
     if (gap !== undefined) await archive.skip(gap);
-    await archive.add(archivable(sources, index), index);
+    await archive.add(readUnarchivedBatches(sources, index), index);
     await archive.drop(retention, clock.wallNow());
-    journalOf(state).places.dropThrough(archive.throughIndex);
-    const olderIndex = this.#snapshotIndex as LogIndex;
+    getJournal(state).places.dropThrough(archive.throughIndex);
+    const previousIndex = this.#snapshotIndex as LogIndex;
     this.#snapshotIndex = index;
-    await this.#cutBefore(olderIndex);
+    await this.#compactBefore(previousIndex);
   }
 
   /**
@@ -47,19 +52,19 @@ export class Compactor {
    * unless both the snapshot and the archive cover that index.
    */
   async dropBefore(index: LogIndex): Promise<boolean> {
-    const heldIndex = Math.min(this.#snapshotIndex, this.#options.sources.archive.throughIndex);
-    if (index > heldIndex) return false;
-    await this.#cutBefore(index);
+    const coveredIndex = Math.min(this.#snapshotIndex, this.#options.sources.archive.throughIndex);
+    if (index > coveredIndex) return false;
+    await this.#compactBefore(index);
     return true;
   }
 
-  #cutBefore(index: LogIndex): Promise<void> {
+  #compactBefore(index: LogIndex): Promise<void> {
     const { sources, compacted } = this.#options;
-    const cutting = this.#cutting.then(async () => {
+    const compaction = this.#compaction.then(async () => {
       const baseIndex = await sources.log.compact(index);
       if (baseIndex !== undefined) compacted(baseIndex);
     });
-    this.#cutting = cutting.catch(() => undefined);
-    return cutting;
+    this.#compaction = compaction.catch(() => undefined);
+    return compaction;
   }
 }

@@ -18,23 +18,23 @@ export type EffectRunnerOptions = {
  * Creates the function that executes one effect. Effects must run in order, so that state is
  * durable before a message reveals it.
  */
-export function effectRunner({
+export function createEffectRunner({
   context: { host, log, applyLoop, requests, counters, snapshots },
   metadata,
   outbox,
   observer,
   listener,
 }: EffectRunnerOptions): (effect: Effect) => void {
-  const durably = (write: () => void): void => makeDurable(write, listener);
+  const persist = (write: () => void): void => persistOrFail(write, listener);
   return effect => {
     switch (effect.type) {
       case 'persistVote':
-        return durably(() => metadata.persistVote(effect.term, effect.vote));
+        return persist(() => metadata.persistVote(effect.term, effect.vote));
       case 'persistConfig':
-        durably(() => metadata.persistConfig(effect.config));
+        persist(() => metadata.persistConfig(effect.config));
         return listener.onConfig();
       case 'remember':
-        return durably(() => metadata.update(effect.what));
+        return persist(() => metadata.update(effect.what));
       case 'append':
         return log.append(effect.entries, effect.logGeneration);
       case 'truncate':
@@ -46,7 +46,7 @@ export function effectRunner({
       case 'loadSnapshot':
         return snapshots.load(effect.position);
       case 'send':
-        count(counters, effect.message);
+        countMessage(counters, effect.message);
         return outbox.send(effect.message);
       case 'readEntries':
         readEntries(effect, host, log).catch((error: Error) => listener.onHalt(error.message));
@@ -62,7 +62,7 @@ export function effectRunner({
       case 'deposed':
         return requests.deposed(effect);
       case 'tell':
-        return observer.told(effect.event);
+        return observer.onEvent(effect.event);
       case 'halt':
         // Stop first, so that events already in the inbox produce no further effects.
         host.stop();
@@ -74,7 +74,7 @@ export function effectRunner({
 }
 
 /** Runs a metadata write and rethrows on failure: later effects of the step depend on it. */
-function makeDurable(write: () => void, listener: HostListener): void {
+function persistOrFail(write: () => void, listener: HostListener): void {
   try {
     write();
   } catch (error) {
@@ -93,7 +93,7 @@ async function readEntries(
   host.dispatch({ type: 'entriesRead', puller, pullId, entries });
 }
 
-function count(counters: Counters, { body: { type } }: Message): void {
+function countMessage(counters: Counters, { body: { type } }: Message): void {
   counters.messagesSent += 1;
   counters.messagesByKind[type] = (counters.messagesByKind[type] ?? 0) + 1;
 }

@@ -30,7 +30,7 @@ export type Timers = {
   /** Calls `run` once, after at least `delayMs`. Returns a function that cancels the timer. */
   after(delayMs: number, run: () => void): () => void;
   /** Resolves after pending I/O and timers have had a chance to run. */
-  turnOfTheOthers(): Promise<void>;
+  yieldToEventLoop(): Promise<void>;
   /** Starts a time slice. The returned function reports whether the slice is used up. */
   slice(maxMs: number): () => boolean;
 };
@@ -65,8 +65,8 @@ export type Archive = {
   read(from: number): AsyncIterable<ArchivedBatch>;
 };
 
-export type SavedState = { readonly sizeBytes: number };
-export type FetchedState = { readonly position: Position; readonly state: ReplicatedState };
+export type SavedSnapshot = { readonly sizeBytes: number };
+export type FetchedSnapshot = { readonly position: Position; readonly state: ReplicatedState };
 
 /** Saves local snapshots and fetches snapshots from peers. */
 export type SnapshotStore = {
@@ -78,12 +78,12 @@ export type SnapshotStore = {
     position: Position,
     records: Iterable<Uint8Array>,
     isStopped: () => boolean,
-  ): Promise<SavedState | undefined>;
+  ): Promise<SavedSnapshot | undefined>;
   /**
    * Downloads a peer's newest snapshot and the journal entries it covers. Resolves once both are
    * durable locally, or to undefined if the download failed.
    */
-  fetch(source: NodeId): Promise<FetchedState | undefined>;
+  fetch(source: NodeId): Promise<FetchedSnapshot | undefined>;
 };
 
 /** Receives notifications for logging and monitoring. It cannot affect the protocol. */
@@ -94,8 +94,8 @@ export type Observer = {
   applied(entry: Entry, items: readonly AppliedItem[]): void;
   /** Called after a snapshot from a peer has replaced the state. */
   skippedTo(index: LogIndex, term: Term): void;
-  told(event: ClusterEvent): void;
-  snapshotSaved(position: Position, saved: SavedState, tookMs: number): void;
+  onEvent(event: ClusterEvent): void;
+  snapshotSaved(position: Position, saved: SavedSnapshot, durationMs: number): void;
   /** Called when saving a snapshot, or the compaction after it, fails. */
   snapshotFailed(error: Error): void;
 };

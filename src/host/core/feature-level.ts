@@ -3,17 +3,17 @@ import { isUntouched } from '../../machines/runtime/replicated-state.ts';
 import type { HostContext } from './host-context.ts';
 
 /** Supported levels arrive by gossip, which does not advance the log, so the leader polls them. */
-const lookIntervalMs = 1000;
+const pollIntervalMs = 1000;
 
 /**
  * On the leader, raises the cluster's feature level once every member is known to support a higher
  * one. A member that has never reported its level blocks the raise. A new cluster starts at the
  * level of its first leader.
  */
-export class LevelRaiser {
+export class FeatureLevelManager {
   readonly #context: HostContext;
   #isProposed = false;
-  #callOff: (() => void) | undefined;
+  #cancelTimer: (() => void) | undefined;
   #unsubscribe = (): void => undefined;
 
   constructor(context: HostContext) {
@@ -21,42 +21,42 @@ export class LevelRaiser {
   }
 
   start(): void {
-    this.#unsubscribe = this.#context.requests.onAdvance(() => this.#look());
+    this.#unsubscribe = this.#context.requests.onAdvance(() => this.#poll());
   }
 
   stop(): void {
     this.#unsubscribe();
-    this.#callOff?.();
+    this.#cancelTimer?.();
   }
 
-  #lookLater(): void {
-    this.#callOff ??= this.#context.timers.after(lookIntervalMs, () => {
-      this.#callOff = undefined;
-      this.#look();
+  #schedulePoll(): void {
+    this.#cancelTimer ??= this.#context.timers.after(pollIntervalMs, () => {
+      this.#cancelTimer = undefined;
+      this.#poll();
     });
   }
 
-  #look(): void {
+  #poll(): void {
     const { host, applyLoop, requests } = this.#context;
     const { role, identity } = host.view();
     const isRaised = applyLoop.state.level >= identity.commandLevel;
     if (isRaised || this.#isProposed || role !== 'leader') return;
     const level = this.#commonLevel();
     if (level <= applyLoop.state.level) {
-      this.#lookLater();
+      this.#schedulePoll();
       return;
     }
     this.#isProposed = true;
     const command = encodeCommand({ type: 'raiseLevel', level });
-    const end = (): void => {
+    const finish = (): void => {
       this.#isProposed = false;
     };
-    requests.propose([command], answer => {
+    requests.propose([command], result => {
       // Check again after the entry is applied: the members may support a higher level by then.
-      if (answer.type === 'appended') requests.appliedAt(answer.position, end);
+      if (result.type === 'appended') requests.appliedAt(result.position, finish);
       else {
-        end();
-        this.#lookLater();
+        finish();
+        this.#schedulePoll();
       }
     });
   }

@@ -3,8 +3,8 @@ import type { ApplyLoop } from './apply-loop.ts';
 import type { Counters } from './counters.ts';
 import type { Clock, Timers } from './environment.ts';
 import type { Host } from './host.ts';
-import type { Requests } from './pending-requests.ts';
-import type { SnapshotIntake } from './snapshot-installer.ts';
+import type { PendingRequests } from './pending-requests.ts';
+import type { SnapshotInstaller } from './snapshot-installer.ts';
 import type { Snapshotter } from './snapshotter.ts';
 
 /** The components of a host, shared by its background tasks and request handlers. */
@@ -14,8 +14,8 @@ export type HostContext = {
   readonly host: Host;
   readonly log: LogStore;
   readonly applyLoop: ApplyLoop;
-  readonly requests: Requests;
+  readonly requests: PendingRequests;
   readonly counters: Counters;
   readonly snapshotter: Snapshotter;
-  readonly snapshots: SnapshotIntake;
+  readonly snapshots: SnapshotInstaller;
 };

@@ -4,7 +4,7 @@ import type { Effect, Event, MonotonicMs, WallMs } from '../../consensus/state/t
 import type { Clock, Timers } from './environment.ts';
 
 /** Executes the effects of one consensus step, in order. */
-export type TurnRunner = (effects: readonly Effect[]) => void;
+export type StepRunner = (effects: readonly Effect[]) => void;
 
 /** Maximum timer delay, after which the next deadline is recomputed. */
 const sleepMaxMs = 1000;
@@ -12,7 +12,7 @@ const sleepMaxMs = 1000;
  * Changes of the offset between wall clock and monotonic clock up to this size are not jumps: the
  * clocks are read at slightly different times, and one may have millisecond resolution.
  */
-const readingMs = 10;
+const clockToleranceMs = 10;
 
 /**
  * Drives the pure consensus core. It feeds the core one event at a time with the current time, runs
@@ -25,10 +25,10 @@ export class Host {
   readonly #timers: Timers;
   readonly #inbox: Event[] = [];
   /** Undefined until `start`. Earlier events wait in the inbox. */
-  #run: TurnRunner | undefined;
+  #run: StepRunner | undefined;
   #isBusy = false;
   #isStopped = false;
-  #callOff: (() => void) | undefined;
+  #cancelTimer: (() => void) | undefined;
   #timerAtMs = Number.POSITIVE_INFINITY;
   #clockOffsetMs: number;
 
@@ -64,12 +64,12 @@ export class Host {
    * have passed than the monotonic clock shows, so leases that began earlier cannot be trusted.
    */
   checkClock(): boolean {
-    if (!this.#hasJumped()) return true;
+    if (!this.#hasClockJumped()) return true;
     this.dispatch({ type: 'clockJumped' });
     return false;
   }
 
-  start(run: TurnRunner): void {
+  start(run: StepRunner): void {
     this.#run = run;
     this.dispatch({ type: 'tick' });
   }
@@ -80,7 +80,7 @@ export class Host {
     if (this.#isBusy || this.#run === undefined) return;
     this.#isBusy = true;
     try {
-      this.#takeTurns(this.#run);
+      this.#drainInbox(this.#run);
     } catch (error) {
       this.#fail(error);
     }
@@ -88,11 +88,11 @@ export class Host {
     this.#schedule();
   }
 
-  #takeTurns(run: TurnRunner): void {
+  #drainInbox(run: StepRunner): void {
     for (let next = this.#inbox.shift(); next !== undefined; next = this.#inbox.shift()) {
       if (this.#isStopped) return;
       // Check the clock first: the event may be a response that was sent before a suspend.
-      if (this.#hasJumped()) run(step(this.#replica, { type: 'clockJumped' }, this.now()));
+      if (this.#hasClockJumped()) run(step(this.#replica, { type: 'clockJumped' }, this.now()));
       run(step(this.#replica, next, this.now()));
     }
   }
@@ -112,13 +112,13 @@ export class Host {
 
   stop(): void {
     this.#isStopped = true;
-    this.#callOff?.();
+    this.#cancelTimer?.();
   }
 
   /** Returns true once per clock jump. Small adjustments accumulate until they count as a jump. */
-  #hasJumped(): boolean {
+  #hasClockJumped(): boolean {
     const offsetMs = this.#offsetMs();
-    if (Math.abs(offsetMs - this.#clockOffsetMs) <= readingMs) return false;
+    if (Math.abs(offsetMs - this.#clockOffsetMs) <= clockToleranceMs) return false;
     this.#clockOffsetMs = offsetMs;
     return true;
   }
@@ -130,12 +130,12 @@ export class Host {
   #schedule(): void {
     if (this.#isStopped) return;
     const deadline = nextDeadline(this.#replica);
-    if (this.#callOff !== undefined && this.#timerAtMs <= deadline) return;
-    this.#callOff?.();
+    if (this.#cancelTimer !== undefined && this.#timerAtMs <= deadline) return;
+    this.#cancelTimer?.();
     this.#timerAtMs = deadline;
     const delayMs = Math.min(sleepMaxMs, Math.max(0, deadline - this.now()));
-    this.#callOff = this.#timers.after(delayMs, () => {
-      this.#callOff = undefined;
+    this.#cancelTimer = this.#timers.after(delayMs, () => {
+      this.#cancelTimer = undefined;
       this.dispatch({ type: 'tick' });
     });
   }

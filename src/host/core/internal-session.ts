@@ -4,19 +4,19 @@ import type { Transaction } from '../../machines/runtime/transaction.ts';
 import type { HostContext } from './host-context.ts';
 
 /** Receives undefined if the proposal was rejected or its outcome is unknown. */
-type Tell = (result: Result | undefined) => void;
+type ResultCallback = (result: Result | undefined) => void;
 
 /**
  * Client session for writes that the server submits itself. The session is opened by the first
  * write of each leadership.
  */
-export class OwnSession {
+export class InternalSession {
   readonly #context: Pick<HostContext, 'requests' | 'host'>;
   #session: number | undefined;
   #isOpening = false;
   #lastSequence = 0;
-  #waiting: { readonly transaction: Transaction; readonly tell: Tell }[] = [];
-  readonly #sent = new Map<number, Tell>();
+  #waiting: { readonly transaction: Transaction; readonly callback: ResultCallback }[] = [];
+  readonly #inFlight = new Map<number, ResultCallback>();
 
   constructor(context: Pick<HostContext, 'requests' | 'host'>) {
     this.#context = context;
@@ -24,7 +24,7 @@ export class OwnSession {
 
   transact(transaction: Transaction): Promise<Result | undefined> {
     return new Promise(resolve => {
-      this.#waiting.push({ transaction, tell: resolve });
+      this.#waiting.push({ transaction, callback: resolve });
       if (this.#session !== undefined) this.#send(this.#session);
       else this.#open();
     });
@@ -34,31 +34,31 @@ export class OwnSession {
     if (this.#isOpening) return;
     this.#isOpening = true;
     const { requests } = this.#context;
-    requests.propose([encodeCommand({ type: 'openSession', nonce: '' })], answer => {
-      if (answer.type !== 'appended') this.#lose();
+    requests.propose([encodeCommand({ type: 'openSession', nonce: '' })], outcome => {
+      if (outcome.type !== 'appended') this.#failPending();
       else {
-        const { position } = answer;
+        const { position } = outcome;
         requests.appliedAt(position, isApplied => {
-          if (isApplied) this.#begin(position.index);
-          else this.#lose();
+          if (isApplied) this.#onOpened(position.index);
+          else this.#failPending();
         });
       }
     });
   }
 
-  #begin(session: number): void {
+  #onOpened(session: number): void {
     this.#isOpening = false;
     this.#session = session;
     this.#lastSequence = 0;
     this.#context.requests.subscribe(session, {
       acknowledged: ({ sequence, result }) => {
-        const tell = this.#sent.get(sequence);
-        this.#sent.delete(sequence);
-        tell?.(result);
+        const callback = this.#inFlight.get(sequence);
+        this.#inFlight.delete(sequence);
+        callback?.(result);
         // The next write opens a new session.
         if (result.type === 'sessionExpired') this.#session = undefined;
       },
-      ended: () => this.#lose(),
+      ended: () => this.#failPending(),
     });
     this.#send(session);
   }
@@ -66,28 +66,31 @@ export class OwnSession {
   #send(session: number): void {
     const waiting = this.#waiting;
     this.#waiting = [];
-    for (const { transaction, tell } of waiting) {
+    for (const { transaction, callback } of waiting) {
       this.#lastSequence += 1;
       const sequence = this.#lastSequence;
-      this.#sent.set(sequence, tell);
-      const [oldest = sequence] = this.#sent.keys();
+      this.#inFlight.set(sequence, callback);
+      const [oldest = sequence] = this.#inFlight.keys();
       const request = encodeRequest({ transaction, idempotency: undefined });
       const command = encodeTransact({ session, ackedBelow: oldest }, [{ sequence, request }]);
-      this.#context.requests.propose([command], answer => {
-        if (answer.type === 'appended') return;
-        this.#sent.delete(sequence);
-        tell(undefined);
+      this.#context.requests.propose([command], outcome => {
+        if (outcome.type === 'appended') return;
+        this.#inFlight.delete(sequence);
+        callback(undefined);
       });
     }
   }
 
   /** Drops the session and fails all pending writes. Those already proposed may still commit. */
-  #lose(): void {
+  #failPending(): void {
     this.#isOpening = false;
     this.#session = undefined;
-    const tells = [...this.#sent.values(), ...this.#waiting.map(({ tell }) => tell)];
-    this.#sent.clear();
+    const callbacks = [
+      ...this.#inFlight.values(),
+      ...this.#waiting.map(({ callback }) => callback),
+    ];
+    this.#inFlight.clear();
     this.#waiting = [];
-    for (const tell of tells) tell(undefined);
+    for (const callback of callbacks) callback(undefined);
   }
 }

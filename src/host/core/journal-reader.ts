@@ -3,10 +3,10 @@ import { mebibyte } from '../../common/types.ts';
 import type { Entry, LogIndex } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { type JournalState, journalSlot } from '../../machines/journal/machine.ts';
-import type { JournalPlace } from '../../machines/journal/position-table.ts';
+import type { JournalPosition } from '../../machines/journal/position-table.ts';
 import { type Command, decodeCommand } from '../../machines/runtime/command.ts';
-import { oldAppend } from '../../machines/runtime/legacy/old-appends.ts';
-import { isOldCommand } from '../../machines/runtime/legacy/old-command.ts';
+import { decodeLegacyAppend } from '../../machines/runtime/legacy/old-appends.ts';
+import { isLegacyCommand } from '../../machines/runtime/legacy/old-command.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { LogStore } from '../../storage/log-store.ts';
 import type { Archive, Timers } from './environment.ts';
@@ -31,7 +31,7 @@ const chunkMaxBytes = 256 * 1024;
 /** A page ends once it reaches this size, so even a larger entry can be returned. */
 const pageMaxBytes = 4 * mebibyte;
 /** The log is considered broken after this many consecutive empty reads. */
-const vainReadsMax = 100;
+const emptyReadsMax = 100;
 
 type Page = { readonly entries: JournalEntry[]; bytes: number; readonly limit: number };
 
@@ -39,7 +39,7 @@ type Page = { readonly entries: JournalEntry[]; bytes: number; readonly limit: n
  * Thrown when journal entries cannot be read because a file is missing or corrupt, or sequence
  * numbers do not line up. Continuing would skip or misnumber entries. Another server may have them.
  */
-export class UnreadableObjects extends Error {
+export class UnreadableJournalError extends Error {
   override readonly name = 'UnreadableJournalError';
   /** Sequence number of the first unreadable entry. */
   readonly seq: number;
@@ -50,14 +50,14 @@ export class UnreadableObjects extends Error {
   }
 }
 
-export const journalOf = ({
-  old,
+export const getJournal = ({
+  legacy,
   states,
 }: ReplicatedState): Pick<JournalState, 'lastSeq' | 'places'> =>
-  old?.journal ?? (states[journalSlot.name] as JournalState);
+  legacy?.journal ?? (states[journalSlot.name] as JournalState);
 
 /** Returns the sequence number of the oldest retained journal entry. */
-export const firstKeptSeq = ({ archive }: Pick<JournalSources, 'archive'>): number =>
+export const firstRetainedSeq = ({ archive }: Pick<JournalSources, 'archive'>): number =>
   archive.firstSeq ?? 1;
 
 /**
@@ -73,9 +73,9 @@ export async function readJournal(
   }: { readonly from: number; readonly limit: number; readonly throughSeq: number },
 ): Promise<readonly JournalEntry[]> {
   const page: Page = { entries: [], bytes: 0, limit };
-  const start = Math.max(from, firstKeptSeq(sources));
-  for await (const batch of batchesFrom(sources, start, throughSeq)) {
-    takeObjects(batch, from, page);
+  const start = Math.max(from, firstRetainedSeq(sources));
+  for await (const batch of readBatches(sources, start, throughSeq)) {
+    fillPage(batch, from, page);
     if (page.entries.length >= limit || page.bytes >= pageMaxBytes) break;
   }
   return page.entries;
@@ -85,163 +85,181 @@ export async function readJournal(
  * Yields the consecutive batches that cover sequence numbers `from` to `throughSeq`, from the
  * archive and the log. Throws UnreadableJournalError at a gap.
  */
-export async function* batchesFrom(
+export async function* readBatches(
   sources: JournalSources,
   from: number,
-  throughSeq = journalOf(sources.state).lastSeq,
+  throughSeq = getJournal(sources.state).lastSeq,
 ): AsyncGenerator<ArchivedBatch> {
   const release = sources.archive.hold(from);
   try {
     let next = from;
     while (next <= throughSeq) {
       const before = next;
-      for await (const batch of batchesAt(sources, next)) {
-        demandNext(batch, next, { from, throughSeq });
+      for await (const batch of readArchiveOrLog(sources, next)) {
+        requireContiguous(batch, next, { from, throughSeq });
         yield batch;
         next = batch.firstSeq + batch.count;
         if (next > throughSeq) return;
       }
       // Reaching the end of the archive is normal. Only a pass without progress means a gap.
       if (next === before)
-        throw new UnreadableObjects(next, 'it is in neither the log nor the archive');
+        throw new UnreadableJournalError(next, 'it is in neither the log nor the archive');
     }
   } finally {
     release();
   }
 }
 
-function demandNext(
+function requireContiguous(
   { firstSeq, count }: ArchivedBatch,
   next: number,
   { from, throughSeq }: { readonly from: number; readonly throughSeq: number },
 ): void {
   const end = firstSeq + count;
   // The first batch may start before the requested entry.
-  const follows = next === from ? firstSeq <= next && end > next : firstSeq === next;
-  if (follows && end <= throughSeq + 1) return;
-  const found = `found entries ${firstSeq} to ${end - 1} instead`;
-  throw new UnreadableObjects(next, found);
+  const isContiguous = next === from ? firstSeq <= next && end > next : firstSeq === next;
+  if (isContiguous && end <= throughSeq + 1) return;
+  const reason = `found entries ${firstSeq} to ${end - 1} instead`;
+  throw new UnreadableJournalError(next, reason);
 }
 
-async function* batchesAt(sources: JournalSources, next: number): AsyncGenerator<ArchivedBatch> {
+async function* readArchiveOrLog(
+  sources: JournalSources,
+  next: number,
+): AsyncGenerator<ArchivedBatch> {
   const { archive, state } = sources;
-  let place = next;
+  let cursor = next;
   const batches =
-    next <= archive.lastSeq ? archive.read(next) : batchesOfLog(sources, next, state.appliedIndex);
+    next <= archive.lastSeq
+      ? archive.read(next)
+      : readLogBatches(sources, next, state.appliedIndex);
   try {
     for await (const batch of batches) {
       const end = batch.firstSeq + batch.count;
-      if (end > place) yield batch;
-      place = Math.max(place, end);
+      if (end > cursor) yield batch;
+      cursor = Math.max(cursor, end);
     }
   } catch (error) {
-    if (error instanceof UnreadableObjects) throw error;
-    if (!(error instanceof LogCut)) throw new UnreadableObjects(place, (error as Error).message);
-    yield* batchesAt(sources, place);
+    if (error instanceof UnreadableJournalError) throw error;
+    if (!(error instanceof LogCompactedError))
+      throw new UnreadableJournalError(cursor, (error as Error).message);
+    yield* readArchiveOrLog(sources, cursor);
   }
 }
 
 /** Thrown when the log is compacted during a read. The missing data is then in the archive. */
-export class LogCut extends Error {
+export class LogCompactedError extends Error {
   override readonly name = 'LogCompactedError';
 }
 
 /** Yields the journal batches up to log index `throughIndex` that are not archived yet. */
-export function archivable(
+export function readUnarchivedBatches(
   sources: JournalSources,
   throughIndex: number,
 ): AsyncGenerator<ArchivedBatch> {
-  return batchesOfLog(sources, sources.archive.lastSeq + 1, throughIndex);
+  return readLogBatches(sources, sources.archive.lastSeq + 1, throughIndex);
 }
 
 /**
  * Returns the range of journal entries that are in neither the archive nor the log, if any. This
  * happens when part of the log is lost before it is archived. Peers may still have them.
  */
-export function gapBeforeLog(
+export function findJournalGap(
   sources: Pick<JournalSources, 'state' | 'log' | 'archive'>,
 ): { firstSeq: number; lastSeq: number; throughIndex: number } | undefined {
   const { state, log, archive } = sources;
   const firstSeq = archive.lastSeq + 1;
-  const { places, lastSeq } = journalOf(state);
-  const [known] = places.fromSeq(firstSeq);
+  const { places: locations, lastSeq } = getJournal(state);
+  const [firstLocation] = locations.fromSeq(firstSeq);
   if (
     firstSeq > lastSeq ||
-    (known !== undefined && known.index >= log.firstIndex && known.first <= firstSeq)
+    (firstLocation !== undefined &&
+      firstLocation.index >= log.firstIndex &&
+      firstLocation.first <= firstSeq)
   ) {
     return undefined;
   }
-  const [next] = places.fromIndex(log.firstIndex);
+  const [next] = locations.fromIndex(log.firstIndex);
   if (next === undefined) return { firstSeq, lastSeq, throughIndex: log.firstIndex - 1 };
   if (next.first <= firstSeq) return undefined;
   return { firstSeq, lastSeq: next.first - 1, throughIndex: next.index - 1 };
 }
 
 /** Yields batches from the log, starting at the log entry that contains sequence number `seq`. */
-async function* batchesOfLog(
+async function* readLogBatches(
   sources: JournalSources,
   seq: number,
   throughIndex: number,
 ): AsyncGenerator<ArchivedBatch> {
   const { state, log } = sources;
-  const journal = journalOf(state);
+  const journal = getJournal(state);
   const [first] = seq > journal.lastSeq ? [] : journal.places.fromSeq(seq);
   if (first === undefined || first.index > throughIndex) return;
   // Start at the first batch of the log entry, because the batches of one transaction can only be
   // identified by counting them.
-  const places = journal.places.fromIndex(first.index)[Symbol.iterator]();
-  let place: JournalPlace | undefined = places.next().value;
-  if (place === undefined) return;
-  if (place.index < log.firstIndex) {
-    throw new UnreadableObjects(seq, `it precedes the first log index, ${log.firstIndex}`);
+  const locations = journal.places.fromIndex(first.index)[Symbol.iterator]();
+  let location: JournalPosition | undefined = locations.next().value;
+  if (location === undefined) return;
+  if (location.index < log.firstIndex) {
+    throw new UnreadableJournalError(seq, `it precedes the first log index, ${log.firstIndex}`);
   }
-  for await (const entry of entriesOf(sources, place.index, throughIndex)) {
-    if (place?.index !== entry.index) continue;
-    const appends = appendsIn(entry);
-    while (place?.index === entry.index) {
+  for await (const entry of readLogEntries(sources, location.index, throughIndex)) {
+    if (location?.index !== entry.index) continue;
+    const appends = createAppendLookup(entry);
+    while (location?.index === entry.index) {
       const { index, term, wallMs } = entry;
-      const append = appends(place);
+      const append = appends(location);
       if (append === undefined) {
-        throw new UnreadableObjects(place.first, `log entry ${index} does not contain it`);
+        throw new UnreadableJournalError(location.first, `log entry ${index} does not contain it`);
       }
-      yield { index, term, wallMs, firstSeq: place.first, count: append.count, data: append.data };
-      place = places.next().value;
+      yield {
+        index,
+        term,
+        wallMs,
+        firstSeq: location.first,
+        count: append.count,
+        data: append.data,
+      };
+      location = locations.next().value;
     }
     // Stop early: the rest of the log has no journal entries and may be gigabytes long.
-    if (place === undefined) return;
+    if (location === undefined) return;
   }
 }
 
 type Append = { readonly count: number; readonly data: Uint8Array };
 
 /** Returns a function that looks up the journal appends of a log entry. Call it in order. */
-function appendsIn({ payload }: Entry): (place: JournalPlace) => Append | undefined {
-  if (isOldCommand(payload)) return ({ isOfFailure }) => oldAppend(payload, isOfFailure);
+function createAppendLookup({ payload }: Entry): (position: JournalPosition) => Append | undefined {
+  if (isLegacyCommand(payload))
+    return ({ isOfFailure }) => decodeLegacyAppend(payload, isOfFailure);
   const command: Command = decodeCommand(payload);
   const items = command.type === 'transact' ? command.items : [];
   /** Number of appends already returned for each transaction, which may contain several. */
-  const taken = new Map<number, number>();
+  const consumed = new Map<number, number>();
   return ({ item, isOfFailure }) => {
     const { success = [], failure = [] } = items[item]?.transaction ?? {};
     const appends = (isOfFailure ? failure : success).filter(({ op }) => op === 'journal.append');
-    const place = taken.get(item) ?? 0;
-    taken.set(item, place + 1);
-    const append = appends[place];
+    const position = consumed.get(item) ?? 0;
+    consumed.set(item, position + 1);
+    const append = appends[position];
     return append?.op === 'journal.append' ? append : undefined;
   };
 }
 
 /** Yields log entries. Throws LogCompactedError if the next one has been compacted. */
-export async function* entriesOf(
+export async function* readLogEntries(
   { log, timers }: Pick<JournalSources, 'log' | 'timers'>,
   fromIndex: number,
   throughIndex: number,
 ): AsyncGenerator<Entry> {
   let index = fromIndex;
-  let vainCount = 0;
+  let emptyReads = 0;
   while (index <= throughIndex) {
     if (index < log.firstIndex)
-      throw new LogCut(`the log was compacted and now starts at index ${log.firstIndex}`);
+      throw new LogCompactedError(
+        `the log was compacted and now starts at index ${log.firstIndex}`,
+      );
     const entries = await log.read({
       fromIndex: index as LogIndex,
       throughIndex: throughIndex as LogIndex,
@@ -250,28 +268,24 @@ export async function* entriesOf(
     yield* entries;
     index += entries.length;
     // A concurrent truncation of later entries can make a read return nothing, but only briefly.
-    vainCount = entries.length === 0 ? vainCount + 1 : 0;
-    if (vainCount > vainReadsMax) throw new Error(`entry ${index} of the log cannot be read`);
+    emptyReads = entries.length === 0 ? emptyReads + 1 : 0;
+    if (emptyReads > emptyReadsMax) throw new Error(`entry ${index} of the log cannot be read`);
     // Reads from the in-memory tail resolve immediately, so yield to avoid starving peer messages.
-    await timers.turnOfTheOthers();
+    await timers.yieldToEventLoop();
   }
 }
 
 /** Adds the entries of a batch to the page, starting at `from`, until the page is full. */
-function takeObjects(
-  { firstSeq, count, term, data }: ArchivedBatch,
-  from: number,
-  page: Page,
-): void {
-  const objects = readStoredBatch(data);
-  if (objects.length !== count) {
-    const found = `its batch has ${objects.length} entries, expected ${count}`;
-    throw new UnreadableObjects(firstSeq, found);
+function fillPage({ firstSeq, count, term, data }: ArchivedBatch, from: number, page: Page): void {
+  const payloads = readStoredBatch(data);
+  if (payloads.length !== count) {
+    const reason = `its batch has ${payloads.length} entries, expected ${count}`;
+    throw new UnreadableJournalError(firstSeq, reason);
   }
-  for (const [place, object] of objects.entries()) {
+  for (const [offset, payload] of payloads.entries()) {
     const isFull = page.entries.length >= page.limit || page.bytes >= pageMaxBytes;
-    if (firstSeq + place < from || isFull) continue;
-    page.entries.push({ seq: firstSeq + place, term, data: object });
-    page.bytes += object.length;
+    if (firstSeq + offset < from || isFull) continue;
+    page.entries.push({ seq: firstSeq + offset, term, data: payload });
+    page.bytes += payload.length;
   }
 }

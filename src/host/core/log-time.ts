@@ -1,4 +1,4 @@
-import { type LogClock, timeAt } from '../../machines/runtime/log-clock.ts';
+import { type LogClock, logTimeAt } from '../../machines/runtime/log-clock.ts';
 import type { HostContext } from './host-context.ts';
 
 type Context = Pick<HostContext, 'host' | 'applyLoop'>;
@@ -11,7 +11,7 @@ export function logClockNow({ host, applyLoop }: Context): Pick<LogClock, 'nowMs
   const { clock } = applyLoop.state;
   const wallMs = host.view().stamp(host.now());
   if (wallMs === undefined) return clock;
-  return { nowMs: timeAt(clock, { term: host.view().term, wallMs }), wallMs };
+  return { nowMs: logTimeAt(clock, { term: host.view().term, wallMs }), wallMs };
 }
 
 export const logTimeNow = (context: Context): number => logClockNow(context).nowMs;

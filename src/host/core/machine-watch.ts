@@ -1,19 +1,19 @@
 import { mebibyte } from '../../common/types.ts';
-import { QueryRefused, type QueryView } from '../../machines/contract/machine.ts';
-import { changesAfter, placeOf } from '../../machines/runtime/query.ts';
+import { type QueryContext, QueryRefused } from '../../machines/contract/machine.ts';
+import { changesAfter, getWatchCursor } from '../../machines/runtime/query.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
-import { type HostRefusal, ofMachine } from './rejection.ts';
+import { fromQueryError, type ReadRejection } from './rejection.ts';
 
 /** The client end of a watch stream. */
 export type Watcher<Change> = {
-  readonly isGone: boolean;
+  readonly isClosed: boolean;
   /** Bytes that were sent but that the client has not read yet. */
   readonly waitingBytes: number;
   /** Sends changes. Afterwards the client has all changes up to `through`. */
-  tell(changes: readonly Change[], through: number): void;
+  send(changes: readonly Change[], through: number): void;
   /** Ends the stream with an error. */
-  end(refusal: HostRefusal): void;
+  end(refusal: ReadRejection): void;
 };
 
 export type WatchLimits = {
@@ -23,7 +23,7 @@ export type WatchLimits = {
   readonly backlogMaxBytes: number;
 };
 
-const usualLimits: WatchLimits = {
+const defaultLimits: WatchLimits = {
   messageMaxBytes: mebibyte,
   backlogMaxBytes: 4 * mebibyte,
 };
@@ -36,23 +36,23 @@ const usualLimits: WatchLimits = {
 export class MachineWatch<Name extends WatchName> {
   readonly #watcher: Watcher<WatchChange<Name>>;
   readonly #state: ReplicatedState;
-  readonly #view: () => QueryView;
+  readonly #view: () => QueryContext;
   readonly #name: Name;
   readonly #filter: WatchFilter<Name>;
   readonly #limits: WatchLimits;
   /** All changes up to this cursor have been sent. */
-  #through: number;
+  #cursor: number;
 
   /** If `after` is undefined, the watch starts at the current state. */
   constructor(
     watcher: Watcher<WatchChange<Name>>,
-    { state, view }: { readonly state: ReplicatedState; readonly view: () => QueryView },
+    { state, view }: { readonly state: ReplicatedState; readonly view: () => QueryContext },
     watch: {
       readonly name: Name;
       readonly filter: WatchFilter<Name>;
       readonly after: number | undefined;
     },
-    limits = usualLimits,
+    limits = defaultLimits,
   ) {
     this.#watcher = watcher;
     this.#state = state;
@@ -60,34 +60,34 @@ export class MachineWatch<Name extends WatchName> {
     this.#limits = limits;
     this.#name = watch.name;
     this.#filter = watch.filter;
-    this.#through = watch.after ?? placeOf(state.states, watch.name);
+    this.#cursor = watch.after ?? getWatchCursor(state.states, watch.name);
   }
 
   /** Sends the cursor without changes, as the first message of the stream or as a keep-alive. */
   ping(): void {
-    if (!this.#watcher.isGone) this.#watcher.tell([], this.#through);
+    if (!this.#watcher.isClosed) this.#watcher.send([], this.#cursor);
   }
 
   /** Sends pending changes. Call it when the state advances or the stream drains. */
   advance(): void {
     const { messageMaxBytes, backlogMaxBytes } = this.#limits;
-    while (this.#through < placeOf(this.#state.states, this.#name)) {
-      if (this.#watcher.isGone || this.#watcher.waitingBytes > backlogMaxBytes) return;
-      const found = this.#changes(messageMaxBytes);
-      if (found === undefined) return;
-      this.#through = found.through;
-      if (found.changes.length > 0) this.#watcher.tell(found.changes, this.#through);
+    while (this.#cursor < getWatchCursor(this.#state.states, this.#name)) {
+      if (this.#watcher.isClosed || this.#watcher.waitingBytes > backlogMaxBytes) return;
+      const batch = this.#readChanges(messageMaxBytes);
+      if (batch === undefined) return;
+      this.#cursor = batch.through;
+      if (batch.changes.length > 0) this.#watcher.send(batch.changes, this.#cursor);
     }
   }
 
-  #changes(maxBytes: number) {
+  #readChanges(maxBytes: number) {
     try {
       const { states } = this.#state;
-      const from = { place: this.#through, maxBytes };
+      const from = { cursor: this.#cursor, maxBytes };
       return changesAfter(states, this.#name, from, this.#filter, this.#view());
     } catch (error) {
       if (!(error instanceof QueryRefused)) throw error;
-      this.#watcher.end(ofMachine(error));
+      this.#watcher.end(fromQueryError(error));
       return undefined;
     }
   }

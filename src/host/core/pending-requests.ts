@@ -4,7 +4,7 @@ import type {
   MemberChange,
   NodeId,
   Position,
-  RequestAnswer,
+  RequestResult,
 } from '../../consensus/state/types.ts';
 import type { AppliedItem } from '../../machines/runtime/replicated-state.ts';
 import type { Result } from '../../machines/runtime/result.ts';
@@ -24,7 +24,7 @@ export type AckSubscriber = {
 };
 
 /** Maximum time that a request waits for an entry to be applied. */
-const applyingMaxMs = 10_000;
+const applyTimeoutMs = 10_000;
 /** Maximum number of requests waiting for an entry to be applied. Further ones are rejected. */
 const appliedWaitersMax = 10_000;
 
@@ -32,20 +32,26 @@ type AppliedWaiter = { readonly index: number; readonly end: (isApplied: boolean
 
 type EffectOf<Type extends Effect['type']> = Extract<Effect, { type: Type }>;
 
-type Waiting = { readonly isTransfer: boolean; readonly tell: (answer: RequestAnswer) => void };
+type PendingRequest = {
+  readonly isTransfer: boolean;
+  readonly callback: (result: RequestResult) => void;
+};
 
 /** Submits requests to the consensus core and routes the results back to their callers. */
-export class Requests {
+export class PendingRequests {
   readonly #host: Host;
   readonly #timers: Pick<Timers, 'after'>;
-  #count = 0;
-  readonly #waiting = new Map<number, Waiting>();
+  #lastId = 0;
+  readonly #pending = new Map<number, PendingRequest>();
   readonly #advanceListeners = new Set<() => void>();
   readonly #electedListeners = new Set<() => void>();
   readonly #deposedListeners = new Set<(leader: NodeId | undefined) => void>();
   readonly #appliedWaiters = new Set<AppliedWaiter>();
   readonly #subscribers = new Map<number, Set<AckSubscriber>>();
-  readonly #awaited = new Map<number, { term: number; tell: (isApplied: boolean) => void }>();
+  readonly #entryWaiters = new Map<
+    number,
+    { term: number; callback: (isApplied: boolean) => void }
+  >();
 
   constructor(host: Host, timers: Pick<Timers, 'after'>) {
     this.#host = host;
@@ -53,41 +59,41 @@ export class Requests {
   }
 
   /** Proposes commands as one batch. The callback runs synchronously for each command, in order. */
-  propose(payloads: readonly Uint8Array[], tell: (answer: RequestAnswer) => void): void {
-    const proposals = payloads.map(payload => ({ id: this.#ask(tell), payload }));
+  propose(payloads: readonly Uint8Array[], callback: (result: RequestResult) => void): void {
+    const proposals = payloads.map(payload => ({ id: this.#register(callback), payload }));
     this.#host.dispatch({ type: 'propose', proposals, wallMs: this.#host.wallNow() });
   }
 
   /** Calls back with true once the entry is applied, or false if it was or may be overwritten. */
-  appliedAt({ term, index }: Position, tell: (isApplied: boolean) => void): void {
-    this.#awaited.set(index, { term, tell });
+  appliedAt({ term, index }: Position, callback: (isApplied: boolean) => void): void {
+    this.#entryWaiters.set(index, { term, callback });
   }
 
   /** Transfers leadership to the voter `to`, or to the best candidate if `to` is undefined. */
-  transferLeadership(to: NodeId | undefined, tell: (answer: RequestAnswer) => void): void {
-    const id = this.#ask(tell, true);
+  transferLeadership(to: NodeId | undefined, callback: (result: RequestResult) => void): void {
+    const id = this.#register(callback, true);
     this.#host.dispatch({ type: 'transferLeadership', id, to });
   }
 
   /** Rejects pending leadership transfers, which cannot finish once the host has stopped. */
   stopped(): void {
     const problem = 'the server is shutting down';
-    for (const [id, { isTransfer }] of [...this.#waiting]) {
-      if (isTransfer) this.#answer(id, { type: 'refused', reason: 'noTransfer', problem });
+    for (const [id, { isTransfer }] of [...this.#pending]) {
+      if (isTransfer) this.#resolve(id, { type: 'refused', reason: 'noTransfer', problem });
     }
   }
 
   /** Proposes a membership change. Calls back once a majority has it, or when it fails. */
-  changeMembers(changes: readonly MemberChange[], tell: (answer: RequestAnswer) => void): void {
-    this.#host.dispatch({ type: 'changeMembers', id: this.#ask(tell), changes });
+  changeMembers(changes: readonly MemberChange[], callback: (result: RequestResult) => void): void {
+    this.#host.dispatch({ type: 'changeMembers', id: this.#register(callback), changes });
   }
 
-  confirmLeadership(tell: (answer: RequestAnswer) => void): void {
-    this.#host.dispatch({ type: 'read', id: this.#ask(tell) });
+  confirmLeadership(callback: (result: RequestResult) => void): void {
+    this.#host.dispatch({ type: 'read', id: this.#register(callback) });
   }
 
-  answered({ id, answer }: EffectOf<'answered'>): void {
-    this.#answer(id, answer);
+  answered({ id, answer: result }: EffectOf<'answered'>): void {
+    this.#resolve(id, result);
   }
 
   /**
@@ -98,7 +104,7 @@ export class Requests {
     index: number,
     appliedIndex: number,
     run: (isApplied: boolean) => void,
-    waitMaxMs = applyingMaxMs,
+    waitMaxMs = applyTimeoutMs,
   ): void {
     const waiters = this.#appliedWaiters;
     if (index <= appliedIndex || waiters.size >= appliedWaitersMax) {
@@ -106,13 +112,13 @@ export class Requests {
       return;
     }
     const end = (isApplied: boolean): void => {
-      callOff();
+      cancelTimer();
       waiters.delete(waiter);
       run(isApplied);
     };
     const waiter = { index, end };
     waiters.add(waiter);
-    const callOff = this.#timers.after(Math.min(waitMaxMs, applyingMaxMs), () => end(false));
+    const cancelTimer = this.#timers.after(Math.min(waitMaxMs, applyTimeoutMs), () => end(false));
   }
 
   subscribe(session: number, subscriber: AckSubscriber): () => void {
@@ -121,8 +127,8 @@ export class Requests {
     return () => {
       subscribers.delete(subscriber);
       // A repeated unsubscribe must not delete a newer set of subscribers for the same session.
-      const isTheirs = this.#subscribers.get(session) === subscribers;
-      if (isTheirs && subscribers.size === 0) this.#subscribers.delete(session);
+      const isCurrentSet = this.#subscribers.get(session) === subscribers;
+      if (isCurrentSet && subscribers.size === 0) this.#subscribers.delete(session);
     };
   }
 
@@ -135,16 +141,16 @@ export class Requests {
       for (const subscriber of subscribers) subscriber.ended(leader);
     }
     this.#subscribers.clear();
-    const awaited = [...this.#awaited.values()];
-    this.#awaited.clear();
-    for (const { tell } of awaited) tell(false);
+    const awaited = [...this.#entryWaiters.values()];
+    this.#entryWaiters.clear();
+    for (const { callback } of awaited) callback(false);
     for (const run of this.#deposedListeners) run(leader);
   }
 
   applied({ index, term }: Entry, items: readonly AppliedItem[]): void {
-    const waiting = this.#awaited.get(index);
-    this.#awaited.delete(index);
-    waiting?.tell(waiting.term === term);
+    const waiting = this.#entryWaiters.get(index);
+    this.#entryWaiters.delete(index);
+    waiting?.callback(waiting.term === term);
     const position = { term, index };
     for (const { session, sequence, result } of items) {
       for (const subscriber of this.#subscribers.get(session) ?? []) {
@@ -176,15 +182,15 @@ export class Requests {
     for (const { index, end } of [...this.#appliedWaiters]) if (index <= appliedIndex) end(true);
   }
 
-  #ask(tell: (answer: RequestAnswer) => void, isTransfer = false): number {
-    this.#count += 1;
-    this.#waiting.set(this.#count, { isTransfer, tell });
-    return this.#count;
+  #register(callback: (result: RequestResult) => void, isTransfer = false): number {
+    this.#lastId += 1;
+    this.#pending.set(this.#lastId, { isTransfer, callback });
+    return this.#lastId;
   }
 
-  #answer(id: number, answer: RequestAnswer): void {
-    const waiting = this.#waiting.get(id);
-    this.#waiting.delete(id);
-    waiting?.tell(answer);
+  #resolve(id: number, result: RequestResult): void {
+    const waiting = this.#pending.get(id);
+    this.#pending.delete(id);
+    waiting?.callback(result);
   }
 }

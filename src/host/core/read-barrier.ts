@@ -1,24 +1,26 @@
 import { unreachable } from '../../common/assert.ts';
 import type { HostContext } from './host-context.ts';
-import { type HostRefusal, notApplied, notLeader } from './rejection.ts';
+import { notApplied, notLeader, type ReadRejection } from './rejection.ts';
 
 /** The consistency level of a read. `quorum` is Raft's ReadIndex. */
 export type Consistency = 'lease' | 'quorum' | 'bounded' | 'local';
 
 /** The consistency guarantee under which a read was served. */
-export type Warrant = {
+export type ReadGuarantee = {
   readonly consistency: Consistency;
   readonly leaseRemainingMs?: number;
   readonly staleMs?: number;
 };
 
-export type ConsistencyDemand = {
+export type ConsistencyOptions = {
   readonly consistency: Consistency;
   readonly maxStalenessMs: number;
 };
 
 export type Reply<T> = (
-  answer: { readonly value: T; readonly warrant: Warrant } | { readonly refused: HostRefusal },
+  answer:
+    | { readonly value: T; readonly guarantee: ReadGuarantee }
+    | { readonly refused: ReadRejection },
 ) => void;
 
 /**
@@ -26,7 +28,7 @@ export type Reply<T> = (
  * a ReadIndex round, or within a staleness bound. The lease and the staleness are checked again
  * after the read has executed.
  */
-export class ReadGate {
+export class ReadBarrier {
   readonly #context: HostContext;
 
   constructor(context: HostContext) {
@@ -34,8 +36,8 @@ export class ReadGate {
   }
 
   /** Executes `read` as soon as it is safe, and calls `reply` exactly once. */
-  read<T>(demand: ConsistencyDemand, read: () => T, reply: Reply<T>): void {
-    switch (demand.consistency) {
+  read<T>(options: ConsistencyOptions, read: () => T, reply: Reply<T>): void {
+    switch (options.consistency) {
       case 'lease':
         this.#readByLease(read, reply);
         break;
@@ -43,14 +45,14 @@ export class ReadGate {
         this.#readByQuorum(read, reply);
         break;
       case 'bounded':
-        this.#readBounded(demand.maxStalenessMs, read, reply);
+        this.#readBounded(options.maxStalenessMs, read, reply);
         break;
       case 'local':
         this.#context.counters.localReads += 1;
-        reply({ value: read(), warrant: { consistency: 'local' } });
+        reply({ value: read(), guarantee: { consistency: 'local' } });
         break;
       default:
-        unreachable(demand.consistency);
+        unreachable(options.consistency);
     }
   }
 
@@ -62,21 +64,21 @@ export class ReadGate {
 
   #readByLease<T>(read: () => T, reply: Reply<T>): void {
     const { host } = this.#context;
-    const begun = host.checkClock() ? host.view().beginLeaseRead(host.now()) : undefined;
-    if (begun === undefined) {
+    const leaseRead = host.checkClock() ? host.view().beginLeaseRead(host.now()) : undefined;
+    if (leaseRead === undefined) {
       this.#readByQuorum(read, reply);
       return;
     }
-    this.#whenApplied(begun.index, reply, () => {
+    this.#whenApplied(leaseRead.index, reply, () => {
       const value = read();
       const isTrusted = host.checkClock();
-      const leftMs = isTrusted ? host.view().leaseReadRemainingMs(begun, host.now()) : 0;
-      if (leftMs <= 0) {
+      const remainingMs = isTrusted ? host.view().leaseReadRemainingMs(leaseRead, host.now()) : 0;
+      if (remainingMs <= 0) {
         this.#readByQuorum(read, reply);
         return;
       }
       this.#context.counters.leaseReads += 1;
-      reply({ value, warrant: { consistency: 'lease', leaseRemainingMs: leftMs } });
+      reply({ value, guarantee: { consistency: 'lease', leaseRemainingMs: remainingMs } });
     });
   }
 
@@ -84,12 +86,12 @@ export class ReadGate {
     const { requests, host, counters } = this.#context;
     requests.confirmLeadership(answer => {
       if (answer.type !== 'readable') {
-        this.#refuse(notLeader(host.view().leader), reply);
+        this.#reject(notLeader(host.view().leader), reply);
         return;
       }
       this.#whenApplied(answer.index, reply, () => {
         counters.quorumReads += 1;
-        reply({ value: read(), warrant: { consistency: 'quorum' } });
+        reply({ value: read(), guarantee: { consistency: 'quorum' } });
       });
     });
   }
@@ -100,15 +102,15 @@ export class ReadGate {
     const { horizon, clockTrustedSince } = host.view();
     const ageMs = (): number =>
       horizon === undefined ? Number.POSITIVE_INFINITY : host.view().staleMs(horizon, host.now());
-    const refuse = (): void => {
+    const reject = (): void => {
       const age = horizon === undefined ? 'of unknown age' : `${Math.ceil(ageMs())} ms old`;
       const detail = `the local data may be ${age}; the staleness limit is ${maxStalenessMs} ms`;
-      this.#refuse({ reason: 'tooStale', detail }, reply);
+      this.#reject({ reason: 'tooStale', detail }, reply);
     };
-    const leftMs = maxStalenessMs - ageMs();
+    const remainingMs = maxStalenessMs - ageMs();
     // The comparison is negated because a bound received from a client may be NaN.
-    if (horizon === undefined || !(leftMs >= 0)) {
-      refuse();
+    if (horizon === undefined || !(remainingMs >= 0)) {
+      reject();
       return;
     }
     const answer = (): void => {
@@ -118,16 +120,16 @@ export class ReadGate {
       const isTrusted = host.view().clockTrustedSince === clockTrustedSince;
       const staleMs = isTrusted ? ageMs() : Number.POSITIVE_INFINITY;
       if (staleMs > maxStalenessMs) {
-        refuse();
+        reject();
         return;
       }
       counters.boundedReads += 1;
-      reply({ value, warrant: { consistency: 'bounded', staleMs } });
+      reply({ value, guarantee: { consistency: 'bounded', staleMs } });
     };
-    this.#whenApplied(horizon.upTo.index, reply, answer, leftMs);
+    this.#whenApplied(horizon.upTo.index, reply, answer, remainingMs);
   }
 
-  #refuse<T>(refused: HostRefusal, reply: Reply<T>): void {
+  #reject<T>(refused: ReadRejection, reply: Reply<T>): void {
     this.#context.counters.refusedReads += 1;
     reply({ refused });
   }
@@ -138,7 +140,7 @@ export class ReadGate {
     const reason = boundMs === undefined ? 'overloaded' : 'tooStale';
     const end = (isApplied: boolean): void => {
       if (isApplied) run();
-      else this.#refuse(notApplied(index, reason), reply);
+      else this.#reject(notApplied(index, reason), reply);
     };
     requests.whenApplied(index, applyLoop.state.appliedIndex, end, boundMs);
   }

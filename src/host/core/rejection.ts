@@ -2,7 +2,7 @@ import type { NodeId } from '../../consensus/state/types.ts';
 import type { QueryRefusal, QueryRefused } from '../../machines/contract/machine.ts';
 
 /** The reason why this server rejected a read. The read had no effect. */
-export type HostRefusal = {
+export type ReadRejection = {
   readonly reason: 'notLeader' | 'tooStale' | 'overloaded' | 'unreadable' | 'level' | QueryRefusal;
   /** Human-readable explanation. */
   readonly detail: string;
@@ -12,13 +12,17 @@ export type HostRefusal = {
 };
 
 /** Converts the query error of a state machine to a rejection. */
-export const ofMachine = ({ reason, message: detail, oldest }: QueryRefused): HostRefusal => ({
+export const fromQueryError = ({
+  reason,
+  message: detail,
+  oldest,
+}: QueryRefused): ReadRejection => ({
   reason,
   detail,
   ...(oldest === undefined ? {} : { oldest }),
 });
 
-export const notLeader = (leader: NodeId | undefined): HostRefusal => ({
+export const notLeader = (leader: NodeId | undefined): ReadRejection => ({
   reason: 'notLeader',
   detail: leader === undefined ? 'there is no leader' : `the leader is ${leader}`,
   ...(leader === undefined ? {} : { leader }),
@@ -28,13 +32,13 @@ export const notLeader = (leader: NodeId | undefined): HostRefusal => ({
 export const notApplied = (
   index: number,
   reason: 'overloaded' | 'tooStale' = 'overloaded',
-): HostRefusal => ({
+): ReadRejection => ({
   reason,
   detail: `entry ${index} is not applied on this server yet`,
 });
 
 /** Rejection for a read whose `minIndex` this server has not applied. The index may not exist. */
-export const isBehind = (minIndex: number, appliedIndex: number): HostRefusal => ({
+export const behindMinIndex = (minIndex: number, appliedIndex: number): ReadRejection => ({
   reason: 'tooStale',
   detail:
     `this server has applied entries up to ${appliedIndex}, ` + `but the read requires ${minIndex}`,

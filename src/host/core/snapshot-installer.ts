@@ -1,8 +1,8 @@
 import type { NodeId, Position } from '../../consensus/state/types.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
-import type { FetchedState, SnapshotStore } from './environment.ts';
+import type { FetchedSnapshot, SnapshotStore } from './environment.ts';
 
-export type SnapshotIntakeOptions = {
+export type SnapshotInstallerOptions = {
   readonly store: SnapshotStore;
   /** Called once the snapshot is durable locally, or with undefined if the download failed. */
   readonly fetched: (position: Position | undefined) => void;
@@ -12,13 +12,13 @@ export type SnapshotIntakeOptions = {
 };
 
 /** Fetches and installs a peer's snapshot when the entries this server needs were compacted. */
-export class SnapshotIntake {
-  readonly #options: SnapshotIntakeOptions;
-  #ready: FetchedState | undefined;
+export class SnapshotInstaller {
+  readonly #options: SnapshotInstallerOptions;
+  #ready: FetchedSnapshot | undefined;
   #running: Promise<void> | undefined;
   #isStopped = false;
 
-  constructor(options: SnapshotIntakeOptions) {
+  constructor(options: SnapshotInstallerOptions) {
     this.#options = options;
   }
 

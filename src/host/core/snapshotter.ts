@@ -1,7 +1,7 @@
 import type { Entry, Position } from '../../consensus/state/types.ts';
 import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import { captureState } from '../../machines/runtime/snapshot-records.ts';
-import type { Clock, SavedState, SnapshotStore } from './environment.ts';
+import type { Clock, SavedSnapshot, SnapshotStore } from './environment.ts';
 
 export type SnapshotterOptions = {
   readonly store: SnapshotStore;
@@ -11,7 +11,7 @@ export type SnapshotterOptions = {
   /** Size of the snapshot loaded at startup. */
   readonly lastSizeBytes: number;
   /** Called after each snapshot. The next one does not start until the promise settles. */
-  readonly onSaved: (position: Position, saved: SavedState, tookMs: number) => Promise<void>;
+  readonly onSaved: (position: Position, saved: SavedSnapshot, durationMs: number) => Promise<void>;
   readonly onFailure: (error: Error) => void;
 };
 
@@ -34,15 +34,15 @@ export class Snapshotter {
   }
 
   /** Counts an applied entry, and starts a snapshot of the resulting `state` if one is due. */
-  noteApplied(state: ReplicatedState, entry: Entry): void {
+  onApplied(state: ReplicatedState, entry: Entry): void {
     this.#bytes += entry.payload.length;
-    if (state.old !== undefined) {
+    if (state.legacy !== undefined) {
       this.#isDue = true;
       return;
     }
-    const usualBytes = Math.max(this.#options.intervalBytes, this.#lastSizeBytes);
-    const dueBytes = this.#isDue ? 0 : usualBytes;
-    if (this.#bytes < dueBytes || this.#running !== undefined || this.#isStopped) return;
+    const intervalBytes = Math.max(this.#options.intervalBytes, this.#lastSizeBytes);
+    const thresholdBytes = this.#isDue ? 0 : intervalBytes;
+    if (this.#bytes < thresholdBytes || this.#running !== undefined || this.#isStopped) return;
     this.#bytes = 0;
     this.#isDue = false;
     const { term, index } = entry;

@@ -1,30 +1,32 @@
-import { OldPlaces } from '../../machines/runtime/legacy/old-appends.ts';
-import { isOldCommand } from '../../machines/runtime/legacy/old-command.ts';
+import { LegacyPositionScanner } from '../../machines/runtime/legacy/old-appends.ts';
+import { isLegacyCommand } from '../../machines/runtime/legacy/old-command.ts';
 import type { HostContext } from './host-context.ts';
-import { entriesOf, type JournalSources } from './journal-reader.ts';
-import type { HostRefusal } from './rejection.ts';
+import { type JournalSources, readLogEntries } from './journal-reader.ts';
+import type { ReadRejection } from './rejection.ts';
 
 /** Thrown for requests that arrive while the cluster is being upgraded from version 0.1. */
-export class Upgrading extends Error {
+export class UpgradingError extends Error {
   override readonly name = 'UpgradingError';
 }
 
 /** Explains why an upgrade is blocking reads and writes, or returns undefined if none is. */
-export function upgradeSentence({
+export function describeUpgrade({
   applyLoop,
   host,
 }: Pick<HostContext, 'applyLoop' | 'host'>): string | undefined {
-  if (applyLoop.state.old === undefined) return undefined;
-  const old = host.view().membersBelow(1).join(', ');
+  if (applyLoop.state.legacy === undefined) return undefined;
+  const outdated = host.view().membersBelow(1).join(', ');
   const reason =
-    old === '' ? 'try again in a moment' : `waiting for ${old}, not known to run this version yet`;
+    outdated === ''
+      ? 'try again in a moment'
+      : `waiting for ${outdated}, not known to run this version yet`;
   return `the cluster is being upgraded: ${reason}`;
 }
 
-export function upgradeRefusal(
+export function rejectIfUpgrading(
   context: Pick<HostContext, 'applyLoop' | 'host'>,
-): HostRefusal | undefined {
-  const detail = upgradeSentence(context);
+): ReadRejection | undefined {
+  const detail = describeUpgrade(context);
   return detail === undefined ? undefined : { reason: 'level', detail };
 }
 
@@ -32,24 +34,28 @@ export function upgradeRefusal(
  * Returns whether the snapshot, or the log after it, was written by version 0.1. Checking the first
  * command is enough, because legacy commands never follow current ones.
  */
-export async function isOfBefore({
+export async function hasLegacyData({
   state,
   log,
   timers,
 }: Pick<JournalSources, 'state' | 'log' | 'timers'> & {
   readonly log: { readonly lastIndex: number };
 }): Promise<boolean> {
-  if (state.old !== undefined) return true;
-  const isLogWhole = log.firstIndex <= state.appliedIndex + 1;
-  if (!isLogWhole || state.clock.term > 0) return false;
-  for await (const entry of entriesOf({ log, timers }, state.appliedIndex + 1, log.lastIndex)) {
-    if (entry.kind === 'command') return isOldCommand(entry.payload);
+  if (state.legacy !== undefined) return true;
+  const isLogContiguous = log.firstIndex <= state.appliedIndex + 1;
+  if (!isLogContiguous || state.clock.term > 0) return false;
+  for await (const entry of readLogEntries(
+    { log, timers },
+    state.appliedIndex + 1,
+    log.lastIndex,
+  )) {
+    if (entry.kind === 'command') return isLegacyCommand(entry.payload);
   }
   return false;
 }
 
 /** Scans the log to locate the unarchived journal entries that a 0.1 snapshot refers to. */
-export async function findOldPlaces({
+export async function indexLegacyJournal({
   state,
   log,
   archive,
@@ -57,12 +63,16 @@ export async function findOldPlaces({
 }: Omit<JournalSources, 'archive'> & {
   readonly archive: { readonly lastSeq: number; readonly throughIndex: number };
 }): Promise<void> {
-  if (state.old === undefined) return;
+  if (state.legacy === undefined) return;
   const { firstIndex } = log;
-  const places = new OldPlaces(state.old.journal, { archive, firstIndex });
-  if (places.fromIndex === undefined) return;
-  for await (const entry of entriesOf({ log, timers }, places.fromIndex, state.appliedIndex)) {
-    places.add(entry);
+  const locations = new LegacyPositionScanner(state.legacy.journal, { archive, firstIndex });
+  if (locations.fromIndex === undefined) return;
+  for await (const entry of readLogEntries(
+    { log, timers },
+    locations.fromIndex,
+    state.appliedIndex,
+  )) {
+    locations.add(entry);
   }
-  places.finish();
+  locations.finish();
 }

@@ -1,14 +1,14 @@
-import type { LogIndex, NodeId, RequestAnswer } from '../../consensus/state/types.ts';
-import { roomIn } from '../../machines/jobs/configure.ts';
-import { idOf } from '../../machines/jobs/job.ts';
+import type { LogIndex, NodeId, RequestResult } from '../../consensus/state/types.ts';
+import { getClaimCapacity } from '../../machines/jobs/configure.ts';
+import { getJobId } from '../../machines/jobs/job.ts';
 import { jobs } from '../../machines/jobs/machine.ts';
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
-import { jobsPerClaimMax, type TakerWanting } from '../../machines/jobs/worker-operations.ts';
+import { type ClaimRequest, jobsPerClaimMax } from '../../machines/jobs/worker-operations.ts';
 import { type Command, encodeCommand } from '../../machines/runtime/command.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { logTimeNow } from '../core/log-time.ts';
-import { WaitingWorkers, type Want } from './waiting-workers.ts';
+import { type WaitingClaim, WaitingWorkers } from './waiting-workers.ts';
 
 /** Delay before retrying a rejected proposal. */
 const retryMs = 100;
@@ -16,9 +16,9 @@ const retryMs = 100;
 const waitingMax = 100_000;
 
 /** Receives the results of the claim requests of one connection, such as a gateway's stream. */
-export type DeskListener = {
+export type ClaimListener = {
   /** The request has claimed jobs. They are stored in the replicated state under its `id`. */
-  handed(id: string): void;
+  claimed(id: string): void;
   /** The request has ended without claiming any jobs. */
   empty(id: string): void;
   /**
@@ -27,11 +27,11 @@ export type DeskListener = {
   ended(leader: NodeId | undefined): void;
 };
 
-export type Desk = {
+export type DispatcherConnection = {
   /** Submits a claim request, which waits until jobs are available. */
-  want(taker: TakerWanting): void;
+  claim(request: ClaimRequest): void;
   /** Ends the wait of a request. The listener receives the jobs claimed so far, or `empty`. */
-  settle(id: string): void;
+  stopWaiting(id: string): void;
   /**
    * Closes the connection. Jobs already sent stay claimed until their leases expire, because a
    * worker that never received them is indistinguishable from a partitioned one that is running
@@ -40,8 +40,8 @@ export type Desk = {
   close(): void;
 };
 
-type Opened = { readonly listener: DeskListener; isClosed: boolean };
-type Waiter = Want<Opened>;
+type ConnectionState = { readonly listener: ClaimListener; isClosed: boolean };
+type Waiter = WaitingClaim<ConnectionState>;
 
 /**
  * Assigns jobs to workers, on the leader. Waiting claim requests live only in the leader's memory
@@ -53,21 +53,21 @@ type Waiter = Want<Opened>;
  */
 export class JobDispatcher {
   readonly #context: HostContext;
-  readonly #waiting = new WaitingWorkers<Opened>();
+  readonly #waiting = new WaitingWorkers<ConnectionState>();
   /** Requests whose claim is proposed but not applied yet. */
-  readonly #promised = new Map<string, Waiter>();
+  readonly #inFlight = new Map<string, Waiter>();
   /** Requests that will stop waiting as soon as the claims in flight are applied. */
-  readonly #settling = new Set<string>();
+  readonly #finishing = new Set<string>();
   /** Requests whose jobs are being released by an entry in flight. */
-  readonly #returning = new Set<string>();
-  readonly #desks = new Set<Opened>();
+  readonly #releasing = new Set<string>();
+  readonly #connections = new Set<ConnectionState>();
   #order = 0;
   /** The term in which this server is dispatching, or undefined if it is not. */
   #term: number | undefined;
-  #callOff: (() => void) | undefined;
+  #cancelRetry: (() => void) | undefined;
   /** Fires when the first rate-limited queue allows claims again. */
-  #opening: { readonly atMs: number; readonly callOff: () => void } | undefined;
-  #endings: (() => void)[] = [];
+  #rateLimitTimer: { readonly atMs: number; readonly cancel: () => void } | undefined;
+  #unsubscribers: (() => void)[] = [];
 
   constructor(context: HostContext) {
     this.#context = context;
@@ -75,21 +75,21 @@ export class JobDispatcher {
 
   start(): void {
     const { requests } = this.#context;
-    this.#endings = [
-      requests.onAdvance(() => this.#look()),
-      requests.onDeposed(leader => this.#deposed(leader)),
+    this.#unsubscribers = [
+      requests.onAdvance(() => this.#dispatch()),
+      requests.onDeposed(leader => this.#onDeposed(leader)),
     ];
   }
 
   stop(): void {
-    for (const end of this.#endings) end();
-    this.#callOff?.();
-    this.#opening?.callOff();
+    for (const unsubscribe of this.#unsubscribers) unsubscribe();
+    this.#cancelRetry?.();
+    this.#rateLimitTimer?.cancel();
   }
 
   /** Number of claim requests waiting on this server. */
   get waitingCount(): number {
-    return this.#waiting.size + this.#promised.size;
+    return this.#waiting.size + this.#inFlight.size;
   }
 
   /** Returns the number of claim requests waiting for `queue`. */
@@ -102,13 +102,13 @@ export class JobDispatcher {
     return this.#waiting.queues();
   }
 
-  open(listener: DeskListener): Desk {
-    const desk: Opened = { listener, isClosed: false };
-    this.#desks.add(desk);
+  open(listener: ClaimListener): DispatcherConnection {
+    const connection: ConnectionState = { listener, isClosed: false };
+    this.#connections.add(connection);
     return {
-      want: taker => this.#want(taker, desk),
-      settle: id => this.#settle(id),
-      close: () => this.#close(desk),
+      claim: request => this.#enqueue(request, connection),
+      stopWaiting: id => this.#stopWaiting(id),
+      close: () => this.#close(connection),
     };
   }
 
@@ -119,76 +119,77 @@ export class JobDispatcher {
   propose(
     payloads: readonly Uint8Array[],
     commands: readonly Command[],
-    tell: (answer: RequestAnswer) => void,
+    callback: (result: RequestResult) => void,
   ): void {
     const { requests } = this.#context;
-    const wants = this.#wantsOf(commands);
-    if (wants.length === 0) {
-      requests.propose(payloads, tell);
+    const waiters = this.#dequeueForCommands(commands);
+    if (waiters.length === 0) {
+      requests.propose(payloads, callback);
       return;
     }
-    let left = payloads.length;
-    this.#promise(wants);
-    requests.propose([...payloads, claimCommand(wants)], answer => {
-      left -= 1;
-      if (left >= 0) tell(answer);
-      else this.#proposed(wants, answer);
+    let remaining = payloads.length;
+    this.#markInFlight(waiters);
+    requests.propose([...payloads, encodeClaim(waiters)], result => {
+      remaining -= 1;
+      if (remaining >= 0) callback(result);
+      else this.#onProposed(waiters, result);
     });
   }
 
   /** Dequeues the requests that can claim the jobs these commands add. */
-  #wantsOf(commands: readonly Command[]): readonly Waiter[] {
+  #dequeueForCommands(commands: readonly Command[]): readonly Waiter[] {
     if (this.#waiting.size === 0 || !this.#isServing) return [];
-    const counts = newlyReady(commands, this.#state);
-    return this.#wantsFor(counts.keys(), queue => counts.get(queue) ?? 0);
+    const counts = countNewlyReady(commands, this.#state);
+    return this.#dequeue(counts.keys(), queue => counts.get(queue) ?? 0);
   }
 
-  #want(taker: TakerWanting, desk: Opened): void {
+  #enqueue(request: ClaimRequest, connection: ConnectionState): void {
     // The request was in transit when this server lost leadership. If it were kept until a
     // re-election, its closed connection would release jobs that another leader gave to the worker.
-    if (desk.isClosed) return;
-    const { id } = taker;
+    if (connection.isClosed) return;
+    const { id } = request;
     // A request resent over another connection keeps its position in the queue.
-    const known = this.#promised.get(id) ?? this.#waiting.get(id);
+    const existing = this.#inFlight.get(id) ?? this.#waiting.get(id);
     this.#order += 1;
-    const want = { order: known?.order ?? this.#order, taker, desk };
-    if (this.#promised.has(id)) {
-      this.#promised.set(id, want);
+    const waiter = { order: existing?.order ?? this.#order, request, connection };
+    if (this.#inFlight.has(id)) {
+      this.#inFlight.set(id, waiter);
       return;
     }
-    if (known !== undefined) this.#waiting.remove(known);
+    if (existing !== undefined) this.#waiting.remove(existing);
     if (this.#waiting.size >= waitingMax) {
-      desk.listener.empty(id);
+      connection.listener.empty(id);
       return;
     }
-    this.#waiting.add(want);
-    if (!this.#isServing || !this.#handIfClaimed(id)) this.#look();
+    this.#waiting.add(waiter);
+    if (!this.#isServing || !this.#deliverIfClaimed(id)) this.#dispatch();
   }
 
-  #settle(id: string): void {
-    const want = this.#waiting.get(id);
+  #stopWaiting(id: string): void {
+    const waiter = this.#waiting.get(id);
     // A previous leader may have claimed jobs for the request in an entry not yet applied here.
-    const isOpen = this.#promised.has(id) || (want !== undefined && !this.#isServing);
-    if (isOpen || (want !== undefined && this.#isThereWorkFor(want))) {
-      this.#settling.add(id);
+    const isUndecided = this.#inFlight.has(id) || (waiter !== undefined && !this.#isServing);
+    if (isUndecided || (waiter !== undefined && this.#hasJobsFor(waiter))) {
+      this.#finishing.add(id);
       return;
     }
-    this.#settling.delete(id);
-    if (want === undefined) return;
-    this.#waiting.remove(want);
-    want.desk.listener.empty(id);
+    this.#finishing.delete(id);
+    if (waiter === undefined) return;
+    this.#waiting.remove(waiter);
+    waiter.connection.listener.empty(id);
   }
 
   /** True if jobs are available and the request is only waiting for earlier claims to finish. */
-  #isThereWorkFor({ taker }: Waiter): boolean {
-    return taker.queues.some(queue => this.#claimableIn(queue) > 0);
+  #hasJobsFor({ request }: Waiter): boolean {
+    return request.queues.some(queue => this.#countClaimable(queue) > 0);
   }
 
-  #close(desk: Opened): void {
-    if (desk.isClosed) return;
-    desk.isClosed = true;
-    this.#desks.delete(desk);
-    for (const want of this.#waiting.all()) if (want.desk === desk) this.#waiting.remove(want);
+  #close(connection: ConnectionState): void {
+    if (connection.isClosed) return;
+    connection.isClosed = true;
+    this.#connections.delete(connection);
+    for (const waiter of this.#waiting.all())
+      if (waiter.connection === connection) this.#waiting.remove(waiter);
   }
 
   get #state(): JobsState {
@@ -204,148 +205,150 @@ export class JobDispatcher {
     return this.#term === view.term || view.positionAt(appliedIndex as LogIndex).term === view.term;
   }
 
-  #look(): void {
+  #dispatch(): void {
     if (this.#waiting.size === 0 || !this.#isServing) return;
     const { term } = this.#context.host.view();
     if (this.#term !== term) {
       this.#term = term;
-      for (const { taker } of this.#waiting.all()) this.#handIfClaimed(taker.id);
+      for (const { request } of this.#waiting.all()) this.#deliverIfClaimed(request.id);
     }
-    this.#handOut();
-    for (const id of [...this.#settling]) this.#settle(id);
+    this.#proposeClaims();
+    for (const id of [...this.#finishing]) this.#stopWaiting(id);
   }
 
-  #handOut(): void {
-    if (this.#promised.size > 0 || this.#callOff !== undefined) return;
-    const wants = this.#wantsFor(this.#waiting.queues(), queue => this.#claimableIn(queue));
-    if (wants.length === 0) return;
-    this.#promise(wants);
-    this.#context.requests.propose([claimCommand(wants)], answer => this.#proposed(wants, answer));
+  #proposeClaims(): void {
+    if (this.#inFlight.size > 0 || this.#cancelRetry !== undefined) return;
+    const waiters = this.#dequeue(this.#waiting.queues(), queue => this.#countClaimable(queue));
+    if (waiters.length === 0) return;
+    this.#markInFlight(waiters);
+    this.#context.requests.propose([encodeClaim(waiters)], result =>
+      this.#onProposed(waiters, result),
+    );
   }
 
   /** Counts the claimable jobs of a queue. If the queue is rate-limited, sets a timer to retry. */
-  #claimableIn(queue: string): number {
+  #countClaimable(queue: string): number {
     const nowMs = logTimeNow(this.#context);
-    const { count, opensAtMs } = roomIn(this.#state, queue, nowMs);
+    const { count, opensAtMs } = getClaimCapacity(this.#state, queue, nowMs);
     if (count === 0 && opensAtMs !== undefined) {
-      this.#opening?.callOff();
-      const atMs = Math.min(opensAtMs, this.#opening?.atMs ?? opensAtMs);
-      const callOff = this.#context.timers.after(Math.max(1, atMs - nowMs), () => {
-        this.#opening = undefined;
-        this.#look();
+      this.#rateLimitTimer?.cancel();
+      const atMs = Math.min(opensAtMs, this.#rateLimitTimer?.atMs ?? opensAtMs);
+      const cancel = this.#context.timers.after(Math.max(1, atMs - nowMs), () => {
+        this.#rateLimitTimer = undefined;
+        this.#dispatch();
       });
-      this.#opening = { atMs, callOff };
+      this.#rateLimitTimer = { atMs, cancel };
     }
     return count;
   }
 
   /** Dequeues the oldest waiting requests, as many as the available jobs can serve. */
-  #wantsFor(queues: Iterable<string>, jobsIn: (queue: string) => number): readonly Waiter[] {
-    const wants: Waiter[] = [];
+  #dequeue(queues: Iterable<string>, countJobs: (queue: string) => number): readonly Waiter[] {
+    const waiters: Waiter[] = [];
     for (const queue of [...queues]) {
-      const left = jobsPerClaimMax - wants.length;
-      wants.push(...this.#waiting.take(queue, Math.min(jobsIn(queue), left)));
+      const remaining = jobsPerClaimMax - waiters.length;
+      waiters.push(...this.#waiting.take(queue, Math.min(countJobs(queue), remaining)));
     }
-    return wants;
+    return waiters;
   }
 
-  #promise(wants: readonly Waiter[]): void {
-    for (const want of wants) this.#promised.set(want.taker.id, want);
+  #markInFlight(waiters: readonly Waiter[]): void {
+    for (const waiter of waiters) this.#inFlight.set(waiter.request.id, waiter);
   }
 
-  #proposed(wants: readonly Waiter[], answer: RequestAnswer): void {
-    if (answer.type === 'appended') {
-      this.#context.requests.appliedAt(answer.position, isApplied => {
+  #onProposed(waiters: readonly Waiter[], result: RequestResult): void {
+    if (result.type === 'appended') {
+      this.#context.requests.appliedAt(result.position, isApplied => {
         // After a leader change, the new leader reports the outcome instead.
-        if (isApplied) this.#applied(wants);
+        if (isApplied) this.#onApplied(waiters);
       });
       return;
     }
-    this.#waitOn(wants);
-    this.#callOff ??= this.#context.timers.after(retryMs, () => {
-      this.#callOff = undefined;
-      this.#look();
+    this.#requeue(waiters);
+    this.#cancelRetry ??= this.#context.timers.after(retryMs, () => {
+      this.#cancelRetry = undefined;
+      this.#dispatch();
     });
   }
 
-  #applied(wants: readonly Waiter[]): void {
-    const without = wants.filter(({ taker }) => !this.#handIfClaimed(taker.id));
-    this.#waitOn(without);
-    this.#look();
+  #onApplied(waiters: readonly Waiter[]): void {
+    const unserved = waiters.filter(({ request }) => !this.#deliverIfClaimed(request.id));
+    this.#requeue(unserved);
+    this.#dispatch();
   }
 
   /** Requeues requests that got no jobs at their original positions, unless they have ended. */
-  #waitOn(wants: readonly Waiter[]): void {
-    for (const { taker } of wants) {
-      const want = this.#promised.get(taker.id);
-      this.#promised.delete(taker.id);
-      if (want === undefined || want.desk.isClosed) continue;
-      if (this.#settling.delete(taker.id)) want.desk.listener.empty(taker.id);
-      else this.#waiting.add(want);
+  #requeue(waiters: readonly Waiter[]): void {
+    for (const { request } of waiters) {
+      const waiter = this.#inFlight.get(request.id);
+      this.#inFlight.delete(request.id);
+      if (waiter === undefined || waiter.connection.isClosed) continue;
+      if (this.#finishing.delete(request.id)) waiter.connection.listener.empty(request.id);
+      else this.#waiting.add(waiter);
     }
   }
 
   /** Delivers the jobs claimed under a request ID. Returns false if there are none. */
-  #handIfClaimed(id: string): boolean {
-    const want = this.#promised.get(id) ?? this.#waiting.get(id);
-    if (want === undefined || this.#state.table.claimed(id).length === 0) return false;
+  #deliverIfClaimed(id: string): boolean {
+    const waiter = this.#inFlight.get(id) ?? this.#waiting.get(id);
+    if (waiter === undefined || this.#state.table.claimed(id).length === 0) return false;
     // A request that reconnects during a release must not get jobs bound for another worker.
-    if (this.#returning.has(id)) return false;
-    this.#promised.delete(id);
-    this.#settling.delete(id);
-    this.#waiting.remove(want);
-    const { desk } = want;
-    if (desk.isClosed) this.#giveBack(id);
-    else desk.listener.handed(id);
+    if (this.#releasing.has(id)) return false;
+    this.#inFlight.delete(id);
+    this.#finishing.delete(id);
+    this.#waiting.remove(waiter);
+    const { connection } = waiter;
+    if (connection.isClosed) this.#release(id);
+    else connection.listener.claimed(id);
     return true;
   }
 
   /** Releases jobs that were claimed but never sent, so another worker gets them immediately. */
-  #giveBack(id: string): void {
+  #release(id: string): void {
     const { requests, host } = this.#context;
     if (host.view().role !== 'leader') return;
-    const words = this.#state.table
+    const releases = this.#state.table
       .claimed(id)
-      .map(job => ({ type: 'release', id: idOf(job), token: job.run.token }) as const);
-    this.#returning.add(id);
-    requests.propose([commandOf({ op: 'jobs.settle', words })], answer => {
-      if (answer.type !== 'appended') this.#returned(id);
-      else requests.appliedAt(answer.position, isApplied => isApplied && this.#returned(id));
+      .map(job => ({ type: 'release', id: getJobId(job), token: job.run.token }) as const);
+    this.#releasing.add(id);
+    requests.propose([encodeTick({ op: 'jobs.settle', words: releases })], result => {
+      if (result.type !== 'appended') this.#onReleaseEnded(id);
+      else requests.appliedAt(result.position, isApplied => isApplied && this.#onReleaseEnded(id));
     });
   }
 
-  #returned(id: string): void {
-    this.#returning.delete(id);
+  #onReleaseEnded(id: string): void {
+    this.#releasing.delete(id);
     // If the release was rejected, the request still holds its jobs and may have reconnected.
-    this.#handIfClaimed(id);
+    this.#deliverIfClaimed(id);
   }
 
-  #deposed(leader: NodeId | undefined): void {
+  #onDeposed(leader: NodeId | undefined): void {
     this.#term = undefined;
-    const desks = [...this.#desks];
-    this.#desks.clear();
+    const connections = [...this.#connections];
+    this.#connections.clear();
     this.#waiting.clear();
-    this.#promised.clear();
-    this.#settling.clear();
-    this.#returning.clear();
-    for (const desk of desks) {
-      desk.isClosed = true;
-      desk.listener.ended(leader);
+    this.#inFlight.clear();
+    this.#finishing.clear();
+    this.#releasing.clear();
+    for (const connection of connections) {
+      connection.isClosed = true;
+      connection.listener.ended(leader);
     }
   }
 }
 
-const claimCommand = (wants: readonly Waiter[]): Uint8Array =>
-  commandOf({ op: 'jobs.claim', takers: wants.map(({ taker }) => taker) });
+const encodeClaim = (waiters: readonly Waiter[]): Uint8Array =>
+  encodeTick({ op: 'jobs.claim', takers: waiters.map(({ request }) => request) });
 
-const commandOf = (operation: Operation): Uint8Array =>
+const encodeTick = (operation: Operation): Uint8Array =>
   encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations: [operation] });
 
 /**
  * Counts, by queue, the jobs that will be claimable once the commands are applied. Queues with
  * their own settings are skipped, because the effect of the settings is known only after apply.
  */
-function newlyReady(
+function countNewlyReady(
   commands: readonly Command[],
   { configured }: JobsState,
 ): ReadonlyMap<string, number> {

@@ -6,50 +6,50 @@ import type { AppliedItem, ReplicatedState } from '../../machines/runtime/replic
 import type { Clock } from '../core/environment.ts';
 
 /** A counted event: a job was added, entered a state or was removed. */
-export type JobMark = 'added' | JobState | 'removed';
+export type JobTransition = 'added' | JobState | 'removed';
 
 /** Bucket counts for `jobDurationBoundsMs`. The extra last bucket counts longer durations. */
-export type Durations = { readonly counts: number[]; readonly sumMs: number };
+export type DurationHistogram = { readonly counts: number[]; readonly sumMs: number };
 export type QueueActivity = {
   readonly queue: string;
-  readonly marks: Readonly<Partial<Record<JobMark, number>>>;
+  readonly marks: Readonly<Partial<Record<JobTransition, number>>>;
   /** Jobs per second, over the last second and averaged over the last minute. */
   readonly rates: Readonly<
-    Record<MeteredMark, { readonly lastSecond: number; readonly lastMinute: number }>
+    Record<RateTransition, { readonly lastSecond: number; readonly lastMinute: number }>
   >;
   /** Time from adding a job to its first claim. */
-  readonly toStart: Durations;
+  readonly toStart: DurationHistogram;
   /** Duration of the successful attempt. */
-  readonly toDone: Durations;
+  readonly toDone: DurationHistogram;
 };
 
-const meteredMarks = ['added', 'claimed', 'done'] as const;
-type MeteredMark = (typeof meteredMarks)[number];
+const rateTransitions = ['added', 'claimed', 'done'] as const;
+type RateTransition = (typeof rateTransitions)[number];
 const minuteSeconds = 60;
 /** Events older than this are assumed to come from log replay and are not counted. */
-const freshMs = 10_000;
+const replayThresholdMs = 10_000;
 const queuesMax = 1000;
 
 /** Ring buffer of per-second counts for the last minute. */
-class SecondCounts {
+class RateCounter {
   readonly #counts = new Array<number>(minuteSeconds + 1).fill(0);
   #second = 0;
 
   add(second: number): void {
-    this.#passTo(second);
-    const place = second % this.#counts.length;
-    this.#counts[place] = (this.#counts[place] ?? 0) + 1;
+    this.#advanceTo(second);
+    const index = second % this.#counts.length;
+    this.#counts[index] = (this.#counts[index] ?? 0) + 1;
   }
 
   /** Returns the rates over completed seconds, excluding the current one. */
   rates(second: number): { readonly lastSecond: number; readonly lastMinute: number } {
-    this.#passTo(second);
-    const [present, last] = [0, 1].map(ago => this.#counts[(second - ago) % this.#counts.length]);
-    const sum = this.#counts.reduce((all, count) => all + count, 0) - (present ?? 0);
+    this.#advanceTo(second);
+    const [current, last] = [0, 1].map(ago => this.#counts[(second - ago) % this.#counts.length]);
+    const sum = this.#counts.reduce((all, count) => all + count, 0) - (current ?? 0);
     return { lastSecond: last ?? 0, lastMinute: sum / minuteSeconds };
   }
 
-  #passTo(second: number): void {
+  #advanceTo(second: number): void {
     const from = Math.max(this.#second + 1, second - minuteSeconds);
     for (let passed = from; passed <= second; passed += 1) {
       this.#counts[passed % this.#counts.length] = 0;
@@ -58,35 +58,36 @@ class SecondCounts {
   }
 }
 
-class DurationCounts {
+class HistogramRecorder {
   readonly #counts = new Array<number>(jobDurationBoundsMs.length + 1).fill(0);
   #sumMs = 0;
 
   add(ms: number): void {
-    const place = jobDurationBoundsMs.findIndex(bound => ms <= bound);
-    const counted = place < 0 ? jobDurationBoundsMs.length : place;
-    this.#counts[counted] = (this.#counts[counted] ?? 0) + 1;
+    const index = jobDurationBoundsMs.findIndex(bound => ms <= bound);
+    const bucket = index < 0 ? jobDurationBoundsMs.length : index;
+    this.#counts[bucket] = (this.#counts[bucket] ?? 0) + 1;
     this.#sumMs += ms;
   }
 
-  told(): Durations {
+  snapshot(): DurationHistogram {
     return { counts: [...this.#counts], sumMs: this.#sumMs };
   }
 }
 
 class QueueMeter {
-  readonly marks: Partial<Record<JobMark, number>> = {};
+  readonly marks: Partial<Record<JobTransition, number>> = {};
   readonly seconds = {
-    added: new SecondCounts(),
-    claimed: new SecondCounts(),
-    done: new SecondCounts(),
+    added: new RateCounter(),
+    claimed: new RateCounter(),
+    done: new RateCounter(),
   };
-  readonly toStart = new DurationCounts();
-  readonly toDone = new DurationCounts();
+  readonly toStart = new HistogramRecorder();
+  readonly toDone = new HistogramRecorder();
 
-  note(mark: JobMark, second: number): void {
-    this.marks[mark] = (this.marks[mark] ?? 0) + 1;
-    if (mark === 'added' || mark === 'claimed' || mark === 'done') this.seconds[mark].add(second);
+  record(transition: JobTransition, second: number): void {
+    this.marks[transition] = (this.marks[transition] ?? 0) + 1;
+    if (transition === 'added' || transition === 'claimed' || transition === 'done')
+      this.seconds[transition].add(second);
   }
 }
 
@@ -97,7 +98,7 @@ export class JobMeter {
   readonly #queues = new Map<string, QueueMeter>();
   #staleTokens = 0;
   /** Index of the next job event to count. */
-  #place = 0;
+  #cursor = 0;
   #newestJob = 0;
 
   constructor(state: ReplicatedState, clock: Clock) {
@@ -111,7 +112,7 @@ export class JobMeter {
   }
 
   applied({ wallMs }: Pick<Entry, 'wallMs'>, items: readonly AppliedItem[]): void {
-    if (this.#isPast(wallMs)) return;
+    if (this.#isReplayed(wallMs)) return;
     for (const { result } of items) {
       for (const answer of result.type === 'done' ? result.answers : []) {
         if (answer.op !== 'jobs.settle') continue;
@@ -121,13 +122,13 @@ export class JobMeter {
   }
 
   /** Counts the job events applied since the last call. */
-  look(): void {
+  collect(): void {
     const { events } = this.#jobs;
-    for (let place = Math.max(this.#place, events.first); place < events.end; place += 1) {
-      const event = events.get(place);
-      if (event !== undefined) this.#note(event);
+    for (let index = Math.max(this.#cursor, events.first); index < events.end; index += 1) {
+      const event = events.get(index);
+      if (event !== undefined) this.#record(event);
     }
-    this.#place = events.end;
+    this.#cursor = events.end;
   }
 
   activity(): readonly QueueActivity[] {
@@ -140,8 +141,8 @@ export class JobMeter {
         claimed: seconds.claimed.rates(second),
         done: seconds.done.rates(second),
       },
-      toStart: toStart.told(),
-      toDone: toDone.told(),
+      toStart: toStart.snapshot(),
+      toDone: toDone.snapshot(),
     }));
   }
 
@@ -153,26 +154,26 @@ export class JobMeter {
     return Math.floor(this.#clock.monotonicNow() / 1000);
   }
 
-  #isPast(atMs: number): boolean {
-    return this.#clock.wallNow() - atMs > freshMs;
+  #isReplayed(atMs: number): boolean {
+    return this.#clock.wallNow() - atMs > replayThresholdMs;
   }
 
-  #note({ queue, number, state, attempt, atMs }: JobEvent): void {
+  #record({ queue, number, state, attempt, atMs }: JobEvent): void {
     const job = this.#jobs.table.get(number);
     const isNew = number > this.#newestJob && job?.addedAtMs === atMs;
     this.#newestJob = Math.max(this.#newestJob, number);
-    if (this.#isPast(atMs)) return;
-    const meter = this.#meterOf(queue);
+    if (this.#isReplayed(atMs)) return;
+    const meter = this.#getMeter(queue);
     const second = this.#second;
-    if (isNew) meter.note('added', second);
-    meter.note(state, second);
+    if (isNew) meter.record('added', second);
+    meter.record(state, second);
     if (job === undefined) return;
     if (state === 'claimed' && attempt === 1) meter.toStart.add(Math.max(0, atMs - job.addedAtMs));
     const last = job.run.attempts.at(-1);
     if (state === 'done' && last !== undefined) meter.toDone.add(last.endedAtMs - last.startedAtMs);
   }
 
-  #meterOf(queue: string): QueueMeter {
+  #getMeter(queue: string): QueueMeter {
     const meter = this.#queues.get(queue) ?? new QueueMeter();
     // Reinsert the queue to keep the map in least-recently-used order.
     this.#queues.delete(queue);

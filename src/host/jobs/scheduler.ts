@@ -1,17 +1,17 @@
 import type { Calendar } from '../../common/platform/calendar.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import {
+  occurrencesPerFireMax,
   type SchedulesState,
   schedules,
   schedulesSlot,
-  slotsPerFireMax,
 } from '../../machines/schedules/machine.ts';
-import { slotAfter, slotsBetween } from '../../machines/schedules/occurrences.ts';
-import type { Scheduled } from '../../machines/schedules/schedule.ts';
+import { nextOccurrence, occurrencesBetween } from '../../machines/schedules/occurrences.ts';
+import type { ScheduleRecord } from '../../machines/schedules/schedule.ts';
 import type { HostContext } from '../core/host-context.ts';
 
 /** A run that is later than this counts as missed, as after an outage or a clock jump. */
-const punctualMs = 10_000;
+const missedAfterMs = 10_000;
 /** Delay before retrying when the proposal is rejected or the queue is full. */
 const retryMs = 1000;
 /** Maximum timer delay, so that changes of the wall clock are noticed. */
@@ -25,13 +25,13 @@ export class Scheduler {
   readonly #context: HostContext;
   readonly #calendar: Calendar;
   /** Caches the next due time of each schedule. A changed schedule is a new object. */
-  readonly #next = new WeakMap<Scheduled, number>();
+  readonly #nextSlotCache = new WeakMap<ScheduleRecord, number>();
   /** Schedules that were recently fired without effect, for example because the queue is full. */
-  #tried = new WeakSet<Scheduled>();
-  #looksAtMs = Number.POSITIVE_INFINITY;
-  #seen: SchedulesState['schedules'] | undefined;
+  #recentlyFired = new WeakSet<ScheduleRecord>();
+  #nextScanAtMs = Number.POSITIVE_INFINITY;
+  #lastScanned: SchedulesState['schedules'] | undefined;
   #isProposed = false;
-  #callOff: (() => void) | undefined;
+  #cancelTimer: (() => void) | undefined;
   #unsubscribe = (): void => undefined;
 
   constructor(context: HostContext, calendar: Calendar) {
@@ -40,30 +40,32 @@ export class Scheduler {
   }
 
   start(): void {
-    this.#unsubscribe = this.#context.requests.onAdvance(() => this.#look());
+    this.#unsubscribe = this.#context.requests.onAdvance(() => this.#scan());
   }
 
   stop(): void {
     this.#unsubscribe();
-    this.#callOff?.();
+    this.#cancelTimer?.();
   }
 
   /** Fires the first due schedule. Scans only if one may be due or the schedules have changed. */
-  #look(): void {
+  #scan(): void {
     const { host, applyLoop } = this.#context;
     const { states, level } = applyLoop.state;
     const { schedules: all } = states[schedulesSlot.name] as SchedulesState;
     const isServing = host.view().role === 'leader' && level >= schedules.since;
     if (!isServing || all.size === 0 || this.#isProposed) {
-      this.#seen = undefined;
+      this.#lastScanned = undefined;
       return;
     }
     const nowMs = host.wallNow();
-    if (all === this.#seen && nowMs < this.#looksAtMs) return;
-    this.#seen = all;
+    if (all === this.#lastScanned && nowMs < this.#nextScanAtMs) return;
+    this.#lastScanned = all;
     let nextMs = Number.POSITIVE_INFINITY;
     for (const [, scheduled] of all.entries()) {
-      const slotMs = this.#tried.has(scheduled) ? nowMs + retryMs : this.#nextOf(scheduled);
+      const slotMs = this.#recentlyFired.has(scheduled)
+        ? nowMs + retryMs
+        : this.#getNextSlotMs(scheduled);
       if (slotMs <= nowMs) {
         this.#fire(scheduled, nowMs);
         return;
@@ -73,22 +75,22 @@ export class Scheduler {
     this.#sleepUntil(nextMs, nowMs);
   }
 
-  #nextOf(scheduled: Scheduled): number {
-    const known = this.#next.get(scheduled);
-    if (known !== undefined) return known;
+  #getNextSlotMs(scheduled: ScheduleRecord): number {
+    const cached = this.#nextSlotCache.get(scheduled);
+    if (cached !== undefined) return cached;
     const { timing, throughMs } = scheduled;
-    const nextMs = slotAfter(timing, throughMs, this.#calendar) ?? Number.POSITIVE_INFINITY;
-    this.#next.set(scheduled, nextMs);
+    const nextMs = nextOccurrence(timing, throughMs, this.#calendar) ?? Number.POSITIVE_INFINITY;
+    this.#nextSlotCache.set(scheduled, nextMs);
     return nextMs;
   }
 
-  #fire(scheduled: Scheduled, nowMs: number): void {
+  #fire(scheduled: ScheduleRecord, nowMs: number): void {
     const { id, timing, missed, throughMs } = scheduled;
-    this.#tried.add(scheduled);
-    const max = missed === 'all' ? slotsPerFireMax : 1;
-    const slotsMs = slotsBetween(timing, { throughMs, nowMs }, max, this.#calendar);
+    this.#recentlyFired.add(scheduled);
+    const max = missed === 'all' ? occurrencesPerFireMax : 1;
+    const slotsMs = occurrencesBetween(timing, { throughMs, nowMs }, max, this.#calendar);
     const lastMs = slotsMs.at(-1) ?? nowMs;
-    const isSkipped = missed === 'skip' && nowMs - lastMs > punctualMs;
+    const isSkipped = missed === 'skip' && nowMs - lastMs > missedAfterMs;
     this.#propose({
       op: 'schedules.fire',
       id,
@@ -106,30 +108,30 @@ export class Scheduler {
     const { requests } = this.#context;
     const tick = { type: 'tick', idempotencyMaxBytes: undefined, operations: [operation] } as const;
     this.#isProposed = true;
-    const end = (): void => {
+    const finish = (): void => {
       this.#isProposed = false;
     };
-    requests.propose([encodeCommand(tick)], answer => {
-      if (answer.type === 'appended') requests.appliedAt(answer.position, end);
+    requests.propose([encodeCommand(tick)], result => {
+      if (result.type === 'appended') requests.appliedAt(result.position, finish);
       else {
-        end();
+        finish();
         this.#sleep(retryMs);
       }
     });
   }
 
   #sleepUntil(atMs: number, nowMs: number): void {
-    this.#looksAtMs = atMs;
+    this.#nextScanAtMs = atMs;
     this.#sleep(Math.min(sleepMaxMs, Math.max(1, atMs - nowMs)));
   }
 
   #sleep(delayMs: number): void {
-    this.#callOff?.();
-    this.#callOff = this.#context.timers.after(delayMs, () => {
-      this.#callOff = undefined;
-      this.#seen = undefined;
-      this.#tried = new WeakSet();
-      this.#look();
+    this.#cancelTimer?.();
+    this.#cancelTimer = this.#context.timers.after(delayMs, () => {
+      this.#cancelTimer = undefined;
+      this.#lastScanned = undefined;
+      this.#recentlyFired = new WeakSet();
+      this.#scan();
     });
   }
 }

@@ -1,28 +1,28 @@
-import { NumberedMap } from '../../common/collections/radix-map.ts';
-import type { TakerWanting } from '../../machines/jobs/worker-operations.ts';
+import { RadixMap } from '../../common/collections/radix-map.ts';
+import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
 
 /** A worker's claim request that is waiting for jobs. */
-export type Want<Desk> = {
+export type WaitingClaim<Connection> = {
   /** Arrival number. A requeued request keeps it, and with it its position. */
   readonly order: number;
-  readonly taker: TakerWanting;
-  readonly desk: Desk;
+  readonly request: ClaimRequest;
+  readonly connection: Connection;
 };
 
 /** Waiting claim requests in arrival order, indexed by request ID and by queue. */
-export class WaitingWorkers<Desk> {
-  readonly #byId = new Map<string, Want<Desk>>();
-  readonly #byQueue = new Map<string, NumberedMap<Want<Desk>>>();
+export class WaitingWorkers<Connection> {
+  readonly #byId = new Map<string, WaitingClaim<Connection>>();
+  readonly #byQueue = new Map<string, RadixMap<WaitingClaim<Connection>>>();
 
   get size(): number {
     return this.#byId.size;
   }
 
-  get(id: string): Want<Desk> | undefined {
+  get(id: string): WaitingClaim<Connection> | undefined {
     return this.#byId.get(id);
   }
 
-  all(): Want<Desk>[] {
+  all(): WaitingClaim<Connection>[] {
     return [...this.#byId.values()];
   }
 
@@ -40,33 +40,33 @@ export class WaitingWorkers<Desk> {
     this.#byQueue.clear();
   }
 
-  add(want: Want<Desk>): void {
-    this.#byId.set(want.taker.id, want);
-    for (const queue of want.taker.queues) {
-      const line = this.#byQueue.get(queue) ?? new NumberedMap();
-      this.#byQueue.set(queue, line);
-      line.set(want.order, want);
+  add(waiter: WaitingClaim<Connection>): void {
+    this.#byId.set(waiter.request.id, waiter);
+    for (const queue of waiter.request.queues) {
+      const waiters = this.#byQueue.get(queue) ?? new RadixMap();
+      this.#byQueue.set(queue, waiters);
+      waiters.set(waiter.order, waiter);
     }
   }
 
-  remove({ taker, order }: Want<Desk>): void {
-    this.#byId.delete(taker.id);
-    for (const queue of taker.queues) {
-      const line = this.#byQueue.get(queue);
-      line?.delete(order);
-      if (line?.size === 0) this.#byQueue.delete(queue);
+  remove({ request, order }: WaitingClaim<Connection>): void {
+    this.#byId.delete(request.id);
+    for (const queue of request.queues) {
+      const waiters = this.#byQueue.get(queue);
+      waiters?.delete(order);
+      if (waiters?.size === 0) this.#byQueue.delete(queue);
     }
   }
 
   /** Removes and returns the oldest requests for `queue`, enough to claim `jobCount` jobs. */
-  take(queue: string, jobs: number): Want<Desk>[] {
-    const taken: Want<Desk>[] = [];
-    for (let left = jobs; left > 0; ) {
-      const [, want] = this.#byQueue.get(queue)?.first ?? [];
-      if (want === undefined) break;
-      this.remove(want);
-      taken.push(want);
-      left -= want.taker.max;
+  take(queue: string, jobCount: number): WaitingClaim<Connection>[] {
+    const taken: WaitingClaim<Connection>[] = [];
+    for (let remaining = jobCount; remaining > 0; ) {
+      const [, waiter] = this.#byQueue.get(queue)?.first ?? [];
+      if (waiter === undefined) break;
+      this.remove(waiter);
+      taken.push(waiter);
+      remaining -= waiter.request.max;
     }
     return taken;
   }

@@ -5,8 +5,8 @@ import {
   type Lease,
   type LeasesState,
   leaseKey,
-  leaseOfKey,
   leasesSlot,
+  parseLeaseKey,
   readDeadlineMs,
 } from '../../machines/leases/lease-table.ts';
 import { leasesPerOperationMax } from '../../machines/leases/machine.ts';
@@ -19,7 +19,7 @@ const retryMs = 100;
 /** Node.js timers overflow after about 24 days, so longer waits are split into days. */
 const sleepMaxMs = 24 * 60 * 60 * 1000;
 /** A timer that fires this late indicates an event-loop stall: keep-alives may be unread. */
-const standstillMs = 100;
+const stallThresholdMs = 100;
 /** After a leader change, holders have at least this long (at most their TTL) to renew. */
 const electionGraceMs = 1000;
 /** The same after an event-loop stall. Log time includes stalls, but not elections. */
@@ -28,14 +28,14 @@ const stallGraceMs = 60_000;
 /** The heap is rebuilt when its stale deadlines outnumber the live ones by more than this. */
 const heapSlack = 1000;
 
-type Kept = {
+type TrackedLease = {
   readonly lease: Lease;
   deadlineMs: number;
   /** The deadline under which the lease is in the heap, or undefined if it is not in the heap. */
   queuedAtMs: number | undefined;
 };
 /** `ttlMs` is 0 if the lease has ended or its expiry has been proposed. */
-export type KeptAlive = { readonly lease: number; readonly ttlMs: number };
+export type KeepAliveResult = { readonly lease: number; readonly ttlMs: number };
 
 /**
  * On the leader, tracks lease deadlines on the monotonic clock and proposes expiries. A lease ends
@@ -46,9 +46,9 @@ export type KeptAlive = { readonly lease: number; readonly ttlMs: number };
  * restarts if it has none. A keep-alive counts from its arrival, and is confirmed only if this
  * server was still the leader after that, so any later leader starts counting later.
  */
-export class LeaseKeeper {
+export class LeaseManager {
   readonly #context: HostContext;
-  readonly #kept = new Map<number, Kept>();
+  readonly #tracked = new Map<number, TrackedLease>();
   readonly #deadlines = new DeadlineHeap();
   readonly #checkpointer: LeaseCheckpointer;
   #graceMs = electionGraceMs;
@@ -56,10 +56,10 @@ export class LeaseKeeper {
   /** The term in which this server is tracking deadlines, or undefined if it is not the leader. */
   #term: number | undefined;
   #timer:
-    | { readonly atMs: number; readonly wakesAtMs: number; readonly callOff: () => void }
+    | { readonly atMs: number; readonly wakesAtMs: number; readonly cancel: () => void }
     | undefined;
   /** Log index of the proposed expiry, by lease. Keep-alives for these leases are too late. */
-  readonly #ending = new Map<number, LogIndex | undefined>();
+  readonly #expiring = new Map<number, LogIndex | undefined>();
   #unsubscribe = (): void => undefined;
 
   constructor(context: HostContext) {
@@ -69,72 +69,72 @@ export class LeaseKeeper {
 
   start(): void {
     // This also covers elections, because a new leader first applies an entry of its own term.
-    this.#unsubscribe = this.#context.requests.onAdvance(() => this.#look());
+    this.#unsubscribe = this.#context.requests.onAdvance(() => this.#update());
   }
 
   stop(): void {
     this.#unsubscribe();
     this.#checkpointer.reset();
-    this.#callOff();
+    this.#cancelTimer();
   }
 
   /** Returns the time left on a lease, or undefined on a follower or for an unknown lease. */
   remainingMs(lease: number): number | undefined {
-    this.#follow();
-    const kept = this.#kept.get(lease);
-    return kept && Math.max(0, Math.floor(kept.deadlineMs - this.#context.host.now()));
+    this.#syncWithState();
+    const tracked = this.#tracked.get(lease);
+    return tracked && Math.max(0, Math.floor(tracked.deadlineMs - this.#context.host.now()));
   }
 
   /**
    * Returns the log index of the lease's proposed expiry. If that entry is lost, the lease lives.
    */
-  endingAt(lease: number): LogIndex | undefined {
-    return this.#ending.get(lease);
+  expiryIndex(lease: number): LogIndex | undefined {
+    return this.#expiring.get(lease);
   }
 
   /** True if the lease is not in the replicated state, so it has ended permanently. */
-  isOver(lease: number): boolean {
+  hasEnded(lease: number): boolean {
     const { granted } = this.#context.applyLoop.state.states[leasesSlot.name] as LeasesState;
     return !granted.has(leaseKey(lease));
   }
 
   /** Extends each live lease to its full TTL, counted from `fromMs`. */
-  keepAlive(leases: readonly number[], fromMs: number): readonly KeptAlive[] {
-    this.#follow();
+  keepAlive(leases: readonly number[], fromMs: number): readonly KeepAliveResult[] {
+    this.#syncWithState();
     return leases.map(lease => {
-      const kept = this.#ending.has(lease) ? undefined : this.#kept.get(lease);
-      if (kept === undefined) return { lease, ttlMs: 0 };
-      const { ttlMs } = kept.lease;
+      const tracked = this.#expiring.has(lease) ? undefined : this.#tracked.get(lease);
+      if (tracked === undefined) return { lease, ttlMs: 0 };
+      const { ttlMs } = tracked.lease;
       // The heap keeps the old deadline. The lease is requeued when that deadline is popped.
-      kept.deadlineMs = Math.max(kept.deadlineMs, fromMs + ttlMs);
+      tracked.deadlineMs = Math.max(tracked.deadlineMs, fromMs + ttlMs);
       return { lease, ttlMs };
     });
   }
 
   /** Makes keep-alives survive a leader change; see `LeaseCheckpointer.cover`. */
-  replicate(kept: readonly KeptAlive[]): Promise<boolean> | undefined {
-    return this.#checkpointer.cover(kept.filter(({ ttlMs }) => ttlMs > 0));
+  replicate(results: readonly KeepAliveResult[]): Promise<boolean> | undefined {
+    return this.#checkpointer.cover(results.filter(({ ttlMs }) => ttlMs > 0));
   }
 
-  #look(): void {
-    if (this.#hasStoodStill()) this.#beginAnew();
-    this.#follow();
+  #update(): void {
+    if (this.#hasStalled()) this.#resetAfterStall();
+    this.#syncWithState();
     if (this.#term === undefined) return;
-    this.#endWhatIsOver();
+    this.#expireDueLeases();
     this.#checkpointer.schedule(this.#deadlines.first?.atMs);
   }
 
   /** True if the timer is overdue, which means that the event loop has stalled. */
-  #hasStoodStill(): boolean {
+  #hasStalled(): boolean {
     const { wakesAtMs = Number.POSITIVE_INFINITY } = this.#timer ?? {};
-    return this.#context.host.now() - wakesAtMs > standstillMs;
+    return this.#context.host.now() - wakesAtMs > stallThresholdMs;
   }
 
   /**
    * Brings the tracked leases in line with the replicated state. Deadlines from an earlier term are
    * discarded first, because another leader may have extended the leases since.
    */
-  #follow(): void {
+  #syncWithState(): void {
     const { host, applyLoop } = this.#context;
     const { role, term } = host.view();
     if (role !== 'leader' || (this.#term !== undefined && this.#term !== term)) {
@@ -148,10 +148,10 @@ export class LeaseKeeper {
       this.#term = term;
     }
     const { granted } = states[leasesSlot.name] as LeasesState;
-    if (granted !== this.#granted) this.#count(granted);
+    if (granted !== this.#granted) this.#trackChanges(granted);
   }
 
-  #count(granted: PersistentMap<Lease>): void {
+  #trackChanges(granted: PersistentMap<Lease>): void {
     const now = this.#context.host.now();
     const before = this.#granted;
     const changes =
@@ -159,13 +159,13 @@ export class LeaseKeeper {
         ? Array.from(granted.entries(), ([key, after]) => ({ key, after }))
         : granted.differences(before);
     for (const { key, after } of changes) {
-      const lease = leaseOfKey(key);
+      const lease = parseLeaseKey(key);
       if (after === undefined) {
-        this.#kept.delete(lease);
-        this.#ending.delete(lease);
+        this.#tracked.delete(lease);
+        this.#expiring.delete(lease);
       } else {
         const elapsedMs = before === undefined ? this.#elapsedMs(lease, after) : 0;
-        this.#begin(lease, after, now - elapsedMs);
+        this.#track(lease, after, now - elapsedMs);
       }
     }
     this.#granted = granted;
@@ -180,24 +180,24 @@ export class LeaseKeeper {
   }
 
   /** Starts a lease's TTL at `now`. An earlier heap deadline stays, and is requeued when popped. */
-  #begin(lease: number, value: Lease, now: number): void {
+  #track(lease: number, value: Lease, now: number): void {
     const deadlineMs = now + value.ttlMs;
-    const { queuedAtMs } = this.#kept.get(lease) ?? {};
-    const kept = { lease: value, deadlineMs, queuedAtMs };
-    this.#kept.set(lease, kept);
-    if (queuedAtMs === undefined || queuedAtMs > deadlineMs) this.#queue(lease, kept);
+    const { queuedAtMs } = this.#tracked.get(lease) ?? {};
+    const tracked = { lease: value, deadlineMs, queuedAtMs };
+    this.#tracked.set(lease, tracked);
+    if (queuedAtMs === undefined || queuedAtMs > deadlineMs) this.#queue(lease, tracked);
   }
 
-  #queue(lease: number, kept: Kept): void {
+  #queue(lease: number, tracked: TrackedLease): void {
     // Revoked leases often have distant deadlines, which would otherwise pile up in the heap.
-    if (this.#deadlines.size > 2 * this.#kept.size + heapSlack) this.#sweep();
-    kept.queuedAtMs = kept.deadlineMs;
-    this.#deadlines.add({ atMs: kept.deadlineMs, lease });
+    if (this.#deadlines.size > 2 * this.#tracked.size + heapSlack) this.#rebuildHeap();
+    tracked.queuedAtMs = tracked.deadlineMs;
+    this.#deadlines.add({ atMs: tracked.deadlineMs, lease });
   }
 
-  #sweep(): void {
+  #rebuildHeap(): void {
     this.#deadlines.clear();
-    for (const [lease, { queuedAtMs }] of this.#kept) {
+    for (const [lease, { queuedAtMs }] of this.#tracked) {
       if (queuedAtMs !== undefined) this.#deadlines.add({ atMs: queuedAtMs, lease });
     }
   }
@@ -207,81 +207,82 @@ export class LeaseKeeper {
     this.#graceMs = electionGraceMs;
     this.#term = undefined;
     this.#granted = undefined;
-    this.#kept.clear();
-    this.#ending.clear();
+    this.#tracked.clear();
+    this.#expiring.clear();
     this.#deadlines.clear();
-    this.#callOff();
+    this.#cancelTimer();
   }
 
-  #endWhatIsOver(): void {
+  #expireDueLeases(): void {
     const now = this.#context.host.now();
-    const over: { lease: number; renewals: number }[] = [];
+    const expired: { lease: number; renewals: number }[] = [];
     for (let next = this.#deadlines.first; next !== undefined; next = this.#deadlines.first) {
       const { lease, atMs } = next;
-      const kept = this.#kept.get(lease);
-      const isCurrent = kept?.queuedAtMs === atMs;
-      const isOver = isCurrent && kept.deadlineMs <= atMs;
-      if (isOver && (atMs > now || over.length >= leasesPerOperationMax)) break;
+      const tracked = this.#tracked.get(lease);
+      const isCurrent = tracked?.queuedAtMs === atMs;
+      const isExpired = isCurrent && tracked.deadlineMs <= atMs;
+      if (isExpired && (atMs > now || expired.length >= leasesPerOperationMax)) break;
       this.#deadlines.removeFirst();
       if (!isCurrent) continue;
-      kept.queuedAtMs = undefined;
-      if (!isOver) this.#queue(lease, kept);
-      else if (!this.#ending.has(lease)) over.push({ lease, renewals: kept.lease.renewals });
+      tracked.queuedAtMs = undefined;
+      if (!isExpired) this.#queue(lease, tracked);
+      else if (!this.#expiring.has(lease))
+        expired.push({ lease, renewals: tracked.lease.renewals });
     }
-    if (over.length > 0) this.#end(over);
+    if (expired.length > 0) this.#proposeExpiry(expired);
     else this.#sleepUntil(this.#deadlines.first?.atMs);
   }
 
-  #end(leases: readonly { readonly lease: number; readonly renewals: number }[]): void {
+  #proposeExpiry(leases: readonly { readonly lease: number; readonly renewals: number }[]): void {
     const { requests } = this.#context;
     const operations = [{ op: 'leases.expire', leases } as const];
     const command = { type: 'tick', idempotencyMaxBytes: undefined, operations } as const;
-    for (const { lease } of leases) this.#ending.set(lease, undefined);
-    requests.propose([encodeCommand(command)], answer => {
-      if (answer.type === 'appended') {
-        for (const { lease } of leases) this.#ending.set(lease, answer.position.index);
+    for (const { lease } of leases) this.#expiring.set(lease, undefined);
+    requests.propose([encodeCommand(command)], result => {
+      if (result.type === 'appended') {
+        for (const { lease } of leases) this.#expiring.set(lease, result.position.index);
         // Recheck the leases whether or not the entry was applied.
-        requests.appliedAt(answer.position, () => this.#settle(leases));
+        requests.appliedAt(result.position, () => this.#finishExpiry(leases));
       } else {
-        this.#settle(leases);
+        this.#finishExpiry(leases);
         this.#sleepUntil(this.#context.host.now() + retryMs);
       }
     });
   }
 
   /** Requeues the leases that still exist: they were renewed, or their expiry must be retried. */
-  #settle(leases: readonly { readonly lease: number }[]): void {
+  #finishExpiry(leases: readonly { readonly lease: number }[]): void {
     for (const { lease } of leases) {
-      if (!this.#ending.delete(lease)) continue;
-      const kept = this.#kept.get(lease);
-      if (kept !== undefined && kept.queuedAtMs === undefined) this.#queue(lease, kept);
+      if (!this.#expiring.delete(lease)) continue;
+      const tracked = this.#tracked.get(lease);
+      if (tracked !== undefined && tracked.queuedAtMs === undefined) this.#queue(lease, tracked);
     }
   }
 
   #sleepUntil(atMs: number | undefined): void {
     if (this.#timer !== undefined && this.#timer.atMs === atMs) return;
-    this.#callOff();
+    this.#cancelTimer();
     if (atMs === undefined) return;
     const { timers, host } = this.#context;
     const delayMs = Math.min(sleepMaxMs, Math.max(0, atMs - host.now()));
-    const callOff = timers.after(delayMs, () => {
-      if (this.#hasStoodStill() || !host.checkClock()) this.#beginAnew();
+    const cancel = timers.after(delayMs, () => {
+      if (this.#hasStalled() || !host.checkClock()) this.#resetAfterStall();
       this.#timer = undefined;
-      this.#look();
+      this.#update();
     });
-    this.#timer = { atMs, wakesAtMs: host.now() + delayMs, callOff };
+    this.#timer = { atMs, wakesAtMs: host.now() + delayMs, cancel };
   }
 
   /** Discards all deadlines after a stall, during which keep-alives may have gone unread. */
-  #beginAnew(): void {
+  #resetAfterStall(): void {
     this.#graceMs = stallGraceMs;
     this.#granted = undefined;
-    this.#kept.clear();
+    this.#tracked.clear();
     this.#deadlines.clear();
   }
 
-  #callOff(): void {
-    this.#timer?.callOff();
+  #cancelTimer(): void {
+    this.#timer?.cancel();
     this.#timer = undefined;
   }
 }

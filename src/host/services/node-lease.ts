@@ -1,13 +1,13 @@
-import type { NodeStanding } from '../../machines/services/node.ts';
+import type { NodeStatus } from '../../machines/services/node.ts';
 import { type ServicesState, servicesSlot } from '../../machines/services/state.ts';
 import type { HostContext } from '../core/host-context.ts';
-import { noteOf } from './node-status.ts';
+import { encodeNodeStatus } from './node-status.ts';
 
 const sampleEveryMs = 100;
 /** One minute of samples. Older facts no longer extend the lease. */
 const samplesMax = 600;
 /** An agent that has not reported for this long is considered down. */
-const agentSilentMs = 5000;
+const agentTimeoutMs = 5000;
 
 /**
  * Computes how long this server may keep running services before it must stop them (fencing).
@@ -21,37 +21,37 @@ export class NodeLease {
   readonly #context: HostContext;
   /** Periodic samples of this server's fact sequence number, oldest first. */
   readonly #samples: { readonly sequence: number; readonly atMs: number }[] = [];
-  #callOff: (() => void) | undefined;
+  #cancelTimer: (() => void) | undefined;
   /** The agent's last reported status, or undefined while no agent is running. */
-  #standing: NodeStanding | undefined;
-  #saidAtMs = 0;
+  #status: NodeStatus | undefined;
+  #reportedAtMs = 0;
 
   constructor(context: HostContext) {
     this.#context = context;
   }
 
   stop(): void {
-    this.#callOff?.();
-    this.#callOff = undefined;
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
   }
 
   /** Publishes the node status by gossip. The agent reports it periodically while it runs. */
-  say(standing: NodeStanding): void {
-    this.#standing = standing;
-    this.#saidAtMs = this.#context.host.now();
-    this.#context.host.dispatch({ type: 'note', note: noteOf(standing) });
-    if (this.#callOff === undefined) this.#sample();
+  reportStatus(status: NodeStatus): void {
+    this.#status = status;
+    this.#reportedAtMs = this.#context.host.now();
+    this.#context.host.dispatch({ type: 'note', note: encodeNodeStatus(status) });
+    if (this.#cancelTimer === undefined) this.#sample();
   }
 
   /** Returns the start of the lease, or undefined if the log has no fact of this incarnation. */
-  #provenAtMs(): number | undefined {
+  #leaseStartMs(): number | undefined {
     const { host, applyLoop } = this.#context;
     const { id, incarnation } = host.view().identity;
     const { nodes } = applyLoop.state.states[servicesSlot.name] as ServicesState;
-    const known = nodes.get(id);
-    if (known?.incarnation !== incarnation || known.isLost) return undefined;
+    const recorded = nodes.get(id);
+    if (recorded?.incarnation !== incarnation || recorded.isLost) return undefined;
     // The fact was written after the last sample with a lower sequence number: a safe lower bound.
-    const sample = this.#samples.findLast(({ sequence }) => sequence < known.sequence);
+    const sample = this.#samples.findLast(({ sequence }) => sequence < recorded.sequence);
     const isTrusted = sample !== undefined && sample.atMs >= host.view().clockTrustedSince;
     return isTrusted ? sample.atMs : undefined;
   }
@@ -60,20 +60,20 @@ export class NodeLease {
   remainingMs(): number {
     const { host, applyLoop } = this.#context;
     const { policy } = applyLoop.state.states[servicesSlot.name] as ServicesState;
-    const provenAtMs = this.#provenAtMs() ?? Number.NEGATIVE_INFINITY;
-    return Math.max(0, Math.floor(provenAtMs + policy.fenceMs - host.now()));
+    const startMs = this.#leaseStartMs() ?? Number.NEGATIVE_INFINITY;
+    return Math.max(0, Math.floor(startMs + policy.fenceMs - host.now()));
   }
 
   #sample(): void {
     const { host, timers } = this.#context;
-    if (this.#standing !== undefined && host.now() - this.#saidAtMs > agentSilentMs) {
+    if (this.#status !== undefined && host.now() - this.#reportedAtMs > agentTimeoutMs) {
       // Advertise no drivers, so that nothing new is placed here. Running instances may continue.
-      const note = noteOf({ ...this.#standing, drivers: [] });
-      this.#standing = undefined;
+      const note = encodeNodeStatus({ ...this.#status, drivers: [] });
+      this.#status = undefined;
       host.dispatch({ type: 'note', note });
     }
     this.#samples.push({ sequence: host.view().ownSequence, atMs: host.now() });
     if (this.#samples.length > 2 * samplesMax) this.#samples.splice(0, samplesMax);
-    this.#callOff = timers.after(sampleEveryMs, () => this.#sample());
+    this.#cancelTimer = timers.after(sampleEveryMs, () => this.#sample());
   }
 }

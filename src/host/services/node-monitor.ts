@@ -1,117 +1,120 @@
-import { levelMax } from '../../common/types.ts';
+import { loadLevelMax } from '../../common/types.ts';
 import type { Fact, NodeId } from '../../consensus/state/types.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import { services } from '../../machines/services/machine.ts';
-import type { NodeStanding } from '../../machines/services/node.ts';
+import type { NodeStatus } from '../../machines/services/node.ts';
 import { type ServicesState, servicesSlot } from '../../machines/services/state.ts';
 import type { HostContext } from '../core/host-context.ts';
-import { noteOf, standingIn } from './node-status.ts';
+import { decodeNodeStatus, encodeNodeStatus } from './node-status.ts';
 
 /** Interval at which node liveness is recorded in the log while services are running. */
 const renewEveryMs = 1000;
 /** A longer gap between polls means that the leader itself stalled and received nothing. */
-const standstillMs = 3 * renewEveryMs;
+const stallThresholdMs = 3 * renewEveryMs;
 
 /**
  * On the leader, records node liveness and status in the log: every second while any instance
  * exists, and otherwise only on changes. The services state machine decides which nodes are lost.
  */
-export class NodeKeeper {
+export class NodeMonitor {
   readonly #context: HostContext;
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #polledAtMs = Number.NEGATIVE_INFINITY;
   /** The fact sequence number of each server at the previous poll. */
-  #heard: ReadonlyMap<NodeId, number> = new Map();
-  #callOff: (() => void) | undefined;
+  #lastSequences: ReadonlyMap<NodeId, number> = new Map();
+  #cancelTimer: (() => void) | undefined;
 
   constructor(context: HostContext) {
     this.#context = context;
   }
 
   start(): void {
-    this.#sleep();
+    this.#schedulePoll();
   }
 
   stop(): void {
-    this.#callOff?.();
+    this.#cancelTimer?.();
   }
 
-  #sleep(): void {
-    this.#callOff = this.#context.timers.after(renewEveryMs, () => {
-      this.#look();
-      this.#sleep();
+  #schedulePoll(): void {
+    this.#cancelTimer = this.#context.timers.after(renewEveryMs, () => {
+      this.#poll();
+      this.#schedulePoll();
     });
   }
 
-  #look(): void {
+  #poll(): void {
     const { host, applyLoop } = this.#context;
-    const hasSlept = this.#hasSlept;
-    this.#lookedAtMs = host.now();
-    if (!this.#isInOffice) return;
+    const hasStalled = this.#hasStalled;
+    this.#polledAtMs = host.now();
+    if (!this.#isActiveLeader) return;
     const { instances, nodes } = applyLoop.state.states[servicesSlot.name] as ServicesState;
     const facts = host.view().memberFacts();
-    const heardBefore = this.#heard;
-    this.#heard = new Map(facts.map(({ owner, sequence }) => [owner, sequence]));
-    const isNews = facts.some(({ owner, incarnation, sequence, note }) => {
-      const known = nodes.get(owner);
+    const previousSequences = this.#lastSequences;
+    this.#lastSequences = new Map(facts.map(({ owner, sequence }) => [owner, sequence]));
+    const hasChanges = facts.some(({ owner, incarnation, sequence, note }) => {
+      const recorded = nodes.get(owner);
       // A server without an agent stays marked as lost, so its heartbeats are not a change.
-      const said = standingIn(note);
-      const isBack = said !== undefined || known?.standing !== undefined;
-      if (known?.isLost === true) return isBack && isNewer({ incarnation, sequence }, known);
+      const reported = decodeNodeStatus(note);
+      const isBack = reported !== undefined || recorded?.standing !== undefined;
+      if (recorded?.isLost === true) return isBack && isNewer({ incarnation, sequence }, recorded);
       // Record a silent node, so that no new instances are placed on it.
-      const isSilent = known !== undefined && heardBefore.get(owner) === sequence;
-      return isSilent || hasChanged(known?.standing, said);
+      const isSilent = recorded !== undefined && previousSequences.get(owner) === sequence;
+      return isSilent || hasChanged(recorded?.standing, reported);
     });
     // A failed proposal is retried by the next poll.
-    if (instances.size > 0 || isNews) this.#say(hasSlept, () => undefined);
+    if (instances.size > 0 || hasChanges) this.#proposeRenewal(hasStalled, () => undefined);
   }
 
   /**
    * Records the status of all nodes now. Called after a quorum round, when their facts are fresh.
    */
-  sayNow(): Promise<void> {
+  renewNow(): Promise<void> {
     return new Promise(resolve => {
-      if (this.#isInOffice) this.#say(this.#hasSlept, resolve);
+      if (this.#isActiveLeader) this.#proposeRenewal(this.#hasStalled, resolve);
       else resolve();
     });
   }
 
-  get #isInOffice(): boolean {
+  get #isActiveLeader(): boolean {
     const { host, applyLoop } = this.#context;
     return host.view().role === 'leader' && applyLoop.state.level >= services.since;
   }
 
   /** After a stall, messages from healthy nodes may still be unread. */
-  get #hasSlept(): boolean {
-    return this.#context.host.now() - this.#lookedAtMs > standstillMs;
+  get #hasStalled(): boolean {
+    return this.#context.host.now() - this.#polledAtMs > stallThresholdMs;
   }
 
-  #say(isFirst: boolean, isDone: () => void): void {
+  #proposeRenewal(isFirst: boolean, onDone: () => void): void {
     const { host, requests } = this.#context;
     const nodes = host
       .view()
       .memberFacts()
       .map(({ owner, incarnation, sequence, note }) => ({
         ...{ name: owner, incarnation, sequence },
-        standing: standingIn(note),
+        standing: decodeNodeStatus(note),
       }));
     const leader = host.view().identity.id;
     const renewal = { op: 'services.renew', nodes, leader, isFirst } as const;
     const tick = { type: 'tick', idempotencyMaxBytes: undefined, operations: [renewal] } as const;
-    requests.propose([encodeCommand(tick)], answer => {
-      if (answer.type === 'appended') requests.appliedAt(answer.position, isDone);
-      else isDone();
+    requests.propose([encodeCommand(tick)], result => {
+      if (result.type === 'appended') requests.appliedAt(result.position, onDone);
+      else onDone();
     });
   }
 }
 
-type Stamp = Pick<Fact, 'incarnation' | 'sequence'>;
-const isNewer = (fact: Stamp, known: Stamp): boolean =>
-  fact.incarnation !== known.incarnation || fact.sequence > known.sequence;
+type FactVersion = Pick<Fact, 'incarnation' | 'sequence'>;
+const isNewer = (fact: FactVersion, recorded: FactVersion): boolean =>
+  fact.incarnation !== recorded.incarnation || fact.sequence > recorded.sequence;
 
 /** Detects status changes that affect placement or routing. Ignores small load fluctuations. */
-function hasChanged(known: NodeStanding | undefined, said: NodeStanding | undefined): boolean {
-  if (known === undefined || said === undefined) return known !== said;
-  const { level, cpuMille, memoryMille, shownEpoch } = known;
-  const asLoaded = { ...said, level, cpuMille, memoryMille, shownEpoch };
-  return Math.abs(level - said.level) > levelMax / 10 || noteOf(known) !== noteOf(asLoaded);
+function hasChanged(recorded: NodeStatus | undefined, reported: NodeStatus | undefined): boolean {
+  if (recorded === undefined || reported === undefined) return recorded !== reported;
+  const { level, cpuMille, memoryMille, shownEpoch } = recorded;
+  const ignoringLoad = { ...reported, level, cpuMille, memoryMille, shownEpoch };
+  return (
+    Math.abs(level - reported.level) > loadLevelMax / 10 ||
+    encodeNodeStatus(recorded) !== encodeNodeStatus(ignoringLoad)
+  );
 }

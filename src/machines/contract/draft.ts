@@ -1,7 +1,7 @@
-import { cutText } from '../../common/codec/byte-string.ts';
+import { truncateUtf8 } from '../../common/codec/byte-string.ts';
 
 /** The log position and time at which a transaction is applied. */
-export type Moment = {
+export type ApplyPoint = {
   readonly term: number;
   readonly index: number;
   /** Index of the transaction within its log entry. */
@@ -35,12 +35,12 @@ export class Aborted extends Error {
   constructor(reason: string) {
     super(reason);
     // The reason is cached with the result for retries, so its size must be bounded.
-    this.reason = cutText(reason, reasonMaxBytes);
+    this.reason = truncateUtf8(reason, reasonMaxBytes);
   }
 }
 
 /** Limit on the user data that one transaction returns, because results are cached for retries. */
-const answerMaxBytes = 64 * 1024;
+const resultDataMaxBytes = 64 * 1024;
 
 /**
  * The uncommitted changes of one transaction, which are committed or discarded atomically.
@@ -50,21 +50,21 @@ const answerMaxBytes = 64 * 1024;
  * operations see it, and register an undo action with `onAbort`.
  */
 export class Draft {
-  readonly at: Moment;
+  readonly at: ApplyPoint;
   /** Whether all of the transaction's conditions hold. Set before the first operation runs. */
   succeeded = true;
   readonly #before: States;
   readonly #leaseEnded: (draft: Draft, lease: number) => void;
   readonly #quotaCheck: ((draft: Draft) => void) | undefined;
   #states: Record<string, object> | undefined;
-  #notes: Record<string, object> | undefined;
-  #last: ((draft: Draft) => void)[] | undefined;
-  #undoing: (() => void)[] | undefined;
+  #scratch: Record<string, object> | undefined;
+  #commitActions: ((draft: Draft) => void)[] | undefined;
+  #undoActions: (() => void)[] | undefined;
   #token: number;
-  #answerBytes = 0;
+  #resultBytes = 0;
 
   constructor(
-    at: Moment,
+    at: ApplyPoint,
     { states, token }: { readonly states: States; readonly token: number },
     leaseEnded: (draft: Draft, lease: number) => void,
     quotaCheck?: (draft: Draft) => void,
@@ -97,29 +97,29 @@ export class Draft {
   }
 
   /** Returns a machine's scratch data for this transaction, creating it on first use. */
-  notes<Notes extends object>({ name }: Slot, create: (draft: Draft) => Notes): Notes {
-    const known = this.#notes?.[name];
-    if (known !== undefined) return known as Notes;
-    const notes = create(this);
-    this.#notes ??= {};
-    this.#notes[name] = notes;
-    return notes;
+  scratch<Scratch extends object>({ name }: Slot, create: (draft: Draft) => Scratch): Scratch {
+    const existing = this.#scratch?.[name];
+    if (existing !== undefined) return existing as Scratch;
+    const scratch = create(this);
+    this.#scratch ??= {};
+    this.#scratch[name] = scratch;
+    return scratch;
   }
 
   /** Defers an irreversible action until commit. Actions run in registration order. */
-  finally(run: (draft: Draft) => void): void {
-    if (this.#last === undefined) this.#last = [run];
-    else this.#last.push(run);
+  onCommit(run: (draft: Draft) => void): void {
+    if (this.#commitActions === undefined) this.#commitActions = [run];
+    else this.#commitActions.push(run);
   }
 
   /** Registers an undo action. If the transaction aborts, the actions run in reverse order. */
-  ifAborted(run: () => void): void {
-    this.#undoing ??= [];
-    this.#undoing.push(run);
+  onAbort(run: () => void): void {
+    this.#undoActions ??= [];
+    this.#undoActions.push(run);
   }
 
   /** Aborts the transaction with `reason` unless the condition holds. */
-  demand(holds: boolean, reason: string): void {
+  require(holds: boolean, reason: string): void {
     if (!holds) throw new Aborted(reason);
   }
 
@@ -129,13 +129,13 @@ export class Draft {
   }
 
   /** Counts user data towards the result size limit, and aborts if the limit is exceeded. */
-  carry(sizeBytes: number): void {
-    this.#answerBytes += sizeBytes;
-    this.demand(this.#answerBytes <= answerMaxBytes, 'answerTooLarge');
+  addResultBytes(sizeBytes: number): void {
+    this.#resultBytes += sizeBytes;
+    this.require(this.#resultBytes <= resultDataMaxBytes, 'answerTooLarge');
   }
 
-  get answerBytes(): number {
-    return this.#answerBytes;
+  get resultBytes(): number {
+    return this.#resultBytes;
   }
 
   /** Returns a new fencing token. Tokens increase strictly, even across a restore from backup. */
@@ -151,12 +151,12 @@ export class Draft {
 
   /** Rolls back the transaction's in-place mutations. */
   abort(): void {
-    for (const undo of this.#undoing?.reverse() ?? []) undo();
+    for (const undo of this.#undoActions?.reverse() ?? []) undo();
   }
 
   /** Runs the deferred actions and returns the new states. The transaction can no longer abort. */
   commit(): { readonly states: States; readonly token: number } {
-    for (const run of this.#last ?? []) run(this);
+    for (const run of this.#commitActions ?? []) run(this);
     return { states: this.#states ?? this.#before, token: this.#token };
   }
 }

@@ -1,4 +1,4 @@
-import { numberOfId } from '../jobs/job.ts';
+import { parseJobNumber } from '../jobs/job.ts';
 
 /*
  * Input rules shared by the gateway and by admission at the servers. They must never be used during
@@ -8,39 +8,39 @@ import { numberOfId } from '../jobs/job.ts';
 /** Nesting of a JSON request body or a journal object. */
 export const jsonDepthMax = 100;
 /** The shortest interval of a schedule. */
-export const everyMinMs = 1000;
+export const scheduleIntervalMinMs = 1000;
 /** Jobs that a queue retains in each terminal state. */
-export const keepMax = 1_000_000;
+export const retainedJobsMax = 1_000_000;
 /** Characters in the name of a lock or its holder. */
 export const lockNameMaxLength = 256;
 /** Characters in a content type. */
 export const typeMaxLength = 256;
 /** The characters that an HTTP header value can carry. */
-export const inHeader = /^[\t\x20-\x7e\x80-\xff]+$/;
+export const headerValuePattern = /^[\t\x20-\x7e\x80-\xff]+$/;
 /** The last millisecond of the year 9999. RFC 3339 cannot represent later dates. */
 export const dateMaxMs = 253_402_300_799_999;
 /** Names with a special meaning in URL paths or JavaScript objects. */
-const misleadingNames: ReadonlySet<string> = new Set(['.', '..', '__proto__']);
+const reservedNames: ReadonlySet<string> = new Set(['.', '..', '__proto__']);
 /** IDs that would collide with a fixed HTTP route. */
-const takenIds: ReadonlySet<string> = new Set(['events']);
+const routeIds: ReadonlySet<string> = new Set(['events']);
 
-export function problemOfText(text: string, maxBytes: number): string | undefined {
+export function findStringProblem(text: string, maxBytes: number): string | undefined {
   if (text === '') return 'expected a name';
   if (Buffer.byteLength(text) > maxBytes) return `expected at most ${maxBytes} bytes`;
   if (!text.isWellFormed()) return 'which contains an unpaired surrogate';
   return /\p{Cc}/u.test(text) ? 'which contains a control character' : undefined;
 }
 
-export function problemOfName(name: string, maxBytes: number): string | undefined {
+export function findNameProblem(name: string, maxBytes: number): string | undefined {
   if (name.includes('/')) return 'which contains a slash and so cannot be used in a URL path';
-  if (misleadingNames.has(name)) return 'which is reserved in URL paths or JavaScript objects';
-  return problemOfText(name, maxBytes);
+  if (reservedNames.has(name)) return 'which is reserved in URL paths or JavaScript objects';
+  return findStringProblem(name, maxBytes);
 }
 
 /** Whether a job ID looks like a generated one (`j-17`) or collides with an HTTP route. */
 export const isReservedId = (id: string): boolean =>
-  numberOfId(id) !== undefined || takenIds.has(id);
+  parseJobNumber(id) !== undefined || routeIds.has(id);
 
 /** Whether the string can be sent as a Content-Type header. */
 export const isContentType = (type: string): boolean =>
-  type.length <= typeMaxLength && inHeader.test(type);
+  type.length <= typeMaxLength && headerValuePattern.test(type);

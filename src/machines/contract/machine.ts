@@ -1,5 +1,5 @@
-import type { FieldShapes, Shape, ValuesOf } from '../../common/codec/codec.ts';
-import type { Draft, Moment, Slot } from './draft.ts';
+import type { Codec, FieldCodecs, ValuesOf } from '../../common/codec/codec.ts';
+import type { ApplyPoint, Draft, Slot } from './draft.ts';
 
 /*
  * The contract that every state machine implements (keys, leases, journal, jobs and so on).
@@ -8,29 +8,29 @@ import type { Draft, Moment, Slot } from './draft.ts';
  */
 
 /** Defines a write operation. It must be deterministic: it may use only the draft and its input. */
-export type OperationRule<Takes extends FieldShapes, Gives extends FieldShapes> = {
+export type OperationRule<Input extends FieldCodecs, Output extends FieldCodecs> = {
   /** Identifies the operation in log entries. Must never change. */
   readonly code: number;
   /** The feature level that introduced the operation. Defaults to the machine's level. */
   readonly since?: number;
-  readonly takes: Takes;
-  readonly gives: Gives;
+  readonly input: Input;
+  readonly output: Output;
   /** Applies the operation. Throws `Aborted` to roll back the transaction. */
-  apply(draft: Draft, operation: ValuesOf<Takes>): ValuesOf<Gives>;
+  apply(draft: Draft, operation: ValuesOf<Input>): ValuesOf<Output>;
   /** Formats the operation as a line of logs.txt. */
-  text(operation: ValuesOf<Takes>): string;
+  text(operation: ValuesOf<Input>): string;
 };
 
 /** Defines a condition that a transaction can test to choose its success or failure branch. */
-export type ConditionRule<Takes extends FieldShapes> = {
+export type ConditionRule<Input extends FieldCodecs> = {
   readonly code: number;
   readonly since?: number;
-  readonly takes: Takes;
-  holds(draft: Draft, condition: ValuesOf<Takes>): boolean;
+  readonly input: Input;
+  holds(draft: Draft, condition: ValuesOf<Input>): boolean;
 };
 
 /** Time and lease information available to a query in addition to the state. */
-export type QueryView = {
+export type QueryContext = {
   /** The current log time. */
   readonly nowMs: number;
   /** The leader's wall-clock time. On a follower, the time of the last applied command. */
@@ -57,32 +57,32 @@ export class QueryRefused extends Error {
 }
 
 /** Defines a read-only query on one machine's state. */
-export type QueryRule<State, Takes extends FieldShapes, Gives extends FieldShapes> = {
-  readonly takes: Takes;
-  readonly gives: Gives;
+export type QueryRule<State, Input extends FieldCodecs, Output extends FieldCodecs> = {
+  readonly input: Input;
+  readonly output: Output;
   /** Formats the query for logging. Defaults to the query's name. */
-  text?(query: ValuesOf<Takes>): string;
+  text?(query: ValuesOf<Input>): string;
   /**
    * Runs the query; may throw `QueryRefused`. Omitted for queries that the host serves itself, from
    * files or from leader-only state.
    */
-  answer?(state: State, query: ValuesOf<Takes>, view: QueryView): ValuesOf<Gives>;
+  execute?(state: State, query: ValuesOf<Input>, view: QueryContext): ValuesOf<Output>;
 };
 
 /** Defines a machine's timers: work that becomes due as log time advances. */
-export type DueRule<State> = {
+export type TimerRule<State> = {
   /**
    * Returns the log time of the next timer, or undefined if there is none. `clock` gives the log
    * time and wall time of one instant, for converting calendar dates to log time.
    */
-  nextMs(state: State, clock: Pick<Moment, 'nowMs' | 'wallMs'>): number | undefined;
+  nextMs(state: State, clock: Pick<ApplyPoint, 'nowMs' | 'wallMs'>): number | undefined;
   /** Fires at most `limit` timers that are due at the draft's time. Returns how many fired. */
-  end(draft: Draft, limit: number): number;
+  fire(draft: Draft, limit: number): number;
 };
 
 /** Defines how one property of a state is stored in snapshots, as an ordered sequence of rows. */
-export type PartRule<Value> = {
-  readonly row: Shape<unknown>;
+export type SnapshotRule<Value> = {
+  readonly row: Codec<unknown>;
   /** Captures the current value in O(1). Later changes must not affect the returned rows. */
   capture(value: Value): Iterable<unknown>;
   restore(rows: readonly unknown[]): Value;
@@ -95,27 +95,27 @@ export type DerivedRule<State, Value> = {
 };
 
 /** Defines a machine's change feed for watches. Cursors are increasing integers. */
-export type ChangesRule<State, Takes extends FieldShapes, Gives extends FieldShapes> = {
+export type ChangeFeedRule<State, Input extends FieldCodecs, Output extends FieldCodecs> = {
   /** The fields of a watcher's filter. */
-  readonly takes: Takes;
-  readonly gives: Gives;
+  readonly input: Input;
+  readonly output: Output;
   /** Returns the cursor of the latest change. */
-  place(state: State): number;
+  cursor(state: State): number;
   /**
    * Returns about `maxBytes` of matching changes after a cursor, and the last cursor they cover.
    * Changes that share a cursor are never split. Throws `QueryRefused` if they were compacted.
    */
   after(
     state: State,
-    from: { readonly place: number; readonly maxBytes: number },
-    filter: ValuesOf<Takes>,
-    view: QueryView,
-  ): { readonly changes: readonly ValuesOf<Gives>[]; readonly through: number };
+    from: { readonly cursor: number; readonly maxBytes: number },
+    filter: ValuesOf<Input>,
+    view: QueryContext,
+  ): { readonly changes: readonly ValuesOf<Output>[]; readonly through: number };
 };
 
-type Operations = Readonly<Record<string, OperationRule<FieldShapes, FieldShapes>>>;
-type Conditions = Readonly<Record<string, ConditionRule<FieldShapes>>>;
-type QueryRulesOf<State> = Readonly<Record<string, QueryRule<State, FieldShapes, FieldShapes>>>;
+type Operations = Readonly<Record<string, OperationRule<FieldCodecs, FieldCodecs>>>;
+type Conditions = Readonly<Record<string, ConditionRule<FieldCodecs>>>;
+type QueryRulesOf<State> = Readonly<Record<string, QueryRule<State, FieldCodecs, FieldCodecs>>>;
 
 /** The complete definition of a state machine. */
 export type MachineRules<State extends object> = {
@@ -126,7 +126,7 @@ export type MachineRules<State extends object> = {
   readonly operations: Operations;
   readonly conditions: Conditions;
   readonly queries: QueryRulesOf<State>;
-  readonly due: DueRule<State>;
+  readonly due: TimerRule<State>;
   /** Deletes the data attached to a lease that has expired or been revoked. */
   leaseEnded(draft: Draft, lease: number): void;
   /**
@@ -134,21 +134,21 @@ export type MachineRules<State extends object> = {
    * restart. The keys are written into snapshots and must never be renamed.
    */
   readonly parts: {
-    readonly [Part in keyof State]-?: PartRule<State[Part]> | DerivedRule<State, State[Part]>;
+    readonly [Part in keyof State]-?: SnapshotRule<State[Part]> | DerivedRule<State, State[Part]>;
   };
-  readonly changes: ChangesRule<State, FieldShapes, FieldShapes> | undefined;
+  readonly changes: ChangeFeedRule<State, FieldCodecs, FieldCodecs> | undefined;
   /**
    * Returns the initial state of a cluster restored from a backup. New IDs and revisions must
    * exceed `floor`, because the original cluster may have issued more after the backup.
    */
-  raised(state: State, floor: number): State;
+  afterRestore(state: State, floor: number): State;
   /**
    * Estimated memory of the state, for the quota. Runs for every transaction, so it must not scan
    * the state, and must be equal on all replicas (see memory-estimate.ts).
    */
   memoryBytes(state: State): number;
   /** Returns gauges for status output and monitoring. */
-  figures(state: State): Readonly<Record<string, number>>;
+  metrics(state: State): Readonly<Record<string, number>>;
 };
 
 /** A state machine with its specific types erased, as the runtime sees it. */
@@ -170,41 +170,44 @@ export const machine = <
 
 /* These identity functions exist only so that TypeScript infers the field types. */
 
-export const operation = <Takes extends FieldShapes, Gives extends FieldShapes>(
-  rule: OperationRule<Takes, Gives>,
-): OperationRule<Takes, Gives> => rule;
+export const operation = <Input extends FieldCodecs, Output extends FieldCodecs>(
+  rule: OperationRule<Input, Output>,
+): OperationRule<Input, Output> => rule;
 
-export const condition = <Takes extends FieldShapes>(
-  rule: ConditionRule<Takes>,
-): ConditionRule<Takes> => rule;
+export const condition = <Input extends FieldCodecs>(
+  rule: ConditionRule<Input>,
+): ConditionRule<Input> => rule;
 
-export const query = <State, Takes extends FieldShapes, Gives extends FieldShapes>(
-  rule: QueryRule<State, Takes, Gives>,
-): QueryRule<State, Takes, Gives> => rule;
+export const query = <State, Input extends FieldCodecs, Output extends FieldCodecs>(
+  rule: QueryRule<State, Input, Output>,
+): QueryRule<State, Input, Output> => rule;
 
-export const changesOf = <State, Takes extends FieldShapes, Gives extends FieldShapes>(
-  rule: ChangesRule<State, Takes, Gives>,
-): ChangesRule<State, Takes, Gives> => rule;
+export const changeFeed = <State, Input extends FieldCodecs, Output extends FieldCodecs>(
+  rule: ChangeFeedRule<State, Input, Output>,
+): ChangeFeedRule<State, Input, Output> => rule;
 
 /** The `due` rule of a machine that has no timers. */
-export const nothingDue: DueRule<object> = { nextMs: () => undefined, end: () => 0 };
+export const noTimers: TimerRule<object> = { nextMs: () => undefined, fire: () => 0 };
 
 /** The `leaseEnded` hook of a machine that attaches no data to leases. */
 export const noLeases = (): void => undefined;
 
 /** Declares a state property that is stored in snapshots as rows. */
-export const kept = <Value, Row>(rule: {
-  readonly row: Shape<Row>;
+export const persisted = <Value, Row>(rule: {
+  readonly row: Codec<Row>;
   readonly capture: (value: Value) => Iterable<Row>;
   readonly restore: (rows: readonly Row[]) => Value;
-}): PartRule<Value> => rule as PartRule<Value>;
+}): SnapshotRule<Value> => rule as SnapshotRule<Value>;
 
 /** Declares a state property that is stored in snapshots as a single row. */
-export const keptAsOne = <Value>(row: Shape<Value>, missing: Value): PartRule<Value> =>
-  kept({
+export const persistedValue = <Value>(
+  row: Codec<Value>,
+  defaultValue: Value,
+): SnapshotRule<Value> =>
+  persisted({
     row,
     capture: value => [value],
-    restore: rows => rows.at(-1) ?? missing,
+    restore: rows => rows.at(-1) ?? defaultValue,
   });
 
 /** Declares a state property that is recomputed from the others on restore. */

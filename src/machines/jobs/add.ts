@@ -2,46 +2,46 @@ import type { ValueOf } from '../../common/codec/codec.ts';
 import {
   byteString,
   count,
+  enumeration,
   fields,
   flag,
   list,
   optional,
   text,
-  word,
 } from '../../common/codec/codecs.ts';
-import { quoted } from '../../common/tokenize.ts';
+import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
-import { rulesWith } from './configure.ts';
+import { mergeRules } from './configure.ts';
 import {
+  defaultPriority,
+  defaultRules,
+  durationCodec,
+  durationMaxMs,
   type Flow,
-  isAtRest,
+  isTerminal,
   type JobRecord,
   jobId,
+  jobStateCodec,
   nameMaxBytes,
   neverRun,
-  numberOfId,
   parentsMax,
+  parseJobNumber,
   payloadMaxBytes,
   priorityMax,
   queueName,
-  restingStates,
-  rulesGivenShape,
-  span,
-  spanMaxMs,
-  stateShape,
-  usualPriority,
-  usualRules,
+  ruleOverridesCodec,
+  terminalStates,
 } from './job.ts';
 import { cancel } from './lifecycle.ts';
-import type { Configured } from './settings.ts';
+import type { QueueConfig } from './settings.ts';
 import { type JobsState, jobsSlot, replaceJob } from './state.ts';
 
 /** Maximum number of jobs in one `add` operation. */
 export const jobsPerAddMax = 10_000;
 
 /** A job as submitted by a client. */
-export const newJobShape = fields({
+export const newJobCodec = fields({
   name: optional(jobId),
   queue: queueName,
   type: queueName,
@@ -50,57 +50,59 @@ export const newJobShape = fields({
   payload: byteString({ min: 1, max: payloadMaxBytes }),
   priority: optional(count({ max: priorityMax })),
   /** Delay before the job becomes ready. Mutually exclusive with `startsAtMs`; 0 means unset. */
-  delayMs: count({ max: spanMaxMs }),
+  delayMs: count({ max: durationMaxMs }),
   startsAtMs: count(),
   /** The job expires after this time, unless a worker is running it. */
-  ttlMs: optional(span),
-  rules: optional(rulesGivenShape),
+  ttlMs: optional(durationCodec),
+  rules: optional(ruleOverridesCodec),
   /** Parent jobs that must finish first. They must exist or come earlier in the same batch. */
   after: optional(
-    fields({ ids: list(jobId, { max: parentsMax }), ifDead: word('wait', 'cancel', 'run') }),
+    fields({ ids: list(jobId, { max: parentsMax }), ifDead: enumeration('wait', 'cancel', 'run') }),
   ),
 });
-export type NewJob = ValueOf<typeof newJobShape>;
+export type NewJob = ValueOf<typeof newJobCodec>;
 
 /**
  * The result for one submitted job. `isDuplicate` means that a job with its name already existed.
  */
-const addedShape = fields({ number: count(), state: stateShape, isDuplicate: flag });
+const addResultCodec = fields({ number: count(), state: jobStateCodec, isDuplicate: flag });
 
 /** Adds a batch of jobs atomically. */
 export const add = operation({
   code: 1,
-  takes: { jobs: list(newJobShape, { max: jobsPerAddMax }) },
-  gives: { jobs: list(addedShape, { max: jobsPerAddMax }) },
-  apply: (draft, { jobs }) => ({ jobs: jobs.map((wanted, place) => addOne(draft, wanted, place)) }),
-  text: ({ jobs }) => `JOBS ADD ${jobs.map(jobText).join(' ')}`,
+  input: { jobs: list(newJobCodec, { max: jobsPerAddMax }) },
+  output: { jobs: list(addResultCodec, { max: jobsPerAddMax }) },
+  apply: (draft, { jobs }) => ({ jobs: jobs.map((spec, index) => addOne(draft, spec, index)) }),
+  text: ({ jobs }) => `JOBS ADD ${jobs.map(formatJob).join(' ')}`,
 });
 
-function addOne(draft: Draft, wanted: NewJob, place: number): ValueOf<typeof addedShape> {
-  const known = wanted.name === undefined ? undefined : named(draft, wanted, place);
-  if (known !== undefined) return { number: known.number, state: known.state, isDuplicate: true };
-  const number = addJob(draft, wanted, place);
+function addOne(draft: Draft, spec: NewJob, index: number): ValueOf<typeof addResultCodec> {
+  const existing = spec.name === undefined ? undefined : findDuplicate(draft, spec, index);
+  if (existing !== undefined)
+    return { number: existing.number, state: existing.state, isDuplicate: true };
+  const number = addJob(draft, spec, index);
   const { state } = draft.get(jobsSlot).table.get(number) ?? { state: 'ready' };
   return { number, state, isDuplicate: false };
 }
 
-const jobText = ({ queue, type, name }: NewJob): string =>
-  quoted([queue, type, ...(name === undefined ? [] : [name])].join('/'));
+const formatJob = ({ queue, type, name }: NewJob): string =>
+  quoteToken([queue, type, ...(name === undefined ? [] : [name])].join('/'));
 
 /** Returns the existing job with the same name, if any. Aborts if its content differs. */
-function named(draft: Draft, { name = '', queue, type, payload }: NewJob, place: number) {
-  draft.demand(numberOfId(name) === undefined, 'reservedId');
-  const known = draft.get(jobsSlot).table.find(name);
-  const isSame = known?.queue === queue && known.type === type && known.payload === payload;
+function findDuplicate(draft: Draft, { name = '', queue, type, payload }: NewJob, index: number) {
+  draft.require(parseJobNumber(name) === undefined, 'reservedId');
+  const existing = draft.get(jobsSlot).table.find(name);
+  const isSame =
+    existing?.queue === queue && existing.type === type && existing.payload === payload;
   // The index identifies the conflicting job within the batch.
-  if (known !== undefined && !isSame) throw new Aborted(`idConflict ${place}`);
-  return known;
+  if (existing !== undefined && !isSame) throw new Aborted(`idConflict ${index}`);
+  return existing;
 }
 
 /** Adds a job and returns its number. `index` is its index in the batch. May throw `Aborted`. */
-export function addJob(draft: Draft, wanted: NewJob, place = 0): number {
+export function addJob(draft: Draft, spec: NewJob, index = 0): number {
   const number = draft.nextToken();
-  insert(draft, number, wanted, place);
+  insert(draft, number, spec, index);
   const { table, bytesMax } = draft.get(jobsSlot);
   if (table.bytes > bytesMax) throw new Aborted(`queueFull ${bytesMax}`);
   // Stop early: one operation can create enough queues to exhaust a small heap.
@@ -108,35 +110,39 @@ export function addJob(draft: Draft, wanted: NewJob, place = 0): number {
   return number;
 }
 
-function insert(draft: Draft, number: number, wanted: NewJob, place: number): void {
+function insert(draft: Draft, number: number, spec: NewJob, index: number): void {
   const state = draft.get(jobsSlot);
-  const known = state.configured.size > 0 ? state.configured.get(wanted.queue) : undefined;
-  const { maxJobs = Number.POSITIVE_INFINITY } = known?.settings ?? {};
-  if (countLive(state, wanted.queue) >= maxJobs) throw new Aborted(`queueAtLimit ${maxJobs}`);
-  const flow = flowOf(draft, wanted, place);
-  const job = newJob(draft, number, wanted, { known, flow });
+  const queueConfig = state.configured.size > 0 ? state.configured.get(spec.queue) : undefined;
+  const { maxJobs = Number.POSITIVE_INFINITY } = queueConfig?.settings ?? {};
+  if (countLive(state, spec.queue) >= maxJobs) throw new Aborted(`queueAtLimit ${maxJobs}`);
+  const flow = resolveParents(draft, spec, index);
+  const job = createJob(draft, number, spec, { queueConfig, flow });
   replaceJob(draft, undefined, job);
-  const isLost = flow?.ifDead === 'cancel' && flow.open.some(parent => hasFailed(state, parent));
-  if (isLost) cancel(draft, job);
+  const shouldCancel =
+    flow?.ifDead === 'cancel' && flow.open.some(parent => hasFailed(state, parent));
+  if (shouldCancel) cancel(draft, job);
 }
 
 /** Counts the queue's jobs that are not in a terminal state. */
 function countLive({ table }: JobsState, queue: string): number {
-  const lines = table.queue(queue);
-  if (lines === undefined) return 0;
-  const atRest = restingStates.reduce((sum, state) => sum + lines.countOf(state), 0);
-  return lines.size - atRest;
+  const queueIndex = table.queue(queue);
+  if (queueIndex === undefined) return 0;
+  const terminalCount = terminalStates.reduce((sum, state) => sum + queueIndex.countOf(state), 0);
+  return queueIndex.size - terminalCount;
 }
 
-function newJob(
+function createJob(
   draft: Draft,
   number: number,
-  wanted: NewJob,
-  { known, flow }: { readonly known: Configured | undefined; readonly flow: Flow | undefined },
+  spec: NewJob,
+  {
+    queueConfig,
+    flow,
+  }: { readonly queueConfig: QueueConfig | undefined; readonly flow: Flow | undefined },
 ): JobRecord {
-  const { name, queue, type, group, payload, delayMs, startsAtMs, ttlMs } = wanted;
+  const { name, queue, type, group, payload, delayMs, startsAtMs, ttlMs } = spec;
   const { nowMs, wallMs } = draft.at;
-  draft.demand(delayMs === 0 || startsAtMs === 0, 'delayAndDate');
+  draft.require(delayMs === 0 || startsAtMs === 0, 'delayAndDate');
   const isLater = startsAtMs > wallMs;
   const isBlocked = flow !== undefined && flow.open.length > 0;
   return {
@@ -146,8 +152,8 @@ function newJob(
     type,
     group,
     payload,
-    priority: wanted.priority ?? known?.settings.priority ?? usualPriority,
-    rules: rulesWith(known?.rules ?? usualRules, wanted.rules),
+    priority: spec.priority ?? queueConfig?.settings.priority ?? defaultPriority,
+    rules: mergeRules(queueConfig?.rules ?? defaultRules, spec.rules),
     state: isBlocked ? 'blocked' : delayMs > 0 || isLater ? 'scheduled' : 'ready',
     place: number,
     addedAtMs: wallMs,
@@ -157,24 +163,24 @@ function newJob(
     expiresAtMs: ttlMs === undefined ? 0 : nowMs + ttlMs,
     run: neverRun,
     flow,
-    tellsFrom: 0,
+    nextChildToNotify: 0,
   };
 }
 
 /**
  * Resolves the job's parents. Aborts if one does not exist, which also rules out self-reference.
  */
-function flowOf(
+function resolveParents(
   draft: Draft,
   { after, delayMs, startsAtMs }: NewJob,
-  place: number,
+  index: number,
 ): Flow | undefined {
   if (after === undefined) return undefined;
-  draft.demand(delayMs + startsAtMs === 0, 'delayAndAfter');
+  draft.require(delayMs + startsAtMs === 0, 'delayAndAfter');
   const { table } = draft.get(jobsSlot);
   const parents = [...new Set(after.ids)].map(id => {
     const parent = table.find(id);
-    if (parent === undefined) throw new Aborted(`parentNotFound ${place}`);
+    if (parent === undefined) throw new Aborted(`parentNotFound ${index}`);
     return parent.number;
   });
   const { ifDead } = after;
@@ -189,5 +195,5 @@ function flowOf(
 /** Whether the job has ended without success. */
 function hasFailed({ table }: JobsState, number: number): boolean {
   const job = table.get(number);
-  return job !== undefined && isAtRest(job) && job.state !== 'done';
+  return job !== undefined && isTerminal(job) && job.state !== 'done';
 }

@@ -1,16 +1,16 @@
-import { Alarms } from '../../common/collections/indexed-heap.ts';
-import { NumberedMap } from '../../common/collections/radix-map.ts';
+import { IndexedHeap } from '../../common/collections/indexed-heap.ts';
+import { RadixMap } from '../../common/collections/radix-map.ts';
 import type { MemoryCounter } from '../../common/types.ts';
 import {
-  bytesOfJob,
-  isAtRest,
+  estimateJobBytes,
+  isTerminal,
   isWaiting,
   type JobRecord,
   type JobState,
-  numberOfId,
+  parseJobNumber,
 } from './job.ts';
 import { jobMemoryBytes, queueBytes } from './memory.ts';
-import { QueueLines } from './queue-index.ts';
+import { QueueIndex } from './queue-index.ts';
 
 /** A group's position in the round-robin order. The group with the lowest `turn` is served next. */
 export type GroupTurn = {
@@ -25,19 +25,19 @@ export type GroupTurn = {
  */
 export class JobTable {
   readonly #memory: MemoryCounter = { bytes: 0 };
-  readonly #jobs = new NumberedMap<JobRecord>(this.#memory);
-  readonly #numbers = new Map<string, number>();
-  readonly #queues = new Map<string, QueueLines>();
+  readonly #jobs = new RadixMap<JobRecord>(this.#memory);
+  readonly #numbersByName = new Map<string, number>();
+  readonly #queues = new Map<string, QueueIndex>();
   /** Job numbers by claim request ID. */
   readonly #claims = new Map<string, Set<number>>();
   /** The non-terminal children of each parent job. */
-  readonly #children = new Map<number, NumberedMap<true>>();
+  readonly #children = new Map<number, RadixMap<true>>();
   /** Terminal jobs whose children have not all been notified yet. */
-  readonly #telling = new NumberedMap<true>();
+  readonly #parentsToNotify = new RadixMap<true>();
   /** Job timers in log time. */
-  readonly deadlines = new Alarms();
+  readonly deadlines = new IndexedHeap();
   /** Start times of scheduled jobs, in wall time. */
-  readonly dates = new Alarms();
+  readonly dates = new IndexedHeap();
   #bytes = 0;
 
   get size(): number {
@@ -60,7 +60,7 @@ export class JobTable {
 
   /** Finds a job by its custom or generated ID. */
   find(id: string): JobRecord | undefined {
-    const number = numberOfId(id) ?? this.#numbers.get(id);
+    const number = parseJobNumber(id) ?? this.#numbersByName.get(id);
     const job = number === undefined ? undefined : this.#jobs.get(number);
     // A job with a custom ID cannot be addressed by its generated ID.
     return job?.name === undefined || job.name === id ? job : undefined;
@@ -72,19 +72,19 @@ export class JobTable {
   }
 
   /** Returns a queue's index, or undefined if the queue has no jobs. */
-  queue(name: string): QueueLines | undefined {
+  queue(name: string): QueueIndex | undefined {
     return this.#queues.get(name);
   }
 
   /** Returns all queues, sorted by name. */
-  queues(): (readonly [name: string, lines: QueueLines])[] {
+  queues(): (readonly [name: string, lines: QueueIndex])[] {
     return [...this.#queues].sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
   /** Counts the jobs in a state across all queues. */
   countOf(state: JobState): number {
     let count = 0;
-    for (const lines of this.#queues.values()) count += lines.countOf(state);
+    for (const queueIndex of this.#queues.values()) count += queueIndex.countOf(state);
     return count;
   }
 
@@ -100,61 +100,61 @@ export class JobTable {
   }
 
   /** Returns the numbers of a job's non-terminal children. */
-  childrenOf(number: number): NumberedMap<true> | undefined {
+  childrenOf(number: number): RadixMap<true> | undefined {
     return this.#children.get(number);
   }
 
   /** The first terminal job whose children still have to be notified. */
-  get firstTelling(): JobRecord | undefined {
-    return this.get(this.#telling.first?.[0] ?? 0);
+  get nextParentToNotify(): JobRecord | undefined {
+    return this.get(this.#parentsToNotify.first?.[0] ?? 0);
   }
 
   /** Sets a group's round-robin position. Undefined clears it. */
   setTurn(queue: string, group: string, turn: number | undefined): void {
-    const lines = this.#linesOf(queue);
-    lines.setTurn(group, turn);
-    if (lines.isForgotten) this.#queues.delete(queue);
+    const queueIndex = this.#ensureQueue(queue);
+    queueIndex.setTurn(group, turn);
+    if (queueIndex.isEmpty) this.#queues.delete(queue);
   }
 
   /** Updates a job and its indexes. Omit `before` to insert, or `after` to delete. */
   replace(before: JobRecord | undefined, after: JobRecord | undefined): void {
-    const stays =
+    const keepsPosition =
       before?.state === after?.state && before?.place === after?.place && before !== undefined;
     if (before !== undefined) {
-      this.#bytes -= bytesOfJob(before);
+      this.#bytes -= estimateJobBytes(before);
       this.#memory.bytes -= jobMemoryBytes(before);
-      if (!stays) this.#leave(before);
+      if (!keepsPosition) this.#removeFromIndexes(before);
     }
     if (after !== undefined) {
-      this.#bytes += bytesOfJob(after);
+      this.#bytes += estimateJobBytes(after);
       this.#memory.bytes += jobMemoryBytes(after);
       this.#jobs.set(after.number, after);
-      if (after.name !== undefined) this.#numbers.set(after.name, after.number);
-      if (!stays) this.#enter(after);
-      this.deadlines.set(after.number, deadlineOf(after));
-      this.dates.set(after.number, dateOf(after));
-      if (after.tellsFrom > 0) this.#telling.set(after.number, true);
-      else if (this.#telling.size > 0) this.#telling.delete(after.number);
-    } else if (before !== undefined) this.#forget(before);
+      if (after.name !== undefined) this.#numbersByName.set(after.name, after.number);
+      if (!keepsPosition) this.#addToIndexes(after);
+      this.deadlines.set(after.number, getDeadline(after));
+      this.dates.set(after.number, getStartDate(after));
+      if (after.nextChildToNotify > 0) this.#parentsToNotify.set(after.number, true);
+      else if (this.#parentsToNotify.size > 0) this.#parentsToNotify.delete(after.number);
+    } else if (before !== undefined) this.#delete(before);
   }
 
   /** Returns the round-robin position of every group that has one. */
   turns(): readonly GroupTurn[] {
-    return this.queues().flatMap(([queue, lines]) =>
-      lines.turns().map(([group, turn]) => ({ queue, group, turn })),
+    return this.queues().flatMap(([queue, queueIndex]) =>
+      queueIndex.turns().map(([group, turn]) => ({ queue, group, turn })),
     );
   }
 
   /** Returns a point-in-time view of all jobs in number order, in O(1). */
-  hold(): Iterable<readonly [number: number, job: JobRecord]> {
-    return this.#jobs.hold();
+  capture(): Iterable<readonly [number: number, job: JobRecord]> {
+    return this.#jobs.snapshot();
   }
 
-  #enter(job: JobRecord): void {
-    this.#linesOf(job.queue).add(job);
-    if (!isAtRest(job)) {
+  #addToIndexes(job: JobRecord): void {
+    this.#ensureQueue(job.queue).add(job);
+    if (!isTerminal(job)) {
       for (const parent of job.flow?.parents ?? []) {
-        const children = this.#children.get(parent) ?? new NumberedMap(this.#memory);
+        const children = this.#children.get(parent) ?? new RadixMap(this.#memory);
         this.#children.set(parent, children);
         children.set(job.number, true);
       }
@@ -165,10 +165,10 @@ export class JobTable {
     this.#claims.set(claim.id, numbers.add(job.number));
   }
 
-  #leave(job: JobRecord): void {
-    const lines = this.#queues.get(job.queue);
-    lines?.remove(job);
-    if (lines?.isForgotten) this.#queues.delete(job.queue);
+  #removeFromIndexes(job: JobRecord): void {
+    const queueIndex = this.#queues.get(job.queue);
+    queueIndex?.remove(job);
+    if (queueIndex?.isEmpty) this.#queues.delete(job.queue);
     for (const parent of job.flow?.parents ?? []) {
       const children = this.#children.get(parent);
       children?.delete(job.number);
@@ -181,28 +181,28 @@ export class JobTable {
     if (numbers?.size === 0) this.#claims.delete(claim.id);
   }
 
-  #linesOf(queue: string): QueueLines {
-    const lines = this.#queues.get(queue) ?? new QueueLines(this.#memory);
-    this.#queues.set(queue, lines);
-    return lines;
+  #ensureQueue(queue: string): QueueIndex {
+    const queueIndex = this.#queues.get(queue) ?? new QueueIndex(this.#memory);
+    this.#queues.set(queue, queueIndex);
+    return queueIndex;
   }
 
-  #forget({ number, name }: JobRecord): void {
+  #delete({ number, name }: JobRecord): void {
     this.#jobs.delete(number);
-    this.#telling.delete(number);
-    if (name !== undefined) this.#numbers.delete(name);
+    this.#parentsToNotify.delete(number);
+    if (name !== undefined) this.#numbersByName.delete(name);
     this.deadlines.set(number, undefined);
     this.dates.set(number, undefined);
   }
 }
 
 /** Returns the log time of the job's next timer, if any. */
-function deadlineOf(job: JobRecord): number | undefined {
+function getDeadline(job: JobRecord): number | undefined {
   const { dueAtMs, expiresAtMs } = job;
   const endsAtMs = isWaiting(job) && expiresAtMs > 0 ? expiresAtMs : Number.POSITIVE_INFINITY;
   const atMs = Math.min(dueAtMs > 0 ? dueAtMs : Number.POSITIVE_INFINITY, endsAtMs);
   return atMs === Number.POSITIVE_INFINITY ? undefined : atMs;
 }
 
-const dateOf = ({ state, startsAtMs }: JobRecord): number | undefined =>
+const getStartDate = ({ state, startsAtMs }: JobRecord): number | undefined =>
   state === 'scheduled' && startsAtMs > 0 ? startsAtMs : undefined;

@@ -3,11 +3,11 @@ import type { ValueOf } from '../../common/codec/codec.ts';
 import {
   byteString,
   count,
+  enumeration,
   fields,
   list,
   optional,
   text,
-  word,
 } from '../../common/codec/codecs.ts';
 
 /** The last four states are terminal. Snapshots store the array index, so do not reorder. */
@@ -23,65 +23,65 @@ export const jobStates = [
   'expired',
 ] as const;
 export type JobState = (typeof jobStates)[number];
-export const stateShape = word(...jobStates);
-export const restingStates = ['done', 'dead', 'cancelled', 'expired'] as const;
-export type RestingState = (typeof restingStates)[number];
+export const jobStateCodec = enumeration(...jobStates);
+export const terminalStates = ['done', 'dead', 'cancelled', 'expired'] as const;
+export type TerminalState = (typeof terminalStates)[number];
 
 export const nameMaxBytes = 100;
-export const ownIdMaxBytes = 128;
+export const customIdMaxBytes = 128;
 export const payloadMaxBytes = 1024 * 1024;
 export const resultMaxBytes = 64 * 1024;
 export const errorMaxBytes = 4 * 1024;
 export const progressMaxBytes = 4 * 1024;
 export const priorityMax = 1000;
-export const usualPriority = 500;
+export const defaultPriority = 500;
 /** Upper bound for every delay, lease, timeout and TTL: one year. */
-export const spanMaxMs = 366 * 24 * 60 * 60 * 1000;
+export const durationMaxMs = 366 * 24 * 60 * 60 * 1000;
 
 export const queueName = text({ min: 1, max: nameMaxBytes });
 export const workerName = text({ min: 1, max: 2 * nameMaxBytes });
 /** A custom job ID, or a generated one such as `j-17`. */
-export const jobId = text({ min: 1, max: ownIdMaxBytes });
-export const span = count({ min: 1, max: spanMaxMs });
+export const jobId = text({ min: 1, max: customIdMaxBytes });
+export const durationCodec = count({ min: 1, max: durationMaxMs });
 export const errorText = byteString({ max: errorMaxBytes });
 
 const attemptsMax = count({ min: 1, max: 1000 });
-const backoffShape = fields({
-  kind: word('exponential', 'fixed'),
-  ms: count({ max: spanMaxMs }),
-  maxMs: span,
+const backoffCodec = fields({
+  kind: enumeration('exponential', 'fixed'),
+  ms: count({ max: durationMaxMs }),
+  maxMs: durationCodec,
 });
 
 /** A job's retry and timeout policy. */
-export const rulesShape = fields({
+export const rulesCodec = fields({
   /** Total number of attempts, including the first. If the last one fails, the job is dead. */
   maxAttempts: attemptsMax,
   /** Delay between attempts. Exponential backoff doubles it each time, up to `maxMs`. */
-  backoff: backoffShape,
+  backoff: backoffCodec,
   /** A worker loses the job if it sends no heartbeat for this long. */
-  leaseMs: span,
+  leaseMs: durationCodec,
   /** Maximum duration of one attempt. */
-  timeoutMs: optional(span),
+  timeoutMs: optional(durationCodec),
 });
-export type JobRules = ValueOf<typeof rulesShape>;
+export type JobRules = ValueOf<typeof rulesCodec>;
 
 /** Overrides of the retry policy. Omitted fields fall back to the queue's, then to the defaults. */
-export const rulesGivenShape = fields({
+export const ruleOverridesCodec = fields({
   maxAttempts: optional(attemptsMax),
-  backoff: optional(backoffShape),
-  leaseMs: optional(span),
-  timeoutMs: optional(span),
+  backoff: optional(backoffCodec),
+  leaseMs: optional(durationCodec),
+  timeoutMs: optional(durationCodec),
 });
-export type RulesGiven = ValueOf<typeof rulesGivenShape>;
+export type RuleOverrides = ValueOf<typeof ruleOverridesCodec>;
 
-export const usualRules: JobRules = {
+export const defaultRules: JobRules = {
   maxAttempts: 3,
   backoff: { kind: 'exponential', ms: 1000, maxMs: 5 * 60 * 1000 },
   leaseMs: 30_000,
   timeoutMs: undefined,
 };
 
-export const attemptEnds = [
+export const attemptOutcomes = [
   'done',
   'failed',
   'leaseExpired',
@@ -91,26 +91,26 @@ export const attemptEnds = [
 ] as const;
 
 /** A finished attempt. Its timestamps are wall-clock times. */
-export const attemptShape = fields({
+export const attemptCodec = fields({
   token: count(),
   worker: workerName,
   startedAtMs: count(),
   endedAtMs: count(),
-  end: word(...attemptEnds),
+  end: enumeration(...attemptOutcomes),
   error: optional(errorText),
 });
-export type Attempt = ValueOf<typeof attemptShape>;
-export const attemptsKept = 20;
+export type Attempt = ValueOf<typeof attemptCodec>;
+export const attemptHistoryMax = 20;
 
 /** A worker's active claim on a job. */
-export const claimShape = fields({
+export const claimCodec = fields({
   /** ID of the claim request. One request can claim several jobs. */
   id: text({ min: 1, max: nameMaxBytes }),
   worker: workerName,
   /** Wall-clock time of the claim, for display. */
   startedAtMs: count(),
   /** The claim expires this long after the worker's last heartbeat. */
-  leaseMs: span,
+  leaseMs: durationCodec,
   /** Log time at which the claim expires. */
   leaseEndsAtMs: count(),
   timesOutAtMs: optional(count()),
@@ -119,18 +119,18 @@ export const claimShape = fields({
 });
 
 /** A job's execution state: attempts, active claim, progress and result. */
-export const runShape = fields({
+export const runCodec = fields({
   /** Number of attempts counted towards `maxAttempts`, including the current one. */
   attempt: count(),
   /** Fencing token of the latest claim, or 0 if the job was never claimed. */
   token: count(),
-  claim: optional(claimShape),
+  claim: optional(claimCodec),
   /** Finished attempts, oldest first. */
-  attempts: list(attemptShape, { max: attemptsKept }),
+  attempts: list(attemptCodec, { max: attemptHistoryMax }),
   progress: optional(byteString({ max: progressMaxBytes })),
   result: optional(byteString({ max: resultMaxBytes })),
 });
-export type JobRun = ValueOf<typeof runShape>;
+export type JobRun = ValueOf<typeof runCodec>;
 
 /** The execution state shared by all jobs that have never been claimed. */
 export const neverRun: JobRun = {
@@ -144,15 +144,15 @@ export const neverRun: JobRun = {
 
 /** Maximum number of parents that a job can depend on. */
 export const parentsMax = 1000;
-export const flowShape = fields({
+export const flowCodec = fields({
   /** The parents' job numbers, in the order the client listed them. */
   parents: list(count(), { max: parentsMax }),
   /** The parents that the job is still waiting for. */
   open: list(count(), { max: parentsMax }),
   /** If a parent job ends without success: keep waiting, cancel this job, or run it anyway. */
-  ifDead: word('wait', 'cancel', 'run'),
+  ifDead: enumeration('wait', 'cancel', 'run'),
 });
-export type Flow = ValueOf<typeof flowShape>;
+export type Flow = ValueOf<typeof flowCodec>;
 
 /** A stored job. Records are immutable; an update replaces the record. */
 export type JobRecord = {
@@ -188,16 +188,16 @@ export type JobRecord = {
   /** Dependencies on parent jobs, if any. */
   readonly flow: Flow | undefined;
   /** For a terminal job: children from this job number on have yet to be notified. 0 if none. */
-  readonly tellsFrom: number;
+  readonly nextChildToNotify: number;
 };
 
 /**
  * Returns a copy of the job with updates applied. Fields are listed explicitly because repeated
  * spreads create a new hidden class each time, which puts V8 on its slow path.
  */
-export const changed = (
+export const updateJob = (
   job: JobRecord,
-  to: { readonly [Name in keyof JobRecord]?: JobRecord[Name] | undefined },
+  updates: { readonly [Name in keyof JobRecord]?: JobRecord[Name] | undefined },
 ): JobRecord => ({
   number: job.number,
   name: job.name,
@@ -207,29 +207,29 @@ export const changed = (
   payload: job.payload,
   priority: job.priority,
   rules: job.rules,
-  state: to.state ?? job.state,
-  place: to.place ?? job.place,
+  state: updates.state ?? job.state,
+  place: updates.place ?? job.place,
   addedAtMs: job.addedAtMs,
-  changedAtMs: to.changedAtMs ?? job.changedAtMs,
-  dueAtMs: to.dueAtMs ?? job.dueAtMs,
-  startsAtMs: to.startsAtMs ?? job.startsAtMs,
-  expiresAtMs: to.expiresAtMs ?? job.expiresAtMs,
-  run: to.run ?? job.run,
-  flow: to.flow ?? job.flow,
-  tellsFrom: to.tellsFrom ?? job.tellsFrom,
+  changedAtMs: updates.changedAtMs ?? job.changedAtMs,
+  dueAtMs: updates.dueAtMs ?? job.dueAtMs,
+  startsAtMs: updates.startsAtMs ?? job.startsAtMs,
+  expiresAtMs: updates.expiresAtMs ?? job.expiresAtMs,
+  run: updates.run ?? job.run,
+  flow: updates.flow ?? job.flow,
+  nextChildToNotify: updates.nextChildToNotify ?? job.nextChildToNotify,
 });
 
-const numberedPattern = /^j-([1-9]\d{0,15})$/;
+const generatedIdPattern = /^j-([1-9]\d{0,15})$/;
 
 /** Parses the number from a generated job ID. Returns undefined for a custom ID. */
-export function numberOfId(id: string): number | undefined {
-  const [, digits] = numberedPattern.exec(id) ?? [];
+export function parseJobNumber(id: string): number | undefined {
+  const [, digits] = generatedIdPattern.exec(id) ?? [];
   return digits === undefined ? undefined : Number(digits);
 }
 
-export const idOfNumber = (number: number): string => `j-${number}`;
-export const idOf = ({ name, number }: Pick<JobRecord, 'name' | 'number'>): string =>
-  name ?? idOfNumber(number);
+export const formatJobId = (number: number): string => `j-${number}`;
+export const getJobId = ({ name, number }: Pick<JobRecord, 'name' | 'number'>): string =>
+  name ?? formatJobId(number);
 
 const isWaitingState: Readonly<Record<JobState, boolean>> = {
   blocked: true,
@@ -243,16 +243,17 @@ const isWaitingState: Readonly<Record<JobState, boolean>> = {
   expired: false,
 };
 export const isWaiting = ({ state }: Pick<JobRecord, 'state'>): boolean => isWaitingState[state];
-export const isAtRest = (job: Pick<JobRecord, 'state'>): boolean =>
+export const isTerminal = (job: Pick<JobRecord, 'state'>): boolean =>
   job.state !== 'claimed' && !isWaiting(job);
-export const isResting = (job: JobRecord): job is JobRecord & { readonly state: RestingState } =>
-  isAtRest(job);
+export const isTerminalRecord = (
+  job: JobRecord,
+): job is JobRecord & { readonly state: TerminalState } => isTerminal(job);
 
 /** Approximate size of a job excluding user data. */
 const jobOverheadBytes = 250;
 const parentBytes = 16;
 
-export const bytesOfJob = ({ payload, run, flow }: JobRecord): number => {
+export const estimateJobBytes = ({ payload, run, flow }: JobRecord): number => {
   let bytes = jobOverheadBytes + payload.length;
   if (flow !== undefined) bytes += parentBytes * flow.parents.length;
   if (run === neverRun) return bytes;

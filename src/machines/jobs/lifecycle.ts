@@ -1,16 +1,16 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { Draft } from '../contract/draft.ts';
-import { countHandedOut, settingsOf } from './configure.ts';
+import { getQueueSettings, recordRateUsage } from './configure.ts';
 import {
   type Attempt,
-  attemptsKept,
-  changed,
-  isAtRest,
-  isResting,
+  attemptHistoryMax,
+  isTerminal,
+  isTerminalRecord,
   isWaiting,
   type JobRecord,
   type JobRun,
-  type RestingState,
+  type TerminalState,
+  updateJob,
 } from './job.ts';
 import { jobsSlot, replaceJob, setTurn } from './state.ts';
 
@@ -25,72 +25,88 @@ import { jobsSlot, replaceJob, setTurn } from './state.ts';
  */
 
 /** Default number of terminal jobs retained per queue. The oldest is evicted first. */
-export const usualKeep: Readonly<Record<RestingState, number>> = {
+export const defaultRetainedCounts: Readonly<Record<TerminalState, number>> = {
   done: 1000,
   dead: 10_000,
   cancelled: 1000,
   expired: 1000,
 };
 /** Default retention period of terminal jobs, in log time. */
-const usualKeepMs = 7 * 24 * 60 * 60 * 1000;
+const defaultRetentionMs = 7 * 24 * 60 * 60 * 1000;
 /**
  * Grace period before eviction by count. It lets a waiting client read the result, and lets a
  * worker that retries its settle request get the same response.
  */
-export const readableMs = 10_000;
+export const evictionGraceMs = 10_000;
 
-type Moved = Pick<JobRecord, 'state'> & Partial<JobRecord>;
+type Transition = Pick<JobRecord, 'state'> & Partial<JobRecord>;
 
 /** Moves the job to another state, at the back of that state's queue unless `place` is given. */
-function move(draft: Draft, job: JobRecord, moved: Moved): void {
-  const { place = draft.nextToken() } = moved;
-  const { state, run, flow, expiresAtMs, dueAtMs = 0, startsAtMs = 0, tellsFrom = 0 } = moved;
+function transition(draft: Draft, job: JobRecord, target: Transition): void {
+  const { place: sortKey = draft.nextToken() } = target;
+  const {
+    state,
+    run,
+    flow,
+    expiresAtMs,
+    dueAtMs = 0,
+    startsAtMs = 0,
+    nextChildToNotify = 0,
+  } = target;
   const changedAtMs = draft.at.wallMs;
   const times = { changedAtMs, dueAtMs, startsAtMs, expiresAtMs };
-  replaceJob(draft, job, changed(job, { state, place, run, flow, tellsFrom, ...times }));
-  forgetTurn(draft, job);
+  replaceJob(
+    draft,
+    job,
+    updateJob(job, { state, place: sortKey, run, flow, nextChildToNotify, ...times }),
+  );
+  dropIdleGroup(draft, job);
 }
 
 /** Drops the round-robin position of a group that has no ready or claimed jobs. */
-function forgetTurn(draft: Draft, { queue, group }: JobRecord): void {
-  const lines = draft.get(jobsSlot).table.queue(queue);
-  if (lines?.turnOf(group) !== undefined && lines.isIdle(group)) {
+function dropIdleGroup(draft: Draft, { queue, group }: JobRecord): void {
+  const queueIndex = draft.get(jobsSlot).table.queue(queue);
+  if (queueIndex?.turnOf(group) !== undefined && queueIndex.isIdle(group)) {
     setTurn(draft, queue, group, undefined);
   }
 }
 
 export const makeReady = (draft: Draft, job: JobRecord): void =>
-  move(draft, job, { state: 'ready' });
+  transition(draft, job, { state: 'ready' });
 
 /**
  * Requeues a job with its attempt count reset and its attempt history intact. The job waits again
  * for parents that are not done, because they may be retried too.
  */
-export function tryAnew(draft: Draft, job: JobRecord): void {
+export function retryJob(draft: Draft, job: JobRecord): void {
   const { table } = draft.get(jobsSlot);
   const { ifDead = 'wait', parents = [] } = job.flow ?? {};
   const open = parents.filter(number => {
     const parent = table.get(number);
-    const isMissed = parent !== undefined && parent.state !== 'done';
-    return isMissed && !(ifDead === 'run' && isAtRest(parent));
+    const isUnfinished = parent !== undefined && parent.state !== 'done';
+    return isUnfinished && !(ifDead === 'run' && isTerminal(parent));
   });
   const flow = job.flow && { ...job.flow, open };
   const state = open.length > 0 ? 'blocked' : 'ready';
-  move(draft, job, { state, expiresAtMs: 0, run: { ...job.run, attempt: 0 }, flow });
+  transition(draft, job, { state, expiresAtMs: 0, run: { ...job.run, attempt: 0 }, flow });
 }
 
-export type Taker = {
+export type Claimant = {
   readonly id: string;
   readonly worker: string;
   readonly leaseMs: number | undefined;
 };
 
 /** Assigns the job to a worker and returns the new fencing token. */
-export function hand(draft: Draft, job: JobRecord, { id, worker, leaseMs: wanted }: Taker): number {
+export function assignJob(
+  draft: Draft,
+  job: JobRecord,
+  { id, worker, leaseMs: requestedLeaseMs }: Claimant,
+): number {
   const { nowMs, wallMs: startedAtMs } = draft.at;
   const { rules, run } = job;
   const token = draft.nextToken();
-  const leaseMs = wanted ?? rules.leaseMs;
+  const leaseMs = requestedLeaseMs ?? rules.leaseMs;
   const timesOutAtMs = rules.timeoutMs === undefined ? undefined : nowMs + rules.timeoutMs;
   const claim = {
     id,
@@ -102,13 +118,13 @@ export function hand(draft: Draft, job: JobRecord, { id, worker, leaseMs: wanted
     place: job.place,
   };
   const { attempts, progress, result } = run;
-  const taken = { attempt: run.attempt + 1, token, claim, attempts, progress, result };
+  const claimedRun = { attempt: run.attempt + 1, token, claim, attempts, progress, result };
   const dueAtMs = claimEndsAt(claim);
-  move(draft, job, { state: 'claimed', place: token, dueAtMs, run: taken });
+  transition(draft, job, { state: 'claimed', place: token, dueAtMs, run: claimedRun });
   const { queue, group } = job;
   const { table } = draft.get(jobsSlot);
   if (table.queue(queue)?.hasOtherGroupsThan(group)) setTurn(draft, queue, group, token);
-  countHandedOut(draft, queue);
+  recordRateUsage(draft, queue);
   return token;
 }
 
@@ -123,14 +139,14 @@ export function renew(draft: Draft, job: JobRecord, progress: ByteString | undef
   if (claim === undefined) return;
   const renewed = { ...claim, leaseEndsAtMs: draft.at.nowMs + claim.leaseMs };
   const run = { attempt, token, claim: renewed, attempts, progress: progress ?? before, result };
-  replaceJob(draft, job, changed(job, { dueAtMs: claimEndsAt(renewed), run }));
+  replaceJob(draft, job, updateJob(job, { dueAtMs: claimEndsAt(renewed), run }));
 }
 
 /** Returns the job to its old queue position. The attempt is not counted; its token is invalid. */
-export function giveBack(draft: Draft, job: JobRecord): void {
+export function releaseJob(draft: Draft, job: JobRecord): void {
   const { attempt, token, claim, attempts, progress, result } = job.run;
-  const place = claim?.place ?? draft.nextToken();
-  const untouched = {
+  const sortKey = claim?.place ?? draft.nextToken();
+  const releasedRun = {
     attempt: attempt - 1,
     token,
     claim: undefined,
@@ -138,25 +154,30 @@ export function giveBack(draft: Draft, job: JobRecord): void {
     progress,
     result,
   };
-  move(draft, job, { state: 'ready', place, run: untouched });
+  transition(draft, job, { state: 'ready', place: sortKey, run: releasedRun });
 }
 
 /** Returns the job's execution state with the current attempt moved into the history. */
-function ended(draft: Draft, { run }: JobRecord, end: Attempt['end'], error?: ByteString): JobRun {
+function endAttempt(
+  draft: Draft,
+  { run }: JobRecord,
+  end: Attempt['end'],
+  error?: ByteString,
+): JobRun {
   const { attempt, token, claim, attempts, progress, result } = run;
   if (claim === undefined) return run;
   const { worker, startedAtMs } = claim;
   const last = { token, worker, startedAtMs, endedAtMs: draft.at.wallMs, end, error };
-  const newest = [...attempts.slice(1 - attemptsKept), last];
+  const newest = [...attempts.slice(1 - attemptHistoryMax), last];
   return { attempt, token, claim: undefined, attempts: newest, progress, result };
 }
 
 export function complete(draft: Draft, job: JobRecord, result: ByteString | undefined): void {
-  rest(draft, job, 'done', { ...ended(draft, job, 'done'), result });
+  moveToTerminal(draft, job, 'done', { ...endAttempt(draft, job, 'done'), result });
 }
 
 export const cancel = (draft: Draft, job: JobRecord): void =>
-  rest(draft, job, 'cancelled', ended(draft, job, 'cancelled'));
+  moveToTerminal(draft, job, 'cancelled', endAttempt(draft, job, 'cancelled'));
 
 export type Failure = {
   readonly end: Extract<Attempt['end'], 'failed' | 'leaseExpired' | 'timedOut'>;
@@ -169,73 +190,78 @@ export type Failure = {
 
 export function fail(draft: Draft, job: JobRecord, failure: Failure): void {
   const { end, error, isFinal = false, delayMs = backoffMs(job) } = failure;
-  const run = ended(draft, job, end, error);
-  if (isFinal || run.attempt >= job.rules.maxAttempts) rest(draft, job, 'dead', run);
-  else if (delayMs === 0) move(draft, job, { state: 'ready', run });
-  else move(draft, job, { state: 'failed', dueAtMs: draft.at.nowMs + delayMs, run });
+  const run = endAttempt(draft, job, end, error);
+  if (isFinal || run.attempt >= job.rules.maxAttempts) moveToTerminal(draft, job, 'dead', run);
+  else if (delayMs === 0) transition(draft, job, { state: 'ready', run });
+  else transition(draft, job, { state: 'failed', dueAtMs: draft.at.nowMs + delayMs, run });
 }
 
 /** Returns the retry delay. Exponential backoff adds up to 25% jitter, derived from the token. */
 function backoffMs({ rules: { backoff }, run: { attempt, token } }: JobRecord): number {
   const { kind, ms, maxMs } = backoff;
   if (kind === 'fixed') return ms;
-  const plainMs = Math.min(maxMs, ms * 2 ** Math.min(attempt - 1, 50));
-  return Math.floor(plainMs * (1 + spread(token) / 4));
+  const baseMs = Math.min(maxMs, ms * 2 ** Math.min(attempt - 1, 50));
+  return Math.floor(baseMs * (1 + jitter(token) / 4));
 }
 
 /** Maps a token deterministically and evenly to [0, 1), by Knuth's multiplicative hashing. */
-const spread = (token: number): number => (((token % 2 ** 20) * 2_654_435_761) % 2 ** 32) / 2 ** 32;
+const jitter = (token: number): number => (((token % 2 ** 20) * 2_654_435_761) % 2 ** 32) / 2 ** 32;
 
 /** Moves the job to a terminal state and starts its retention period. */
-function rest(draft: Draft, job: JobRecord, state: RestingState, run: JobRun): void {
+function moveToTerminal(draft: Draft, job: JobRecord, state: TerminalState, run: JobRun): void {
   const { table } = draft.get(jobsSlot);
-  const tellsFrom = table.childrenOf(job.number) === undefined ? 0 : 1;
-  const expiresAtMs = keptUntilMs(draft, job);
-  const dueAtMs = isFull(draft, job.queue, state, 1)
-    ? Math.min(expiresAtMs, draft.at.nowMs + readableMs)
+  const nextChildToNotify = table.childrenOf(job.number) === undefined ? 0 : 1;
+  const expiresAtMs = retentionEndMs(draft, job);
+  const dueAtMs = exceedsRetention(draft, job.queue, state, 1)
+    ? Math.min(expiresAtMs, draft.at.nowMs + evictionGraceMs)
     : expiresAtMs;
-  move(draft, job, { state, dueAtMs, expiresAtMs, run, tellsFrom });
+  transition(draft, job, { state, dueAtMs, expiresAtMs, run, nextChildToNotify });
 }
 
 /** Whether the queue would exceed its retention count with `incoming` more jobs in this state. */
-function isFull(draft: Draft, queue: string, state: RestingState, coming = 0): boolean {
+function exceedsRetention(
+  draft: Draft,
+  queue: string,
+  state: TerminalState,
+  incoming = 0,
+): boolean {
   const jobs = draft.get(jobsSlot);
-  const { keep = usualKeep } = settingsOf(jobs, queue) ?? {};
-  return (jobs.table.queue(queue)?.lineOf(state).size ?? 0) + coming > keep[state];
+  const { keep = defaultRetainedCounts } = getQueueSettings(jobs, queue) ?? {};
+  return (jobs.table.queue(queue)?.getJobs(state).size ?? 0) + incoming > keep[state];
 }
 
 /** Evicts the job if its retention has ended, or else the oldest job if there are too many. */
-function endRest(draft: Draft, job: JobRecord, state: RestingState): void {
+function enforceRetention(draft: Draft, job: JobRecord, state: TerminalState): void {
   if (job.expiresAtMs <= draft.at.nowMs) {
-    forget(draft, job);
+    evict(draft, job);
     return;
   }
   const { table } = draft.get(jobsSlot);
-  const oldest = table.get(table.queue(job.queue)?.lineOf(state).first?.[1] ?? 0);
-  if (isFull(draft, job.queue, state) && oldest !== undefined) forget(draft, oldest);
-  const left = table.get(job.number);
-  if (left?.dueAtMs === job.dueAtMs) {
-    replaceJob(draft, left, changed(left, { dueAtMs: left.expiresAtMs }));
+  const oldest = table.get(table.queue(job.queue)?.getJobs(state).first?.[1] ?? 0);
+  if (exceedsRetention(draft, job.queue, state) && oldest !== undefined) evict(draft, oldest);
+  const survivor = table.get(job.number);
+  if (survivor?.dueAtMs === job.dueAtMs) {
+    replaceJob(draft, survivor, updateJob(survivor, { dueAtMs: survivor.expiresAtMs }));
   }
 }
 
-const keptUntilMs = (draft: Draft, { queue }: JobRecord): number => {
-  const { keepMs = usualKeepMs } = settingsOf(draft.get(jobsSlot), queue) ?? {};
+const retentionEndMs = (draft: Draft, { queue }: JobRecord): number => {
+  const { keepMs = defaultRetentionMs } = getQueueSettings(draft.get(jobsSlot), queue) ?? {};
   return draft.at.nowMs + keepMs;
 };
 
 /** Deletes a terminal job. If children still need its result, restarts its retention instead. */
-function forget(draft: Draft, job: JobRecord): void {
+function evict(draft: Draft, job: JobRecord): void {
   const { table } = draft.get(jobsSlot);
   if (table.childrenOf(job.number) === undefined) remove(draft, job);
   else
     replaceJob(
       draft,
       job,
-      changed(job, {
+      updateJob(job, {
         place: draft.nextToken(),
-        dueAtMs: keptUntilMs(draft, job),
-        expiresAtMs: keptUntilMs(draft, job),
+        dueAtMs: retentionEndMs(draft, job),
+        expiresAtMs: retentionEndMs(draft, job),
       }),
     );
 }
@@ -243,64 +269,64 @@ function forget(draft: Draft, job: JobRecord): void {
 export const remove = (draft: Draft, job: JobRecord): void => replaceJob(draft, job, undefined);
 
 /** Updates a blocked job after one of its parents reaches a terminal state. */
-function hearOf(draft: Draft, job: JobRecord, parent: JobRecord): void {
+function onParentEnded(draft: Draft, job: JobRecord, parent: JobRecord): void {
   const { flow } = job;
   if (job.state !== 'blocked' || !flow?.open.includes(parent.number)) return;
-  const isFine = parent.state === 'done' || flow.ifDead === 'run';
-  if (isFine) {
+  const isSatisfied = parent.state === 'done' || flow.ifDead === 'run';
+  if (isSatisfied) {
     const open = flow.open.filter(number => number !== parent.number);
-    if (open.length === 0) move(draft, job, { state: 'ready', flow: { ...flow, open } });
-    else replaceJob(draft, job, changed(job, { flow: { ...flow, open } }));
+    if (open.length === 0) transition(draft, job, { state: 'ready', flow: { ...flow, open } });
+    else replaceJob(draft, job, updateJob(job, { flow: { ...flow, open } }));
   } else if (flow.ifDead === 'cancel') cancel(draft, job);
 }
 
 /** Notifies at most `limit` children that their parent has ended. Returns how many it notified. */
-function tellChildren(draft: Draft, parent: JobRecord, limit: number): number {
+function notifyChildren(draft: Draft, parent: JobRecord, limit: number): number {
   const { table } = draft.get(jobsSlot);
   const children = [];
   let next = 0;
-  for (const [number] of table.childrenOf(parent.number)?.entries(parent.tellsFrom) ?? []) {
+  for (const [number] of table.childrenOf(parent.number)?.entries(parent.nextChildToNotify) ?? []) {
     if (children.length === limit) {
       next = number;
       break;
     }
     children.push(number);
   }
-  replaceJob(draft, parent, changed(parent, { tellsFrom: next }));
+  replaceJob(draft, parent, updateJob(parent, { nextChildToNotify: next }));
   for (const number of children) {
     const child = table.get(number);
-    if (child !== undefined) hearOf(draft, child, parent);
+    if (child !== undefined) onParentEnded(draft, child, parent);
   }
   return children.length;
 }
 
 /** Handles a job's timer: retention, TTL, delay, attempt timeout or lease expiry. */
-function endByTime(draft: Draft, job: JobRecord): void {
+function fireJobTimer(draft: Draft, job: JobRecord): void {
   const { nowMs } = draft.at;
   const { timesOutAtMs = Number.POSITIVE_INFINITY } = job.run.claim ?? {};
-  if (isResting(job)) endRest(draft, job, job.state);
+  if (isTerminalRecord(job)) enforceRetention(draft, job, job.state);
   else if (isWaiting(job) && job.expiresAtMs > 0 && job.expiresAtMs <= nowMs) {
-    rest(draft, job, 'expired', job.run);
+    moveToTerminal(draft, job, 'expired', job.run);
   } else if (isWaiting(job)) makeReady(draft, job);
   else fail(draft, job, { end: timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired' });
 }
 
 /** Processes child notifications and due timers, up to `limit`. Returns how many it processed. */
-export function endWhatIsDue(draft: Draft, limit: number): number {
+export function fireJobTimers(draft: Draft, limit: number): number {
   const { table } = draft.get(jobsSlot);
   const { nowMs, wallMs } = draft.at;
   let count = 0;
   while (count < limit) {
-    const { deadlines, dates, firstTelling } = table;
-    if (firstTelling !== undefined) {
-      count += 1 + tellChildren(draft, firstTelling, limit - count);
+    const { deadlines, dates, nextParentToNotify } = table;
+    if (nextParentToNotify !== undefined) {
+      count += 1 + notifyChildren(draft, nextParentToNotify, limit - count);
       continue;
     }
-    const isOver = (deadlines.firstMs ?? Number.POSITIVE_INFINITY) <= nowMs;
-    const isToday = (dates.firstMs ?? Number.POSITIVE_INFINITY) <= wallMs;
-    if (!isOver && !isToday) break;
-    const job = table.get((isOver ? deadlines.first : dates.first) ?? 0);
-    if (job !== undefined) endByTime(draft, job);
+    const isDeadlineDue = (deadlines.firstMs ?? Number.POSITIVE_INFINITY) <= nowMs;
+    const isDateDue = (dates.firstMs ?? Number.POSITIVE_INFINITY) <= wallMs;
+    if (!isDeadlineDue && !isDateDue) break;
+    const job = table.get((isDeadlineDue ? deadlines.first : dates.first) ?? 0);
+    if (job !== undefined) fireJobTimer(draft, job);
     count += 1;
   }
   return count;

@@ -1,5 +1,5 @@
 import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
-import { type Attempt, bytesOfJob, type JobRecord } from './job.ts';
+import { type Attempt, estimateJobBytes, type JobRecord } from './job.ts';
 
 /** Retry rules, deadlines and the name index, which `estimateJobBytes` omits. */
 const jobExtraBytes = 150;
@@ -18,5 +18,5 @@ export function jobMemoryBytes(job: JobRecord): number {
   const claimed = claim
     ? claimOverheadBytes + stringBytes(claim.id) + stringBytes(claim.worker)
     : 0;
-  return bytesOfJob(job) + jobExtraBytes + names + claimed + sumBytes(attempts, attemptBytes);
+  return estimateJobBytes(job) + jobExtraBytes + names + claimed + sumBytes(attempts, attemptBytes);
 }

@@ -1,35 +1,35 @@
 import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
 import { byteString, count, fields, list, optional, text } from '../../common/codec/codecs.ts';
 import { mebibyte } from '../../common/types.ts';
-import { changesOf, QueryRefused, type QueryView, query } from '../contract/machine.ts';
-import { placeShape } from './admin-operations.ts';
-import { settingsOf } from './configure.ts';
+import { changeFeed, type QueryContext, QueryRefused, query } from '../contract/machine.ts';
+import { jobCursorCodec } from './admin-operations.ts';
+import { getQueueSettings } from './configure.ts';
 import {
-  idOf,
+  getJobId,
   type JobRecord,
   type JobState,
   jobId,
+  jobStateCodec,
   jobStates,
   nameMaxBytes,
   queueName,
-  rulesShape,
-  runShape,
-  stateShape,
+  rulesCodec,
+  runCodec,
   workerName,
 } from './job.ts';
-import { QueueLines } from './queue-index.ts';
+import { QueueIndex } from './queue-index.ts';
 import { settingsFields } from './settings.ts';
 import type { JobEvent, JobsState } from './state.ts';
 
 /** A job summary for listings, without the payload and execution state. */
-const toldFields = {
+const summaryFields = {
   number: count(),
   name: optional(jobId),
   queue: queueName,
   type: queueName,
   group: text({ max: nameMaxBytes }),
   priority: count(),
-  state: stateShape,
+  state: jobStateCodec,
   attempt: count(),
   maxAttempts: count(),
   addedAtMs: count(),
@@ -40,19 +40,19 @@ const toldFields = {
   worker: optional(workerName),
   payloadBytes: count(),
 };
-const toldShape = fields(toldFields);
+const summaryCodec = fields(summaryFields);
 /** A parent job. `state` is undefined if it has been removed. */
-const parentFields = { id: jobId, state: optional(stateShape) };
-const toldWholeShape = fields({
-  ...toldFields,
+const parentFields = { id: jobId, state: optional(jobStateCodec) };
+const detailsCodec = fields({
+  ...summaryFields,
   payload: byteString(),
-  rules: rulesShape,
-  run: runShape,
+  rules: rulesCodec,
+  run: runCodec,
   /** The job's parents and their current states. */
   after: list(fields(parentFields)),
 });
 
-function told(job: JobRecord, { nowMs }: QueryView): ValueOf<typeof toldShape> {
+function toSummary(job: JobRecord, { nowMs }: QueryContext): ValueOf<typeof summaryCodec> {
   const { number, name, queue, type, group, priority, state, addedAtMs, changedAtMs } = job;
   const { payload, dueAtMs, startsAtMs, run, rules } = job;
   return {
@@ -67,27 +67,27 @@ function told(job: JobRecord, { nowMs }: QueryView): ValueOf<typeof toldShape> {
   };
 }
 
-function toldWhole(
+function toDetails(
   table: JobsState['table'],
   job: JobRecord,
-  view: QueryView,
-): ValueOf<typeof toldWholeShape> {
+  view: QueryContext,
+): ValueOf<typeof detailsCodec> {
   const { payload, rules, run, flow } = job;
-  const after = (flow?.parents ?? []).map(number => toldParent(table, number));
-  return { ...told(job, view), payload, rules, run, after };
+  const after = (flow?.parents ?? []).map(number => describeParent(table, number));
+  return { ...toSummary(job, view), payload, rules, run, after };
 }
 
-function toldParent(table: JobsState['table'], number: number) {
+function describeParent(table: JobsState['table'], number: number) {
   const parent = table.get(number);
-  return { id: idOf(parent ?? { number, name: undefined }), state: parent?.state };
+  return { id: getJobId(parent ?? { number, name: undefined }), state: parent?.state };
 }
 
 export const get = query({
-  takes: { id: jobId },
-  gives: { found: optional(toldWholeShape) },
-  answer: ({ table }: JobsState, { id }, view) => {
+  input: { id: jobId },
+  output: { found: optional(detailsCodec) },
+  execute: ({ table }: JobsState, { id }, view) => {
     const job = table.find(id);
-    return { found: job && toldWhole(table, job, view) };
+    return { found: job && toDetails(table, job, view) };
   },
 });
 
@@ -95,8 +95,8 @@ const resultsMaxBytes = 4 * mebibyte;
 
 /** Returns one page of the results of a job's parents, starting at index `from`. */
 export const parents = query({
-  takes: { id: jobId, from: count() },
-  gives: {
+  input: { id: jobId, from: count() },
+  output: {
     found: optional(
       fields({
         parents: list(fields({ ...parentFields, result: optional(byteString()) })),
@@ -104,7 +104,7 @@ export const parents = query({
       }),
     ),
   },
-  answer: ({ table }: JobsState, { id, from }) => {
+  execute: ({ table }: JobsState, { id, from }) => {
     const job = table.find(id);
     if (job === undefined) return { found: undefined };
     const numbers = job.flow?.parents ?? [];
@@ -114,7 +114,7 @@ export const parents = query({
       const { result } = table.get(number)?.run ?? {};
       bytes += result?.length ?? 0;
       if (bytes > resultsMaxBytes) break;
-      found.push({ ...toldParent(table, number), result });
+      found.push({ ...describeParent(table, number), result });
     }
     const next = from + found.length;
     return { found: { parents: found, next: next < numbers.length ? next : undefined } };
@@ -123,43 +123,45 @@ export const parents = query({
 
 /** Returns the full details of the jobs held under one claim request. */
 export const claimed = query({
-  takes: { claim: workerName },
-  gives: { jobs: list(toldWholeShape) },
-  answer: ({ table }: JobsState, { claim }, view) => ({
-    jobs: table.claimed(claim).map(job => toldWhole(table, job, view)),
+  input: { claim: workerName },
+  output: { jobs: list(detailsCodec) },
+  execute: ({ table }: JobsState, { claim }, view) => ({
+    jobs: table.claimed(claim).map(job => toDetails(table, job, view)),
   }),
 });
 
 const pageMaxJobs = 1000;
 /** A page ends after scanning this many jobs, even if none matched. */
-const lookedAtMax = 10_000;
+const scanLimit = 10_000;
 
-const listTakes = {
+const listInput = {
   queue: optional(queueName),
-  state: optional(stateShape),
+  state: optional(jobStateCodec),
   type: optional(queueName),
   worker: optional(workerName),
-  from: placeShape,
+  from: jobCursorCodec,
   limit: count({ min: 1, max: pageMaxJobs }),
 };
 
 /**
  * Lists jobs: in queue order if both a queue and a state are given, otherwise in creation order.
  */
-export const page = query({
-  takes: listTakes,
-  gives: { jobs: list(toldShape), next: optional(placeShape) },
-  answer: ({ table }: JobsState, asked, view) => {
-    const { queue, state, from, limit } = asked;
-    const isInLine = queue !== undefined && state !== undefined;
-    const all = isInLine ? table.queue(queue)?.jobsIn(state, from) : numbersFrom(table, from.place);
-    const jobs: ValueOf<typeof toldShape>[] = [];
-    let looked = 0;
-    for (const [at, number] of all ?? []) {
-      if (jobs.length === limit || looked === lookedAtMax) return { jobs, next: at };
-      looked += 1;
+export const listJobs = query({
+  input: listInput,
+  output: { jobs: list(summaryCodec), next: optional(jobCursorCodec) },
+  execute: ({ table }: JobsState, filter, view) => {
+    const { queue, state, from, limit } = filter;
+    const usesQueueOrder = queue !== undefined && state !== undefined;
+    const all = usesQueueOrder
+      ? table.queue(queue)?.jobsIn(state, from)
+      : numbersFrom(table, from.place);
+    const jobs: ValueOf<typeof summaryCodec>[] = [];
+    let scanned = 0;
+    for (const [cursor, number] of all ?? []) {
+      if (jobs.length === limit || scanned === scanLimit) return { jobs, next: cursor };
+      scanned += 1;
       const job = table.get(number);
-      if (job !== undefined && isAskedFor(job, asked)) jobs.push(told(job, view));
+      if (job !== undefined && matchesFilter(job, filter)) jobs.push(toSummary(job, view));
     }
     return { jobs, next: undefined };
   },
@@ -169,9 +171,9 @@ function* numbersFrom(table: JobsState['table'], from: number) {
   for (const [number] of table.entries(from)) yield [{ line: 0, place: number }, number] as const;
 }
 
-const isAskedFor = (
+const matchesFilter = (
   job: JobRecord,
-  { queue, state, type, worker }: Omit<ValuesOf<typeof listTakes>, 'from' | 'limit'>,
+  { queue, state, type, worker }: Omit<ValuesOf<typeof listInput>, 'from' | 'limit'>,
 ): boolean =>
   (queue === undefined || job.queue === queue) &&
   (state === undefined || job.state === state) &&
@@ -181,20 +183,20 @@ const isAskedFor = (
 const countFields = Object.fromEntries(jobStates.map(state => [state, count()])) as Readonly<
   Record<JobState, ReturnType<typeof count>>
 >;
-const countsShape = fields(countFields);
-const countsOf = (lines: QueueLines): ValueOf<typeof countsShape> =>
-  Object.fromEntries(jobStates.map(state => [state, lines.countOf(state)])) as ValueOf<
-    typeof countsShape
+const countsCodec = fields(countFields);
+const countByState = (queueIndex: QueueIndex): ValueOf<typeof countsCodec> =>
+  Object.fromEntries(jobStates.map(state => [state, queueIndex.countOf(state)])) as ValueOf<
+    typeof countsCodec
   >;
 
 /** Describes one queue, or all queues that have jobs or settings, sorted by name. */
 export const queues = query({
-  takes: { queue: optional(queueName) },
-  gives: {
+  input: { queue: optional(queueName) },
+  output: {
     queues: list(
       fields({
         name: queueName,
-        counts: countsShape,
+        counts: countsCodec,
         /** The earliest time at which the head job of any priority became ready. */
         oldestReadyAtMs: optional(count()),
         /** Undefined if the queue uses only default settings. */
@@ -204,19 +206,19 @@ export const queues = query({
     bytes: count(),
     bytesMax: count(),
   },
-  answer: (state: JobsState, { queue }) => {
+  execute: (state: JobsState, { queue }) => {
     const { table, bytesMax, configured } = state;
     const names = table.queues().map(([name]) => name);
     const all = new Set([...names, ...Array.from(configured.entries(), ([name]) => name)]);
-    const asked = queue === undefined ? [...all].sort((a, b) => (a < b ? -1 : 1)) : [queue];
+    const selectedNames = queue === undefined ? [...all].sort((a, b) => (a < b ? -1 : 1)) : [queue];
     return {
-      queues: asked.map(name => {
-        const lines = table.queue(name) ?? new QueueLines({ bytes: 0 });
-        const settings = settingsOf(state, name);
+      queues: selectedNames.map(name => {
+        const queueIndex = table.queue(name) ?? new QueueIndex({ bytes: 0 });
+        const settings = getQueueSettings(state, name);
         return {
           name,
-          counts: countsOf(lines),
-          oldestReadyAtMs: oldestReadyAtMs(table, lines),
+          counts: countByState(queueIndex),
+          oldestReadyAtMs: oldestReadyAtMs(table, queueIndex),
           settings,
         };
       }),
@@ -226,8 +228,13 @@ export const queues = query({
   },
 });
 
-export function oldestReadyAtMs(table: JobsState['table'], lines: QueueLines): number | undefined {
-  const times = [...lines.firstsReady()].flatMap(number => table.get(number)?.changedAtMs ?? []);
+export function oldestReadyAtMs(
+  table: JobsState['table'],
+  queueIndex: QueueIndex,
+): number | undefined {
+  const times = [...queueIndex.readyHeads()].flatMap(
+    number => table.get(number)?.changedAtMs ?? [],
+  );
   return times.length === 0 ? undefined : Math.min(...times);
 }
 
@@ -235,9 +242,9 @@ const workersMax = 10_000;
 
 /** Lists the workers that hold jobs, with their job counts, sorted by name. */
 export const workers = query({
-  takes: {},
-  gives: { workers: list(fields({ worker: workerName, jobs: count() })) },
-  answer: ({ table }: JobsState) => {
+  input: {},
+  output: { workers: list(fields({ worker: workerName, jobs: count() })) },
+  execute: ({ table }: JobsState) => {
     const counts = new Map<string, number>();
     for (const [, numbers] of table.claims()) {
       const [number = 0] = numbers;
@@ -257,30 +264,31 @@ const eventFields = {
   name: optional(jobId),
   queue: queueName,
   type: queueName,
-  state: optional(stateShape),
+  state: optional(jobStateCodec),
   attempt: count(),
   worker: optional(workerName),
   atMs: count(),
 };
 const eventBytes = 100;
 
-export const changes = changesOf({
+export const changes = changeFeed({
   /** An omitted filter matches all queues or jobs. */
-  takes: { queue: optional(queueName), id: optional(jobId) },
-  gives: eventFields,
-  place: ({ events }: JobsState) => events.end - 1,
-  after: ({ events }: JobsState, { place, maxBytes }, { queue, id }) => {
-    if (place < events.first - 1) {
+  input: { queue: optional(queueName), id: optional(jobId) },
+  output: eventFields,
+  cursor: ({ events }: JobsState) => events.end - 1,
+  after: ({ events }: JobsState, { cursor, maxBytes }, { queue, id }) => {
+    if (cursor < events.first - 1) {
       const oldest = events.first - 1;
       throw new QueryRefused('forgotten', `events up to ${oldest} have been compacted`, oldest);
     }
     const found: ValuesOf<typeof eventFields>[] = [];
-    let through = place;
-    for (const event of events.items(place + 1)) {
+    let through = cursor;
+    for (const event of events.items(cursor + 1)) {
       if (found.length * eventBytes >= maxBytes) break;
       through += 1;
-      const isMeant = queue === undefined || event.queue === queue;
-      if (isMeant && (id === undefined || isOf(event, id))) found.push(toldEvent(event, through));
+      const matchesQueue = queue === undefined || event.queue === queue;
+      if (matchesQueue && (id === undefined || isEventForJob(event, id)))
+        found.push(toWatchEvent(event, through));
     }
     return { changes: found, through };
   },
@@ -288,15 +296,18 @@ export const changes = changesOf({
 
 /** Returns the cursor of the latest event. A watch that starts there receives all later events. */
 export const newest = query({
-  takes: {},
-  gives: { revision: count() },
-  answer: ({ events }: JobsState) => ({ revision: events.end - 1 }),
+  input: {},
+  output: { revision: count() },
+  execute: ({ events }: JobsState) => ({ revision: events.end - 1 }),
 });
 
-const isOf = (event: JobEvent, id: string): boolean => id === idOf(event);
+const isEventForJob = (event: JobEvent, id: string): boolean => id === getJobId(event);
 
-const toldEvent = ({ state, ...event }: JobEvent, place: number): ValuesOf<typeof eventFields> => ({
-  place,
+const toWatchEvent = (
+  { state, ...event }: JobEvent,
+  cursor: number,
+): ValuesOf<typeof eventFields> => ({
+  place: cursor,
   ...event,
   state: state === 'removed' ? undefined : state,
 });

@@ -1,20 +1,20 @@
-import { NumberedMap } from '../../common/collections/radix-map.ts';
+import { RadixMap } from '../../common/collections/radix-map.ts';
 import type { MemoryCounter } from '../../common/types.ts';
-import { GroupedLine, type Line } from './fair-queue.ts';
+import { FairQueue, type JobList } from './fair-queue.ts';
 import { type JobRecord, type JobState, priorityMax } from './job.ts';
 
-const noLine: Line = new NumberedMap();
+const emptyList: JobList = new RadixMap();
 
 /** A pagination cursor into the jobs of one queue and state. */
-export type JobPlace = {
+export type JobCursor = {
   /** Priority rank for ready jobs, where 0 is the highest priority. Always 0 for other states. */
   readonly line: number;
   readonly place: number;
 };
-const lineOfPriority = (priority: number): number => priorityMax - priority;
+const toPriorityRank = (priority: number): number => priorityMax - priority;
 
 /** Counters for a group that has ready or claimed jobs, or a round-robin position. */
-type GroupStanding = {
+type GroupStats = {
   ready: number;
   claimed: number;
   /** Token of the group's last claim. Undefined if no other group was competing. */
@@ -22,37 +22,37 @@ type GroupStanding = {
 };
 
 /** Indexes the jobs of one queue by state, each in FIFO order. */
-export class QueueLines {
-  readonly #lines = new Map<JobState, Line>();
+export class QueueIndex {
+  readonly #jobsByState = new Map<JobState, JobList>();
   /** Ready jobs by priority, highest first. */
-  readonly #ready: NumberedMap<GroupedLine>;
-  readonly #groups = new Map<string, GroupStanding>();
+  readonly #ready: RadixMap<FairQueue>;
+  readonly #groups = new Map<string, GroupStats>();
   #readyCount = 0;
   #size = 0;
   readonly #memory: MemoryCounter;
 
   constructor(memory: MemoryCounter) {
     this.#memory = memory;
-    this.#ready = new NumberedMap(memory);
+    this.#ready = new RadixMap(memory);
   }
 
   get size(): number {
     return this.#size;
   }
 
-  get isForgotten(): boolean {
+  get isEmpty(): boolean {
     return this.#size === 0 && this.#groups.size === 0;
   }
 
   countOf(state: JobState): number {
-    return state === 'ready' ? this.#readyCount : this.lineOf(state).size;
+    return state === 'ready' ? this.#readyCount : this.getJobs(state).size;
   }
 
   /** Returns the next job to claim, skipping groups that already have `groupMax` claimed jobs. */
   next(groupMax = Number.POSITIVE_INFINITY): number | undefined {
-    const mayHave = (group: string): boolean => this.#standing(group).claimed < groupMax;
-    for (const [, line] of this.#ready.entries()) {
-      const number = line.next(mayHave);
+    const isEligible = (group: string): boolean => this.#getStats(group).claimed < groupMax;
+    for (const [, jobs] of this.#ready.entries()) {
+      const number = jobs.next(isEligible);
       if (number !== undefined) return number;
     }
     return undefined;
@@ -69,60 +69,61 @@ export class QueueLines {
   }
 
   /** Returns the jobs in a state other than `ready`, where priorities and groups do not apply. */
-  lineOf(state: Exclude<JobState, 'ready'>): Line {
-    return this.#lines.get(state) ?? noLine;
+  getJobs(state: Exclude<JobState, 'ready'>): JobList {
+    return this.#jobsByState.get(state) ?? emptyList;
   }
 
   /** Yields the oldest ready job of each priority. */
-  *firstsReady(): Generator<number> {
+  *readyHeads(): Generator<number> {
     for (const [, { all }] of this.#ready.entries())
       if (all.first !== undefined) yield all.first[1];
   }
 
   /** Yields the numbers of the jobs in a state, in queue order, starting at a cursor. */
-  *jobsIn(state: JobState, from: JobPlace): Generator<readonly [at: JobPlace, number: number]> {
+  *jobsIn(state: JobState, from: JobCursor): Generator<readonly [at: JobCursor, number: number]> {
     if (state !== 'ready') {
-      for (const [place, number] of this.lineOf(state).entries(from.place)) {
-        yield [{ line: 0, place }, number];
+      for (const [sortKey, number] of this.getJobs(state).entries(from.place)) {
+        yield [{ line: 0, place: sortKey }, number];
       }
       return;
     }
-    for (const [line, { all }] of this.#ready.entries(from.line)) {
-      const first = line === from.line ? from.place : 0;
-      for (const [place, number] of all.entries(first)) yield [{ line, place }, number];
+    for (const [rank, { all }] of this.#ready.entries(from.line)) {
+      const first = rank === from.line ? from.place : 0;
+      for (const [sortKey, number] of all.entries(first))
+        yield [{ line: rank, place: sortKey }, number];
     }
   }
 
   add(job: JobRecord): void {
-    const { state, priority, place, number, group } = job;
+    const { state, priority, place: sortKey, number, group } = job;
     this.#size += 1;
-    if (state === 'claimed') this.#count(group, 'claimed', 1);
+    if (state === 'claimed') this.#adjustCount(group, 'claimed', 1);
     if (state === 'ready') {
       this.#readyCount += 1;
-      this.#count(group, 'ready', 1);
-      const line = this.#ready.get(lineOfPriority(priority)) ?? new GroupedLine(this.#memory);
-      if (line.size === 0) this.#ready.set(lineOfPriority(priority), line);
-      line.add(group, place, number, this.turnOf(group));
+      this.#adjustCount(group, 'ready', 1);
+      const jobs = this.#ready.get(toPriorityRank(priority)) ?? new FairQueue(this.#memory);
+      if (jobs.size === 0) this.#ready.set(toPriorityRank(priority), jobs);
+      jobs.add(group, sortKey, number, this.turnOf(group));
       return;
     }
-    const line = this.#lines.get(state) ?? new NumberedMap(this.#memory);
-    this.#lines.set(state, line);
-    line.set(place, number);
+    const jobs = this.#jobsByState.get(state) ?? new RadixMap(this.#memory);
+    this.#jobsByState.set(state, jobs);
+    jobs.set(sortKey, number);
   }
 
-  remove({ state, priority, place, group }: JobRecord): void {
+  remove({ state, priority, place: sortKey, group }: JobRecord): void {
     this.#size -= 1;
     if (state !== 'ready') {
-      this.#lines.get(state)?.delete(place);
-      if (this.lineOf(state).size === 0) this.#lines.delete(state);
-      if (state === 'claimed') this.#count(group, 'claimed', -1);
+      this.#jobsByState.get(state)?.delete(sortKey);
+      if (this.getJobs(state).size === 0) this.#jobsByState.delete(state);
+      if (state === 'claimed') this.#adjustCount(group, 'claimed', -1);
       return;
     }
     this.#readyCount -= 1;
-    this.#count(group, 'ready', -1);
-    const line = this.#ready.get(lineOfPriority(priority));
-    line?.remove(group, place, this.turnOf(group));
-    if (line?.size === 0) this.#ready.delete(lineOfPriority(priority));
+    this.#adjustCount(group, 'ready', -1);
+    const jobs = this.#ready.get(toPriorityRank(priority));
+    jobs?.remove(group, sortKey, this.turnOf(group));
+    if (jobs?.size === 0) this.#ready.delete(toPriorityRank(priority));
   }
 
   /** Whether other groups may be competing with this one. */
@@ -132,7 +133,7 @@ export class QueueLines {
 
   /** Whether the group has no ready or claimed jobs. */
   isIdle(group: string): boolean {
-    const { ready, claimed } = this.#standing(group);
+    const { ready, claimed } = this.#getStats(group);
     return ready + claimed === 0;
   }
 
@@ -149,25 +150,25 @@ export class QueueLines {
   }
 
   setTurn(group: string, turn: number | undefined): void {
-    const standing = this.#standing(group);
-    standing.turn = turn;
-    this.#keep(group, standing);
-    for (const [, line] of this.#ready.entries()) line.served(group, turn);
+    const stats = this.#getStats(group);
+    stats.turn = turn;
+    this.#saveStats(group, stats);
+    for (const [, jobs] of this.#ready.entries()) jobs.markServed(group, turn);
   }
 
-  #standing(group: string): GroupStanding {
+  #getStats(group: string): GroupStats {
     return this.#groups.get(group) ?? { ready: 0, claimed: 0, turn: undefined };
   }
 
-  #count(group: string, what: 'ready' | 'claimed', by: number): void {
-    const standing = this.#standing(group);
-    standing[what] += by;
-    this.#keep(group, standing);
+  #adjustCount(group: string, counter: 'ready' | 'claimed', delta: number): void {
+    const stats = this.#getStats(group);
+    stats[counter] += delta;
+    this.#saveStats(group, stats);
   }
 
-  #keep(group: string, standing: GroupStanding): void {
-    const { ready, claimed, turn } = standing;
+  #saveStats(group: string, stats: GroupStats): void {
+    const { ready, claimed, turn } = stats;
     if (ready + claimed === 0 && turn === undefined) this.#groups.delete(group);
-    else this.#groups.set(group, standing);
+    else this.#groups.set(group, stats);
   }
 }

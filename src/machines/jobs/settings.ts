@@ -1,10 +1,10 @@
 import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
 import { count, fields, flag, optional } from '../../common/codec/codecs.ts';
-import { priorityMax, queueName, rulesGivenShape, rulesShape, span } from './job.ts';
+import { durationCodec, priorityMax, queueName, ruleOverridesCodec, rulesCodec } from './job.ts';
 
 /* Per-queue settings. An omitted field keeps its previous or default value. */
 
-const keptFields = { done: count(), dead: count(), cancelled: count(), expired: count() };
+const retentionFields = { done: count(), dead: count(), cancelled: count(), expired: count() };
 
 export const settingsFields = {
   /** While paused, no job can be claimed. All other operations continue. */
@@ -14,26 +14,26 @@ export const settingsFields = {
   /** Maximum number of jobs of one group claimed at the same time. */
   groupConcurrency: optional(count({ min: 1 })),
   /** Rate limit: at most `count` claims per window of `perMs`, which starts at its first claim. */
-  rate: optional(fields({ count: count({ min: 1 }), perMs: span })),
+  rate: optional(fields({ count: count({ min: 1 }), perMs: durationCodec })),
   /** Maximum number of non-terminal jobs in the queue. */
   maxJobs: optional(count({ min: 1 })),
   /** Number of jobs retained in each terminal state. `keepMs` limits their age. */
-  keep: optional(fields(keptFields)),
-  keepMs: optional(span),
+  keep: optional(fields(retentionFields)),
+  keepMs: optional(durationCodec),
   /** Default priority for jobs that do not set one. */
   priority: optional(count({ max: priorityMax })),
-  rules: optional(rulesGivenShape),
+  rules: optional(ruleOverridesCodec),
 };
 export type QueueSettings = ValuesOf<typeof settingsFields>;
 
 /** The start time and claim count of the current rate limit window. */
-export const windowShape = fields({ sinceMs: count(), count: count() });
+export const rateWindowCodec = fields({ sinceMs: count(), count: count() });
 
-export const configuredShape = fields({
+export const queueConfigCodec = fields({
   queue: queueName,
   settings: fields(settingsFields),
   /** The effective retry policy, shared by all jobs that do not override it. */
-  rules: rulesShape,
-  window: optional(windowShape),
+  rules: rulesCodec,
+  window: optional(rateWindowCodec),
 });
-export type Configured = ValueOf<typeof configuredShape>;
+export type QueueConfig = ValueOf<typeof queueConfigCodec>;

@@ -1,39 +1,39 @@
-import type { Shape } from '../../common/codec/codec.ts';
+import type { Codec } from '../../common/codec/codec.ts';
 import { byteString, count, fields, oneOf, optional, text } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
-import { Sequence } from '../../common/collections/persistent-queue.ts';
-import { kept } from '../contract/machine.ts';
+import { PersistentQueue } from '../../common/collections/persistent-queue.ts';
+import { persisted } from '../contract/machine.ts';
 import {
-  flowShape,
+  defaultRules,
+  flowCodec,
   type JobRecord,
   type JobRules,
   jobId,
+  jobStateCodec,
   nameMaxBytes,
   neverRun,
   queueName,
-  rulesShape,
-  runShape,
-  stateShape,
-  usualRules,
+  rulesCodec,
+  runCodec,
 } from './job.ts';
 import { type GroupTurn, JobTable } from './job-table.ts';
-import { type Configured, configuredShape } from './settings.ts';
+import { type QueueConfig, queueConfigCodec } from './settings.ts';
 import type { JobEvent } from './state.ts';
 
 const name = optional(jobId);
 const groupName = text({ max: nameMaxBytes });
 const payload = byteString();
-const run = optional(runShape);
-const flow = optional(flowShape);
+const run = optional(runCodec);
+const flow = optional(flowCodec);
 
-const plainRules = optional(rulesShape);
-let lastRules = usualRules;
+const plainRules = optional(rulesCodec);
+let lastRules = defaultRules;
 /** Consecutive jobs with equal rules share one object after decoding, to save memory. */
-const rules: Shape<JobRules> = {
-  write: (writer, value) => plainRules.write(writer, value === usualRules ? undefined : value),
+const rules: Codec<JobRules> = {
+  write: (writer, value) => plainRules.write(writer, value === defaultRules ? undefined : value),
   read: reader => {
-    const read = plainRules.read(reader) ?? usualRules;
-    if (!isSame(read, lastRules)) lastRules = read;
+    const decoded = plainRules.read(reader) ?? defaultRules;
+    if (!isSame(decoded, lastRules)) lastRules = decoded;
     return lastRules;
   },
 };
@@ -47,7 +47,7 @@ const isSame = (a: JobRules, b: JobRules): boolean =>
   a.backoff.maxMs === b.backoff.maxMs;
 
 /** Hand-written for speed, because a snapshot may contain a million jobs. */
-const jobShape: Shape<JobRecord> = {
+const jobCodec: Codec<JobRecord> = {
   write: (writer, job) => {
     writer.count(job.number);
     name.write(writer, job.name);
@@ -57,7 +57,7 @@ const jobShape: Shape<JobRecord> = {
     payload.write(writer, job.payload);
     writer.count(job.priority);
     rules.write(writer, job.rules);
-    stateShape.write(writer, job.state);
+    jobStateCodec.write(writer, job.state);
     writer.count(job.place);
     writer.count(job.addedAtMs);
     writer.count(job.changedAtMs);
@@ -66,7 +66,7 @@ const jobShape: Shape<JobRecord> = {
     writer.count(job.expiresAtMs);
     run.write(writer, job.run === neverRun ? undefined : job.run);
     flow.write(writer, job.flow);
-    writer.count(job.tellsFrom);
+    writer.count(job.nextChildToNotify);
   },
   read: reader => ({
     number: reader.count(),
@@ -77,7 +77,7 @@ const jobShape: Shape<JobRecord> = {
     payload: payload.read(reader),
     priority: reader.count(),
     rules: rules.read(reader),
-    state: stateShape.read(reader),
+    state: jobStateCodec.read(reader),
     place: reader.count(),
     addedAtMs: reader.count(),
     changedAtMs: reader.count(),
@@ -86,19 +86,19 @@ const jobShape: Shape<JobRecord> = {
     expiresAtMs: reader.count(),
     run: run.read(reader) ?? neverRun,
     flow: flow.read(reader),
-    tellsFrom: reader.count(),
+    nextChildToNotify: reader.count(),
   }),
 };
 
 type Row = { readonly is: 'job'; readonly job: JobRecord } | ({ readonly is: 'turn' } & GroupTurn);
-const rowShape = oneOf<Row>('is', {
-  job: { code: 1, shape: fields({ job: jobShape }) },
+const rowCodec = oneOf<Row>('is', {
+  job: { code: 1, shape: fields({ job: jobCodec }) },
   turn: { code: 2, shape: fields({ queue: queueName, group: groupName, turn: count() }) },
 });
 
-export const table = kept({
-  row: rowShape,
-  capture: (table: JobTable) => heldIn(table),
+export const table = persisted({
+  row: rowCodec,
+  capture: (table: JobTable) => captureRows(table),
   restore: rows => {
     const table = new JobTable();
     for (const row of rows) {
@@ -109,28 +109,28 @@ export const table = kept({
   },
 });
 
-function heldIn(table: JobTable): Iterable<Row> {
-  const held = table.hold();
+function captureRows(table: JobTable): Iterable<Row> {
+  const jobs = table.capture();
   const turns = table.turns();
   return (function* rows(): Generator<Row> {
-    for (const [, job] of held) yield { is: 'job', job };
+    for (const [, job] of jobs) yield { is: 'job', job };
     for (const turn of turns) yield { is: 'turn', ...turn };
   })();
 }
 
 /** Only the event cursor is stored. Events from before a snapshot are unavailable after restore. */
-export const events = kept({
+export const events = persisted({
   row: count({ min: 1 }),
-  capture: (events: Sequence<JobEvent>) => [events.end],
-  restore: rows => Sequence.emptyAt<JobEvent>(rows.at(-1) ?? 1),
+  capture: (events: PersistentQueue<JobEvent>) => [events.end],
+  restore: rows => PersistentQueue.emptyAt<JobEvent>(rows.at(-1) ?? 1),
 });
 
-export const configured = kept({
-  row: configuredShape,
-  capture: (configured: PersistentMap<Configured>) => valuesOf(configured),
+export const configured = persisted({
+  row: queueConfigCodec,
+  capture: (configured: PersistentMap<QueueConfig>) => iterateConfigs(configured),
   restore: rows => PersistentMap.fromSorted(rows.map(row => [row.queue, row] as const)),
 });
 
-function* valuesOf(configured: PersistentMap<Configured>): Generator<Configured> {
+function* iterateConfigs(configured: PersistentMap<QueueConfig>): Generator<QueueConfig> {
   for (const [, value] of configured.entries()) yield value;
 }

@@ -1,10 +1,10 @@
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
-import { Sequence } from '../../common/collections/persistent-queue.ts';
+import { PersistentQueue } from '../../common/collections/persistent-queue.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Draft, Slot } from '../contract/draft.ts';
 import type { JobRecord, JobState } from './job.ts';
 import { JobTable } from './job-table.ts';
-import type { Configured } from './settings.ts';
+import type { QueueConfig } from './settings.ts';
 
 /** A job has changed state or has been removed. */
 export type JobEvent = Pick<JobRecord, 'number' | 'name' | 'queue' | 'type'> & {
@@ -19,22 +19,22 @@ export type JobsState = {
   /** All jobs. The table is mutated in place. */
   readonly table: JobTable;
   /** Recent events for watchers. Snapshots store only the cursor. */
-  readonly events: Sequence<JobEvent>;
+  readonly events: PersistentQueue<JobEvent>;
   /** Limit on the total size of all jobs. */
   readonly bytesMax: number;
   /** Queue settings by queue name. */
-  readonly configured: PersistentMap<Configured>;
+  readonly configured: PersistentMap<QueueConfig>;
 };
 
-export const usualBytesMax = 512 * mebibyte;
-const eventsKept = 10_000;
+export const defaultBytesMax = 512 * mebibyte;
+const retainedEventCount = 10_000;
 
 export const jobsSlot: Slot<JobsState, 'jobs'> = {
   name: 'jobs',
   create: () => ({
     table: new JobTable(),
-    events: Sequence.emptyAt(1),
-    bytesMax: usualBytesMax,
+    events: PersistentQueue.emptyAt(1),
+    bytesMax: defaultBytesMax,
     configured: PersistentMap.empty(),
   }),
 };
@@ -51,13 +51,13 @@ export function replaceJob(
   after: JobRecord | undefined,
 ): void {
   const { table } = draft.get(jobsSlot);
-  const changes = draft.notes<Change[]>(jobsSlot, () => {
-    const made: Change[] = [];
-    draft.ifAborted(() => {
-      for (const change of made.reverse()) table.replace(change.after, change.before);
+  const changes = draft.scratch<Change[]>(jobsSlot, () => {
+    const applied: Change[] = [];
+    draft.onAbort(() => {
+      for (const change of applied.reverse()) table.replace(change.after, change.before);
     });
-    draft.finally(() => tell(draft, made));
-    return made;
+    draft.onCommit(() => emitEvents(draft, applied));
+    return applied;
   });
   changes.push({ before, after });
   table.replace(before, after);
@@ -72,23 +72,23 @@ export function setTurn(
 ): void {
   const { table } = draft.get(jobsSlot);
   const before = table.queue(queue)?.turnOf(group);
-  draft.ifAborted(() => table.setTurn(queue, group, before));
+  draft.onAbort(() => table.setTurn(queue, group, before));
   table.setTurn(queue, group, turn);
 }
 
-function tell(draft: Draft, changes: readonly Change[]): void {
+function emitEvents(draft: Draft, changes: readonly Change[]): void {
   const state = draft.get(jobsSlot);
   let { events } = state;
   for (const { before, after } of changes) {
     if (before?.state !== after?.state)
-      events = events.with(eventOf(before, after, draft.at.wallMs));
+      events = events.with(toEvent(before, after, draft.at.wallMs));
   }
   // Trim in bulk to amortise the cost.
-  if (events.length > 2 * eventsKept) events = events.from(events.end - eventsKept);
+  if (events.length > 2 * retainedEventCount) events = events.from(events.end - retainedEventCount);
   draft.set(jobsSlot, { ...state, events });
 }
 
-function eventOf(
+function toEvent(
   before: JobRecord | undefined,
   after: JobRecord | undefined,
   atMs: number,

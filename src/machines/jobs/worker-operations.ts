@@ -3,34 +3,34 @@ import type { ValueOf } from '../../common/codec/codec.ts';
 import {
   byteString,
   count,
+  enumeration,
   fields,
   flag,
   list,
   oneOf,
   optional,
   text,
-  word,
 } from '../../common/codec/codecs.ts';
-import { quoted } from '../../common/tokenize.ts';
+import { quoteToken } from '../../common/tokenize.ts';
 import { mebibyte } from '../../common/types.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { condition, operation, query } from '../contract/machine.ts';
-import { roomIn, settingsOf } from './configure.ts';
+import { getClaimCapacity, getQueueSettings } from './configure.ts';
 import {
-  bytesOfJob,
+  durationCodec,
+  durationMaxMs,
   errorText,
+  estimateJobBytes,
   type JobRecord,
   jobId,
+  jobStateCodec,
   nameMaxBytes,
   progressMaxBytes,
   queueName,
   resultMaxBytes,
-  span,
-  spanMaxMs,
-  stateShape,
   workerName,
 } from './job.ts';
-import { complete, fail, giveBack, hand, renew, type Taker } from './lifecycle.ts';
+import { assignJob, type Claimant, complete, fail, releaseJob, renew } from './lifecycle.ts';
 import { type JobsState, jobsSlot } from './state.ts';
 
 /** Maximum jobs per claim or settle operation, and maximum claim requests per operation. */
@@ -41,7 +41,7 @@ export const queuesPerClaimMax = 100;
 const claimMaxBytes = mebibyte;
 
 /** A worker's request to claim jobs. */
-export const takerShape = fields({
+export const claimRequestCodec = fields({
   /** Unique request ID, which prevents a retry from claiming a second set of jobs. */
   id: text({ min: 1, max: nameMaxBytes }),
   worker: workerName,
@@ -49,174 +49,187 @@ export const takerShape = fields({
   queues: list(queueName, { max: queuesPerClaimMax }),
   max: count({ min: 1, max: jobsPerClaimMax }),
   /** Overrides each job's own lease duration. */
-  leaseMs: optional(span),
+  leaseMs: optional(durationCodec),
 });
-export type TakerWanting = ValueOf<typeof takerShape>;
+export type ClaimRequest = ValueOf<typeof claimRequestCodec>;
 
 /** Assigns ready jobs to claim requests (`takers`), in request order. */
 export const claim = operation({
   code: 2,
-  takes: { takers: list(takerShape, { max: jobsPerClaimMax }) },
-  gives: { tokens: list(count(), { max: jobsPerClaimMax }) },
-  apply: (draft, { takers }) => {
+  input: { takers: list(claimRequestCodec, { max: jobsPerClaimMax }) },
+  output: { tokens: list(count(), { max: jobsPerClaimMax }) },
+  apply: (draft, { takers: requests }) => {
     const { table } = draft.get(jobsSlot);
     const tokens: number[] = [];
-    for (const taker of takers) {
+    for (const request of requests) {
       // Two successive leaders may have proposed the same request.
-      if (table.claimed(taker.id).length > 0) continue;
-      const max = Math.min(taker.max, jobsPerClaimMax - tokens.length);
-      tokens.push(...handOut(draft, taker, max));
+      if (table.claimed(request.id).length > 0) continue;
+      const max = Math.min(request.max, jobsPerClaimMax - tokens.length);
+      tokens.push(...claimJobs(draft, request, max));
     }
     return { tokens };
   },
-  text: ({ takers }) => `JOBS CLAIM ${takers.map(({ worker }) => quoted(worker)).join(' ')}`,
+  text: ({ takers: requests }) =>
+    `JOBS CLAIM ${requests.map(({ worker }) => quoteToken(worker)).join(' ')}`,
 });
 
-function handOut(draft: Draft, taker: Taker & Pick<TakerWanting, 'queues'>, max: number): number[] {
+function claimJobs(
+  draft: Draft,
+  request: Claimant & Pick<ClaimRequest, 'queues'>,
+  max: number,
+): number[] {
   const tokens: number[] = [];
   let bytes = 0;
-  for (const name of taker.queues) {
+  for (const name of request.queues) {
     while (tokens.length < max && bytes < claimMaxBytes) {
-      const job = nextOf(draft.get(jobsSlot), name, draft.at.nowMs);
+      const job = findNextJob(draft.get(jobsSlot), name, draft.at.nowMs);
       if (job === undefined) break;
-      bytes += bytesOfJob(job);
-      tokens.push(hand(draft, job, taker));
+      bytes += estimateJobBytes(job);
+      tokens.push(assignJob(draft, job, request));
     }
   }
   return tokens;
 }
 
 /** Returns the next job that the queue's limits allow to be claimed. */
-function nextOf(state: JobsState, queue: string, nowMs: number): JobRecord | undefined {
+function findNextJob(state: JobsState, queue: string, nowMs: number): JobRecord | undefined {
   const { table } = state;
-  const settings = settingsOf(state, queue);
-  if (settings !== undefined && roomIn(state, queue, nowMs).count === 0) return undefined;
+  const settings = getQueueSettings(state, queue);
+  if (settings !== undefined && getClaimCapacity(state, queue, nowMs).count === 0) return undefined;
   return table.get(table.queue(queue)?.next(settings?.groupConcurrency) ?? 0);
 }
 
 const result = optional(byteString({ max: resultMaxBytes }));
-const held = { id: jobId, token: count() };
+const claimRefFields = { id: jobId, token: count() };
 
 /** The requests that a worker can make for a job it holds. */
-const wordOfWorker = {
-  complete: fields({ ...held, result }),
+const settleCodecs = {
+  complete: fields({ ...claimRefFields, result }),
   fail: fields({
-    ...held,
+    ...claimRefFields,
     error: errorText,
     isFinal: flag,
     /** Delay before the next attempt. Overrides the job's backoff policy. */
-    delayMs: optional(count({ max: spanMaxMs })),
+    delayMs: optional(count({ max: durationMaxMs })),
   }),
-  release: fields(held),
-  heartbeat: fields({ ...held, progress: optional(byteString({ max: progressMaxBytes })) }),
+  release: fields(claimRefFields),
+  heartbeat: fields({
+    ...claimRefFields,
+    progress: optional(byteString({ max: progressMaxBytes })),
+  }),
 };
-type WordOfWorker = {
-  [Kind in keyof typeof wordOfWorker]: { readonly type: Kind } & ValueOf<
-    (typeof wordOfWorker)[Kind]
+type SettleRequest = {
+  [Kind in keyof typeof settleCodecs]: { readonly type: Kind } & ValueOf<
+    (typeof settleCodecs)[Kind]
   >;
-}[keyof typeof wordOfWorker];
-const wordShape = oneOf<WordOfWorker>('type', {
-  complete: { code: 1, shape: wordOfWorker.complete },
-  fail: { code: 2, shape: wordOfWorker.fail },
-  release: { code: 3, shape: wordOfWorker.release },
-  heartbeat: { code: 4, shape: wordOfWorker.heartbeat },
+}[keyof typeof settleCodecs];
+const settleRequestCodec = oneOf<SettleRequest>('type', {
+  complete: { code: 1, shape: settleCodecs.complete },
+  fail: { code: 2, shape: settleCodecs.fail },
+  release: { code: 3, shape: settleCodecs.release },
+  heartbeat: { code: 4, shape: settleCodecs.heartbeat },
 });
 
 /** The outcome of a settle request. `stale` means that the token no longer holds the job. */
-const outcomeShape = fields({
-  type: word('accepted', 'cancelled', 'stale', 'notFound'),
-  state: optional(stateShape),
+const outcomeCodec = fields({
+  type: enumeration('accepted', 'cancelled', 'stale', 'notFound'),
+  state: optional(jobStateCodec),
 });
-type Outcome = ValueOf<typeof outcomeShape>;
+type Outcome = ValueOf<typeof outcomeCodec>;
 
 /** Applies settle requests (`words`) in order. A stale token fails only its own request. */
 export const settle = operation({
   code: 3,
-  takes: { words: list(wordShape, { max: jobsPerClaimMax }) },
-  gives: { outcomes: list(outcomeShape, { max: jobsPerClaimMax }) },
-  apply: (draft, { words }) => ({ outcomes: words.map(one => outcomeOf(draft, one)) }),
-  text: ({ words }) => `JOBS ${words.map(wordText).join(' ')}`,
+  input: { words: list(settleRequestCodec, { max: jobsPerClaimMax }) },
+  output: { outcomes: list(outcomeCodec, { max: jobsPerClaimMax }) },
+  apply: (draft, { words: requests }) => ({
+    outcomes: requests.map(request => settleJob(draft, request)),
+  }),
+  text: ({ words: requests }) => `JOBS ${requests.map(formatSettleRequest).join(' ')}`,
 });
 
-const wordText = ({ type, id, token }: WordOfWorker): string =>
-  `${type.toUpperCase()} ${quoted(id)} ${token}`;
+const formatSettleRequest = ({ type, id, token }: SettleRequest): string =>
+  `${type.toUpperCase()} ${quoteToken(id)} ${token}`;
 
-function outcomeOf(draft: Draft, said: WordOfWorker): Outcome {
+function settleJob(draft: Draft, request: SettleRequest): Outcome {
   const { table } = draft.get(jobsSlot);
-  const job = table.find(said.id);
+  const job = table.find(request.id);
   if (job === undefined) return { type: 'notFound', state: undefined };
-  const { token, claim: isHeld } = job.run;
-  if (token !== said.token || token === 0) return { type: 'stale', state: job.state };
-  if (isHeld === undefined) return { type: outcomeAgain(job, said), state: job.state };
-  obey(draft, job, said);
+  const { token, claim: activeClaim } = job.run;
+  if (token !== request.token || token === 0) return { type: 'stale', state: job.state };
+  if (activeClaim === undefined) return { type: getRetryOutcome(job, request), state: job.state };
+  applySettleRequest(draft, job, request);
   return { type: 'accepted', state: table.get(job.number)?.state };
 }
 
-function obey(draft: Draft, job: JobRecord, said: WordOfWorker): void {
-  switch (said.type) {
+function applySettleRequest(draft: Draft, job: JobRecord, request: SettleRequest): void {
+  switch (request.type) {
     case 'complete':
-      complete(draft, job, said.result);
+      complete(draft, job, request.result);
       break;
     case 'fail':
-      fail(draft, job, { ...said, end: 'failed' });
+      fail(draft, job, { ...request, end: 'failed' });
       break;
     case 'release':
-      giveBack(draft, job);
+      releaseJob(draft, job);
       break;
     case 'heartbeat':
-      renew(draft, job, said.progress);
+      renew(draft, job, request.progress);
       break;
     default:
-      unreachable(said);
+      unreachable(request);
   }
 }
 
 /** Handles the token of an attempt that just ended: an identical retry is accepted again. */
-function outcomeAgain({ run }: JobRecord, said: WordOfWorker): Outcome['type'] {
+function getRetryOutcome({ run }: JobRecord, request: SettleRequest): Outcome['type'] {
   const last = run.attempts.at(-1);
   const end = last?.token === run.token ? last.end : 'released';
   if (end === 'cancelled') return 'cancelled';
   const isSame =
-    (said.type === 'complete' && end === 'done' && said.result === run.result) ||
-    (said.type === 'fail' && end === 'failed' && said.error === last?.error) ||
-    (said.type === 'release' && end === 'released');
+    (request.type === 'complete' && end === 'done' && request.result === run.result) ||
+    (request.type === 'fail' && end === 'failed' && request.error === last?.error) ||
+    (request.type === 'release' && end === 'released');
   return isSame ? 'accepted' : 'stale';
 }
 
 /** True if the job is currently claimed under this token. */
 export const holds = condition({
   code: 1,
-  takes: held,
+  input: claimRefFields,
   holds: (draft, { id, token }) => isHeldUnder(draft.get(jobsSlot).table.find(id), token),
 });
 
 /** Completes a job or aborts the transaction, so its other writes take effect exactly once. */
 export const finish = operation({
   code: 8,
-  takes: { ...held, result },
-  gives: {},
+  input: { ...claimRefFields, result },
+  output: {},
   apply: (draft, { id, token, result }) => {
     const job = draft.get(jobsSlot).table.find(id);
     if (job === undefined || !isHeldUnder(job, token)) throw new Aborted('jobNotHeld');
     complete(draft, job, result);
     return {};
   },
-  text: ({ id, token }) => `JOBS FINISH ${quoted(id)} ${token}`,
+  text: ({ id, token }) => `JOBS FINISH ${quoteToken(id)} ${token}`,
 });
 
 /** `lost` means that the claim has ended or the job no longer exists. */
-const standingShape = word('held', 'cancelled', 'lost');
+const claimStatusCodec = enumeration('held', 'cancelled', 'lost');
 
 /** Checks whether claims are still held. Workers can poll this without writing to the log. */
-export const heldBy = query({
-  takes: { jobs: list(fields(held), { max: jobsPerClaimMax }) },
-  gives: { standings: list(standingShape) },
-  answer: ({ table }: JobsState, { jobs }) => ({
-    standings: jobs.map(({ id, token }) => standingOf(table.find(id), token)),
+export const checkClaims = query({
+  input: { jobs: list(fields(claimRefFields), { max: jobsPerClaimMax }) },
+  output: { standings: list(claimStatusCodec) },
+  execute: ({ table }: JobsState, { jobs }) => ({
+    standings: jobs.map(({ id, token }) => getClaimStatus(table.find(id), token)),
   }),
 });
 
-function standingOf(job: JobRecord | undefined, token: number): ValueOf<typeof standingShape> {
+function getClaimStatus(
+  job: JobRecord | undefined,
+  token: number,
+): ValueOf<typeof claimStatusCodec> {
   if (isHeldUnder(job, token)) return 'held';
   const last = job?.run.attempts.at(-1);
   return last?.token === token && last.end === 'cancelled' ? 'cancelled' : 'lost';

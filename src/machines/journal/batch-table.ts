@@ -1,7 +1,7 @@
-import { hashOf } from '../../common/codec/murmur3.ts';
+import { murmur3 } from '../../common/codec/murmur3.ts';
 
 /** The location of a batch of journal entries in the journal and in the Raft log. */
-export type PostedBatch = {
+export type JournalBatch = {
   /**
    * Sequence number of the batch's first entry. Journal entries are numbered from 1 without gaps.
    */
@@ -13,8 +13,8 @@ export type PostedBatch = {
 };
 
 /** The hash of a batch ID. The ID itself is not stored. */
-export type BatchId = ReturnType<typeof hashOf>;
-export type BatchRow = { readonly id: BatchId; readonly batch: PostedBatch };
+export type BatchIdHash = ReturnType<typeof murmur3>;
+export type BatchRow = { readonly id: BatchIdHash; readonly batch: JournalBatch };
 
 const rowsMin = 1024;
 const idWords = 4;
@@ -48,33 +48,33 @@ export class BatchTable {
     return this.#next - this.#oldest;
   }
 
-  get(batchId: string): PostedBatch | undefined {
-    const place = this.#slots[this.#slotOf(hashOf(batchId))] ?? emptySlot;
-    return place === emptySlot ? undefined : batchAt(this.#numbers, place - 1);
+  get(batchId: string): JournalBatch | undefined {
+    const offset = this.#slots[this.#findSlot(murmur3(batchId))] ?? emptySlot;
+    return offset === emptySlot ? undefined : batchAt(this.#numbers, offset - 1);
   }
 
-  set(batchId: string, batch: PostedBatch): void {
-    this.add(hashOf(batchId), batch);
+  set(batchId: string, batch: JournalBatch): void {
+    this.add(murmur3(batchId), batch);
   }
 
-  add(id: BatchId, { first, last, term, index }: PostedBatch): void {
+  add(id: BatchIdHash, { first, last, term, index }: JournalBatch): void {
     if (this.size === this.#rowsMax) this.#dropOldest();
     if (this.size === this.#capacity) this.#grow();
-    const place = this.#placeOf(this.#next);
+    const offset = this.#toOffset(this.#next);
     this.#next += 1;
     const ids = this.#ids;
-    const atId = idWords * place;
-    ids[atId] = id[0];
-    ids[atId + 1] = id[1];
-    ids[atId + 2] = id[2];
-    ids[atId + 3] = id[3];
+    const idOffset = idWords * offset;
+    ids[idOffset] = id[0];
+    ids[idOffset + 1] = id[1];
+    ids[idOffset + 2] = id[2];
+    ids[idOffset + 3] = id[3];
     const numbers = this.#numbers;
-    const at = numbersPerRow * place;
+    const at = numbersPerRow * offset;
     numbers[at] = first;
     numbers[at + 1] = last;
     numbers[at + 2] = term;
     numbers[at + 3] = index;
-    this.#slots[this.#slotOf(id)] = place + 1;
+    this.#slots[this.#findSlot(id)] = offset + 1;
   }
 
   /** Returns a point-in-time copy of all rows, oldest first. */
@@ -83,8 +83,8 @@ export class BatchTable {
     const [oldest, next] = [this.#oldest, this.#next];
     return (function* rows(): Generator<BatchRow> {
       for (let row = oldest; row < next; row += 1) {
-        const place = row % capacity;
-        yield { id: idAt(ids, place), batch: batchAt(numbers, place) };
+        const offset = row % capacity;
+        yield { id: idAt(ids, offset), batch: batchAt(numbers, offset) };
       }
     })();
   }
@@ -93,29 +93,29 @@ export class BatchTable {
     return this.#ids.length / idWords;
   }
 
-  #placeOf(row: number): number {
+  #toOffset(row: number): number {
     return row % this.#capacity;
   }
 
   /** Returns the slot that holds the ID, or the empty slot for inserting it (linear probing). */
-  #slotOf(id: BatchId): number {
+  #findSlot(id: BatchIdHash): number {
     const mask = this.#slots.length - 1;
     for (let slot = id[0] & mask; ; slot = (slot + 1) & mask) {
-      const place = this.#slots[slot] ?? emptySlot;
-      if (place === emptySlot || isIdAt(this.#ids, place - 1, id)) return slot;
+      const offset = this.#slots[slot] ?? emptySlot;
+      if (offset === emptySlot || isIdAt(this.#ids, offset - 1, id)) return slot;
     }
   }
 
   #dropOldest(): void {
-    const place = this.#placeOf(this.#oldest);
-    const slot = this.#slotOf(idAt(this.#ids, place));
+    const offset = this.#toOffset(this.#oldest);
+    const slot = this.#findSlot(idAt(this.#ids, offset));
     this.#oldest += 1;
     // If the slot points elsewhere, a newer batch has reused the ID.
-    if (this.#slots[slot] === place + 1) this.#empty(slot);
+    if (this.#slots[slot] === offset + 1) this.#clearSlot(slot);
   }
 
   /** Clears a slot by backward-shift deletion, which keeps probe sequences intact. */
-  #empty(emptied: number): void {
+  #clearSlot(emptied: number): void {
     const slots = this.#slots;
     const mask = slots.length - 1;
     let gap = emptied;
@@ -142,22 +142,22 @@ export class BatchTable {
   }
 }
 
-const idAt = (ids: Uint32Array, place: number): BatchId => [
-  ids[idWords * place] ?? 0,
-  ids[idWords * place + 1] ?? 0,
-  ids[idWords * place + 2] ?? 0,
-  ids[idWords * place + 3] ?? 0,
+const idAt = (ids: Uint32Array, offset: number): BatchIdHash => [
+  ids[idWords * offset] ?? 0,
+  ids[idWords * offset + 1] ?? 0,
+  ids[idWords * offset + 2] ?? 0,
+  ids[idWords * offset + 3] ?? 0,
 ];
 
-const isIdAt = (ids: Uint32Array, place: number, id: BatchId): boolean =>
-  ids[idWords * place] === id[0] &&
-  ids[idWords * place + 1] === id[1] &&
-  ids[idWords * place + 2] === id[2] &&
-  ids[idWords * place + 3] === id[3];
+const isIdAt = (ids: Uint32Array, offset: number, id: BatchIdHash): boolean =>
+  ids[idWords * offset] === id[0] &&
+  ids[idWords * offset + 1] === id[1] &&
+  ids[idWords * offset + 2] === id[2] &&
+  ids[idWords * offset + 3] === id[3];
 
-const batchAt = (numbers: Float64Array, place: number): PostedBatch => ({
-  first: numbers[numbersPerRow * place] ?? 0,
-  last: numbers[numbersPerRow * place + 1] ?? 0,
-  term: numbers[numbersPerRow * place + 2] ?? 0,
-  index: numbers[numbersPerRow * place + 3] ?? 0,
+const batchAt = (numbers: Float64Array, offset: number): JournalBatch => ({
+  first: numbers[numbersPerRow * offset] ?? 0,
+  last: numbers[numbersPerRow * offset + 1] ?? 0,
+  term: numbers[numbersPerRow * offset + 2] ?? 0,
+  index: numbers[numbersPerRow * offset + 3] ?? 0,
 });

@@ -1,4 +1,4 @@
-import type { Shape } from '../../common/codec/codec.ts';
+import type { Codec } from '../../common/codec/codec.ts';
 import {
   bytes,
   count,
@@ -9,19 +9,19 @@ import {
   optional,
 } from '../../common/codec/codecs.ts';
 import { storedBatchText } from '../../common/codec/stored-json.ts';
-import { quoted } from '../../common/tokenize.ts';
+import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft, Slot } from '../contract/draft.ts';
 import {
-  kept,
-  keptAsOne,
   machine,
   noLeases,
-  nothingDue,
+  noTimers,
   operation,
+  persisted,
+  persistedValue,
   query,
 } from '../contract/machine.ts';
-import { type BatchId, BatchTable } from './batch-table.ts';
-import { PlaceTable } from './position-table.ts';
+import { type BatchIdHash, BatchTable } from './batch-table.ts';
+import { PositionTable } from './position-table.ts';
 
 /**
  * The journal: JSON objects appended by clients, numbered from 1 in log order.
@@ -31,14 +31,14 @@ import { PlaceTable } from './position-table.ts';
  */
 export type JournalState = {
   readonly lastSeq: number;
-  readonly places: PlaceTable;
+  readonly places: PositionTable;
   readonly byBatchId: BatchTable;
 };
 
 /**
  * Number of recent batches that can be looked up by ID. Older entries remain readable by number.
  */
-export const rememberedBatchesMax = 100_000;
+export const indexedBatchesMax = 100_000;
 export const batchIdMaxBytes = 256;
 const batchRowBytes = 56;
 const pageMaxEntries = 10_000;
@@ -47,8 +47,8 @@ export const journalSlot: Slot<JournalState, 'journal'> = {
   name: 'journal',
   create: () => ({
     lastSeq: 0,
-    places: new PlaceTable(),
-    byBatchId: new BatchTable(rememberedBatchesMax),
+    places: new PositionTable(),
+    byBatchId: new BatchTable(indexedBatchesMax),
   }),
 };
 
@@ -57,44 +57,44 @@ const batchId = identifier({ max: batchIdMaxBytes });
 /** Appends a JSON array of objects to the journal, exactly as submitted. */
 const append = operation({
   code: 1,
-  takes: { batchId, count: count({ min: 1 }), data: bytes() },
-  gives: { batchId, first: count(), last: count() },
+  input: { batchId, count: count({ min: 1 }), data: bytes() },
+  output: { batchId, first: count(), last: count() },
   apply: (draft, { batchId, count }) => {
-    const { lastSeq, places, byBatchId } = draft.get(journalSlot);
+    const { lastSeq, places: positions, byBatchId } = draft.get(journalSlot);
     const batch = { batchId, first: lastSeq + 1, last: lastSeq + count };
-    draft.set(journalSlot, { lastSeq: batch.last, places, byBatchId });
-    draft.finally(() => note(draft, batch));
+    draft.set(journalSlot, { lastSeq: batch.last, places: positions, byBatchId });
+    draft.onCommit(() => indexBatch(draft, batch));
     return batch;
   },
-  text: ({ data }) => `PUT_ALL ${quoted(storedBatchText(data))}`,
+  text: ({ data }) => `PUT_ALL ${quoteToken(storedBatchText(data))}`,
 });
 
-function note(
+function indexBatch(
   draft: Draft,
   { batchId, first, last }: { readonly batchId: string; readonly first: number; last: number },
 ): void {
-  const { places, byBatchId } = draft.get(journalSlot);
+  const { places: positions, byBatchId } = draft.get(journalSlot);
   const { at, succeeded } = draft;
   const { term, index, item } = at;
-  places.add({ first, index, item, isOfFailure: !succeeded });
+  positions.add({ first, index, item, isOfFailure: !succeeded });
   byBatchId.set(batchId, { first, last, term, index });
 }
 
-const placeRow = fields({
+const positionCodec = fields({
   first: count(),
   index: count(),
   item: count(),
   isOfFailure: flag,
 });
-const placed = { first: count(), last: count(), term: count(), index: count() };
+const batchFields = { first: count(), last: count(), term: count(), index: count() };
 
 /** Looks up a committed batch by its ID. */
 const batch = query({
-  takes: { batchId },
-  gives: { found: optional(fields(placed)), rememberedCount: count() },
-  answer: ({ byBatchId }: JournalState, { batchId }) => ({
+  input: { batchId },
+  output: { found: optional(fields(batchFields)), rememberedCount: count() },
+  execute: ({ byBatchId }: JournalState, { batchId }) => ({
     found: byBatchId.get(batchId),
-    rememberedCount: rememberedBatchesMax,
+    rememberedCount: indexedBatchesMax,
   }),
 });
 
@@ -102,8 +102,8 @@ const batch = query({
  * Reads entries from a sequence number. The host serves this query from the log and the archive.
  */
 const entries = query({
-  takes: { from: count({ min: 1 }), limit: count({ max: pageMaxEntries }) },
-  gives: {
+  input: { from: count({ min: 1 }), limit: count({ max: pageMaxEntries }) },
+  output: {
     entries: list(fields({ seq: count(), term: count(), data: bytes() })),
     /** Sequence number of the latest entry, or 0 if there is none. */
     lastSeq: count(),
@@ -112,12 +112,17 @@ const entries = query({
   },
 });
 
-const word = count({ max: 2 ** 32 - 1 });
-const hashShape: Shape<BatchId> = {
+const uint32 = count({ max: 2 ** 32 - 1 });
+const hashCodec: Codec<BatchIdHash> = {
   write: (writer, id) => {
-    for (const one of id) word.write(writer, one);
+    for (const part of id) uint32.write(writer, part);
   },
-  read: reader => [word.read(reader), word.read(reader), word.read(reader), word.read(reader)],
+  read: reader => [
+    uint32.read(reader),
+    uint32.read(reader),
+    uint32.read(reader),
+    uint32.read(reader),
+  ],
 };
 
 /** The journal state machine: an append-only sequence of JSON objects. */
@@ -127,32 +132,32 @@ export const journal = machine(journalSlot, {
   operations: { append },
   conditions: {},
   queries: { batch, entries },
-  due: nothingDue,
+  due: noTimers,
   leaseEnded: noLeases,
   parts: {
-    lastSeq: keptAsOne(count(), 0),
-    places: kept({
-      row: placeRow,
-      capture: (places: PlaceTable) => places.capture(),
+    lastSeq: persistedValue(count(), 0),
+    places: persisted({
+      row: positionCodec,
+      capture: (positions: PositionTable) => positions.capture(),
       restore: rows => {
-        const places = new PlaceTable();
-        for (const row of rows) places.add(row);
-        return places;
+        const positions = new PositionTable();
+        for (const row of rows) positions.add(row);
+        return positions;
       },
     }),
-    byBatchId: kept({
-      row: fields({ id: hashShape, batch: fields(placed) }),
+    byBatchId: persisted({
+      row: fields({ id: hashCodec, batch: fields(batchFields) }),
       capture: (batches: BatchTable) => batches.capture(),
       restore: rows => {
-        const batches = new BatchTable(rememberedBatchesMax);
+        const batches = new BatchTable(indexedBatchesMax);
         for (const { id, batch } of rows) batches.add(id, batch);
         return batches;
       },
     }),
   },
   changes: undefined,
-  raised: state => state,
+  afterRestore: state => state,
   // `places` is omitted: each replica trims it at its own snapshots.
   memoryBytes: ({ byBatchId }) => byBatchId.size * batchRowBytes,
-  figures: ({ lastSeq }) => ({ entries: lastSeq }),
+  metrics: ({ lastSeq }) => ({ entries: lastSeq }),
 });

@@ -1,6 +1,6 @@
-import { firstWhere } from '../../common/collections/binary-search.ts';
+import { binarySearch } from '../../common/collections/binary-search.ts';
 /** The log position of the journal entries that one transaction appended. */
-export type JournalPlace = {
+export type JournalPosition = {
   /** Sequence number of the first journal entry. */
   readonly first: number;
   /** Index of the log entry. `item` is the index of the transaction within that entry. */
@@ -16,7 +16,7 @@ const initialRows = 1024;
  * Journal positions in log order, stored in typed arrays at 20 bytes each. Rows are immutable, so a
  * capture needs only references to the arrays and two bounds.
  */
-export class PlaceTable {
+export class PositionTable {
   #firsts = new Float64Array(initialRows);
   #indexes = new Float64Array(initialRows);
   #items = new Uint32Array(initialRows);
@@ -27,7 +27,7 @@ export class PlaceTable {
     return this.#to - this.#from;
   }
 
-  add({ first, index, item, isOfFailure }: JournalPlace): void {
+  add({ first, index, item, isOfFailure }: JournalPosition): void {
     if (this.#to === this.#firsts.length) this.#grow();
     this.#firsts[this.#to] = first;
     this.#indexes[this.#to] = index;
@@ -37,28 +37,28 @@ export class PlaceTable {
 
   /** Drops the positions up to and including this log index. */
   dropThrough(index: number): void {
-    this.#from = countUpTo(this.#indexes, { from: this.#from, to: this.#to }, index);
+    this.#from = upperBound(this.#indexes, { from: this.#from, to: this.#to }, index);
   }
 
   /** Returns the positions starting with the one that contains journal entry `seq`. */
-  fromSeq(seq: number): Iterable<JournalPlace> {
-    const behind = countUpTo(this.#firsts, { from: this.#from, to: this.#to }, seq);
-    return this.#rows(Math.max(this.#from, behind - 1));
+  fromSeq(seq: number): Iterable<JournalPosition> {
+    const nextRow = upperBound(this.#firsts, { from: this.#from, to: this.#to }, seq);
+    return this.#rows(Math.max(this.#from, nextRow - 1));
   }
 
   /** Returns the positions at or after this log index. */
-  fromIndex(index: number): Iterable<JournalPlace> {
-    return this.#rows(countUpTo(this.#indexes, { from: this.#from, to: this.#to }, index - 1));
+  fromIndex(index: number): Iterable<JournalPosition> {
+    return this.#rows(upperBound(this.#indexes, { from: this.#from, to: this.#to }, index - 1));
   }
 
   /** Returns a point-in-time view of all positions. */
-  capture(): Iterable<JournalPlace> {
+  capture(): Iterable<JournalPosition> {
     return this.#rows(this.#from);
   }
 
-  #rows(start: number): Iterable<JournalPlace> {
+  #rows(start: number): Iterable<JournalPosition> {
     const [firsts, indexes, items, to] = [this.#firsts, this.#indexes, this.#items, this.#to];
-    return (function* rows(): Generator<JournalPlace> {
+    return (function* rows(): Generator<JournalPosition> {
       for (let row = start; row < to; row += 1) {
         const item = items[row] ?? 0;
         yield {
@@ -87,10 +87,10 @@ export class PlaceTable {
 }
 
 /** Returns the first index in `[from, to)` whose value exceeds `limit`. Values must be sorted. */
-function countUpTo(
+function upperBound(
   numbers: Float64Array,
   { from, to }: { readonly from: number; readonly to: number },
   limit: number,
 ): number {
-  return firstWhere(from, to, place => (numbers[place] ?? 0) > limit);
+  return binarySearch(from, to, index => (numbers[index] ?? 0) > limit);
 }

@@ -1,19 +1,19 @@
-import { byteString, count, word } from '../../common/codec/codecs.ts';
+import { byteString, count, enumeration } from '../../common/codec/codecs.ts';
 import type { Draft } from '../contract/draft.ts';
 import { condition } from '../contract/machine.ts';
-import { look } from './change.ts';
-import { boundShape } from './item.ts';
+import { countScanned } from './change.ts';
+import { boundCodec } from './item.ts';
 import type { KeyRecord } from './record.ts';
-import { type KeyBounds, rangeOf } from './reserved.ts';
-import { keysIn } from './select.ts';
+import { type KeyBounds, toKeyRange } from './reserved.ts';
+import { scanKeys } from './select.ts';
 import { keysSlot } from './state.ts';
 
 type Relation = '=' | '!=' | '<' | '>';
 
-const bounds = { start: boundShape, end: boundShape };
-const is = word<Relation>('=', '!=', '<', '>');
+const bounds = { start: boundCodec, end: boundCodec };
+const is = enumeration<Relation>('=', '!=', '<', '>');
 
-function isRelated<T extends string | number>(left: T, is: Relation, right: T): boolean {
+function compare<T extends string | number>(left: T, is: Relation, right: T): boolean {
   if (is === '=') return left === right;
   if (is === '!=') return left !== right;
   return is === '<' ? left < right : left > right;
@@ -26,34 +26,37 @@ function holdsInRange(
   holds: (record: KeyRecord | undefined) => boolean,
 ): boolean {
   let isEmpty = true;
-  for (const [, record] of keysIn(draft.get(keysSlot), rangeOf(range))) {
+  for (const [, record] of scanKeys(draft.get(keysSlot), toKeyRange(range))) {
     if (!holds(record)) return false;
     isEmpty = false;
-    look(draft, 1);
+    countScanned(draft, 1);
   }
   return !isEmpty || holds(undefined);
 }
 
 /** An absent key has version, revisions and lease 0. */
-const numberOf = (field: 'version' | 'createRevision' | 'modRevision' | 'lease', code: number) =>
+const numericCondition = (
+  field: 'version' | 'createRevision' | 'modRevision' | 'lease',
+  code: number,
+) =>
   condition({
     code,
-    takes: { ...bounds, is, number: count() },
+    input: { ...bounds, is, number: count() },
     holds: (draft, { is, number, ...range }) =>
-      holdsInRange(draft, range, record => isRelated(record?.[field] ?? 0, is, number)),
+      holdsInRange(draft, range, record => compare(record?.[field] ?? 0, is, number)),
   });
 
-export const version = numberOf('version', 1);
-export const createRevision = numberOf('createRevision', 2);
-export const modRevision = numberOf('modRevision', 3);
-export const lease = numberOf('lease', 4);
+export const version = numericCondition('version', 1);
+export const createRevision = numericCondition('createRevision', 2);
+export const modRevision = numericCondition('modRevision', 3);
+export const lease = numericCondition('lease', 4);
 
 /** Compares values. For an absent key, only `!=` holds. */
 export const value = condition({
   code: 5,
-  takes: { ...bounds, is, value: byteString() },
+  input: { ...bounds, is, value: byteString() },
   holds: (draft, { is, value, ...range }) =>
     holdsInRange(draft, range, record =>
-      record === undefined ? is === '!=' : isRelated(record.value, is, value),
+      record === undefined ? is === '!=' : compare(record.value, is, value),
     ),
 });

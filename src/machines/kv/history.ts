@@ -1,5 +1,5 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
-import { Sequence } from '../../common/collections/persistent-queue.ts';
+import { PersistentQueue } from '../../common/collections/persistent-queue.ts';
 import type { KeyVersion, VersionLink } from './record.ts';
 
 /** The change to one key in one revision. */
@@ -23,50 +23,50 @@ export type ChangeSet = {
 /** The retained MVCC history, used for reads at old revisions and for watches. */
 export type History = {
   /** Change sets, indexed by revision. */
-  readonly sets: Sequence<ChangeSet>;
+  readonly sets: PersistentQueue<ChangeSet>;
   /** The changes of all change sets, concatenated. */
-  readonly changes: Sequence<Change>;
+  readonly changes: PersistentQueue<Change>;
   /** Estimated memory of the history. */
   readonly bytes: number;
 };
 
 export const noHistory: History = {
-  sets: Sequence.emptyAt(1),
-  changes: Sequence.emptyAt(0),
+  sets: PersistentQueue.emptyAt(1),
+  changes: PersistentQueue.emptyAt(0),
   bytes: 0,
 };
 
 /** The newest revision; 0 before the first. */
-export const revisionOf = ({ sets }: History): number => sets.end - 1;
+export const getLatestRevision = ({ sets }: History): number => sets.end - 1;
 
 /** Returns the oldest readable revision. All change sets after it are retained. */
-export const oldestOf = ({ sets }: History): number => sets.first - 1;
+export const getOldestRevision = ({ sets }: History): number => sets.first - 1;
 
 /** Estimated memory per change and per change set, excluding keys and values. */
 const changeOverheadBytes = 200;
 const setOverheadBytes = 64;
 
-const bytesOf = ({ key, before }: Change): number =>
+const estimateChangeBytes = ({ key, before }: Change): number =>
   key.length + (before?.value?.length ?? 0) + changeOverheadBytes;
 
 /** Returns the history with a new revision appended. */
-export function appended(
+export function appendRevision(
   { sets, changes, bytes }: History,
   nowMs: number,
-  made: Iterable<Change>,
+  newChanges: Iterable<Change>,
 ): History {
   let all = changes;
-  let own = setOverheadBytes;
-  for (const change of made) {
+  let setBytes = setOverheadBytes;
+  for (const change of newChanges) {
     all = all.with(change);
-    own += bytesOf(change);
+    setBytes += estimateChangeBytes(change);
   }
-  const set = { nowMs, end: all.end, bytes: own };
-  return { sets: sets.with(set), changes: all, bytes: bytes + own };
+  const set = { nowMs, end: all.end, bytes: setBytes };
+  return { sets: sets.with(set), changes: all, bytes: bytes + setBytes };
 }
 
 /** Returns the index range of a retained revision's changes. */
-export const placesOf = (
+export const getChangeRange = (
   { sets, changes }: History,
   revision: number,
 ): { readonly from: number; readonly end: number } => ({
@@ -78,12 +78,17 @@ export const placesOf = (
 export function linkAfter(
   history: History,
   before: KeyVersion | undefined,
-  { modRevision, place }: { readonly modRevision: number; readonly place: number },
+  { modRevision, place: changeIndex }: { readonly modRevision: number; readonly place: number },
 ): VersionLink {
-  if (before === undefined) return { modRevision, place, jump: place, depth: 0 };
+  if (before === undefined) return { modRevision, place: changeIndex, jump: changeIndex, depth: 0 };
   const depth = before.depth + 1;
-  const far = isPairBefore(depth) ? jumped(history, before) : undefined;
-  return { modRevision, place, jump: far === undefined ? place : far.jump, depth };
+  const ancestor = canMergeJumps(depth) ? followJump(history, before) : undefined;
+  return {
+    modRevision,
+    place: changeIndex,
+    jump: ancestor === undefined ? changeIndex : ancestor.jump,
+    depth,
+  };
 }
 
 /**
@@ -91,7 +96,7 @@ export function linkAfter(
  * new version's jump spans both. The lengths are the skew binary digits of the depth (1, 3, 7, 15,
  * ...), so most writes need no history lookup.
  */
-function isPairBefore(depth: number): boolean {
+function canMergeJumps(depth: number): boolean {
   let length = 1;
   while (2 * length + 1 <= depth) length = 2 * length + 1;
   for (let rest = depth; length > 1; length = (length - 1) / 2) {
@@ -101,7 +106,7 @@ function isPairBefore(depth: number): boolean {
   return false;
 }
 
-const jumped = ({ changes }: History, { jump }: KeyVersion): KeyVersion | undefined =>
+const followJump = ({ changes }: History, { jump }: KeyVersion): KeyVersion | undefined =>
   changes.get(jump)?.before;
 
 /** Finds a key's version at a retained revision, searching back from its newest in O(log n). */
@@ -112,9 +117,9 @@ export function versionAt(
 ): KeyVersion | undefined {
   let version = newest;
   while (version !== undefined && version.modRevision > revision) {
-    const far = jumped(history, version);
-    const isTooNew = far !== undefined && far.modRevision > revision;
-    version = isTooNew ? far : history.changes.get(version.place)?.before;
+    const ancestor = followJump(history, version);
+    const isTooNew = ancestor !== undefined && ancestor.modRevision > revision;
+    version = isTooNew ? ancestor : history.changes.get(version.place)?.before;
   }
   return version;
 }
@@ -127,38 +132,45 @@ export type HistoryLimits = {
 };
 
 /** Compaction shrinks the history to this fraction of its limits, to amortise the cost. */
-const sharePerCut = 0.8;
+const compactionTargetRatio = 0.8;
 
 /** Returns the revision to compact to if a limit is exceeded. The newest change set is retained. */
-export function cutFor(history: History, { setsMax, bytesMax }: HistoryLimits): number | undefined {
+export function findCompactionRevision(
+  history: History,
+  { setsMax, bytesMax }: HistoryLimits,
+): number | undefined {
   const { sets } = history;
   if (sets.length <= setsMax && history.bytes <= bytesMax) return undefined;
   let { bytes } = history;
   let revision = sets.first;
   while (revision < sets.end - 1) {
-    const isOver = sets.end - revision > sharePerCut * setsMax || bytes > sharePerCut * bytesMax;
-    if (!isOver) break;
-    bytes -= sizeOf(history, revision);
+    const isOverTarget =
+      sets.end - revision > compactionTargetRatio * setsMax ||
+      bytes > compactionTargetRatio * bytesMax;
+    if (!isOverTarget) break;
+    bytes -= getRevisionBytes(history, revision);
     revision += 1;
   }
   return revision - 1;
 }
 
-const sizeOf = ({ sets }: History, revision: number): number => sets.get(revision)?.bytes ?? 0;
+const getRevisionBytes = ({ sets }: History, revision: number): number =>
+  sets.get(revision)?.bytes ?? 0;
 
 /** Drops change sets up to and including `oldest`. Also returns the deletions they contained. */
-export function cut(
+export function compactHistory(
   history: History,
   oldest: number,
 ): { readonly history: History; readonly deletes: readonly (readonly [ByteString, number])[] } {
   const { sets, changes } = history;
-  const { end } = placesOf(history, oldest);
+  const { end } = getChangeRange(history, oldest);
   const deletes: (readonly [ByteString, number])[] = [];
   let { bytes } = history;
-  for (let gone = sets.first; gone <= oldest; gone += 1) bytes -= sizeOf(history, gone);
-  for (let place = changes.first; place < end; place += 1) {
-    const change = changes.get(place);
-    if (change?.isDelete) deletes.push([change.key, place]);
+  for (let revision = sets.first; revision <= oldest; revision += 1)
+    bytes -= getRevisionBytes(history, revision);
+  for (let changeIndex = changes.first; changeIndex < end; changeIndex += 1) {
+    const change = changes.get(changeIndex);
+    if (change?.isDelete) deletes.push([change.key, changeIndex]);
   }
   const rest = { sets: sets.from(oldest + 1), changes: changes.from(end), bytes };
   return { history: rest, deletes };

@@ -1,42 +1,42 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { ValuesOf } from '../../common/codec/codec.ts';
 import { byteString, count, fields, optional, text } from '../../common/codec/codecs.ts';
-import { remainingShape } from '../leases/lease-table.ts';
+import { remainingTtlCodec } from '../leases/lease-table.ts';
 import type { KeyRecord } from './record.ts';
 
 export const keyMaxBytes = 1024;
 /** 256 characters of three bytes each. */
 export const nameMaxBytes = 768;
 
-export const keyShape = byteString({ min: 1, max: keyMaxBytes });
+export const keyCodec = byteString({ min: 1, max: keyMaxBytes });
 /** A range bound. The exclusive end of a single-key range is one byte longer than the key. */
-export const boundShape = byteString({ max: keyMaxBytes + 1 });
+export const boundCodec = byteString({ max: keyMaxBytes + 1 });
 /** A content type, lock name or holder name. */
-export const nameShape = text({ min: 1, max: nameMaxBytes });
-export const typeShape = nameShape;
-export const revisionShape = count();
+export const nameCodec = text({ min: 1, max: nameMaxBytes });
+export const typeCodec = nameCodec;
+export const revisionCodec = count();
 
 /** A key and its metadata, as returned by reads, writes and watches. */
 const itemFields = {
   key: byteString(),
   /** Omitted for keys-only requests. */
   value: optional(byteString()),
-  type: typeShape,
+  type: typeCodec,
   version: count(),
-  createRevision: revisionShape,
-  modRevision: revisionShape,
+  createRevision: revisionCodec,
+  modRevision: revisionCodec,
   /** Size of the value in bytes. */
   bytes: count(),
   lease: optional(count()),
   /** Remaining TTL of the key's lease, if known. */
-  ttlMs: optional(remainingShape),
+  ttlMs: optional(remainingTtlCodec),
   /** The fencing token, if the key represents a lock. */
   token: optional(count()),
 };
 export type Item = ValuesOf<typeof itemFields>;
-export const itemShape = fields(itemFields);
+export const itemCodec = fields(itemFields);
 
-export function itemOf(
+export function toItem(
   key: ByteString,
   record: KeyRecord,
   { withValue, ttlMs }: { readonly withValue: boolean; readonly ttlMs?: number | undefined },
@@ -56,7 +56,7 @@ export function itemOf(
   };
 }
 
-const usualTypes = new Map(
+const commonTypes = new Map(
   [
     'application/json',
     'application/octet-stream',
@@ -67,4 +67,4 @@ const usualTypes = new Map(
 );
 
 /** Interns common content types, so that keys share one string in memory. */
-export const internedType = (type: string): string => usualTypes.get(type) ?? type;
+export const internContentType = (type: string): string => commonTypes.get(type) ?? type;

@@ -2,11 +2,11 @@ import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { ValuesOf } from '../../common/codec/codec.ts';
 import type { range } from './read-range.ts';
 
-export type KeyRangeQuery = ValuesOf<typeof range.takes>;
+export type KeyRangeQuery = ValuesOf<typeof range.input>;
 
 /** Builds a range query. By default it reads all current keys with values, in ascending order. */
 export const keyRange = (
-  wanted: Partial<KeyRangeQuery> & Pick<KeyRangeQuery, 'limit'>,
+  options: Partial<KeyRangeQuery> & Pick<KeyRangeQuery, 'limit'>,
 ): KeyRangeQuery => ({
   start: '' as ByteString,
   end: '' as ByteString,
@@ -19,5 +19,5 @@ export const keyRange = (
   createdThrough: 0,
   modifiedFrom: 0,
   modifiedThrough: 0,
-  ...wanted,
+  ...options,
 });

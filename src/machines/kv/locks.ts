@@ -1,22 +1,22 @@
-import { utf8BytesOf } from '../../common/codec/byte-string.ts';
+import { encodeUtf8 } from '../../common/codec/byte-string.ts';
 import { count, flag, optional } from '../../common/codec/codecs.ts';
-import { quoted } from '../../common/tokenize.ts';
+import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { condition, operation } from '../contract/machine.ts';
 import {
-  demandLease,
-  endPrivate,
+  dropPrivateLeases,
+  getLease,
   grantLease,
-  leaseOf,
-  remainingShape,
+  remainingTtlCodec,
   renewLease,
-  ttlShape,
+  requireSharedLease,
+  ttlCodec,
 } from '../leases/lease-table.ts';
-import { erase, revisionNow, write } from './change.ts';
-import { nameShape, revisionShape } from './item.ts';
+import { currentRevision, deleteKeys, writeKey } from './change.ts';
+import { nameCodec, revisionCodec } from './item.ts';
 import type { KeyRecord } from './record.ts';
-import { lockKey, ticketOf, waiterKey, waitersOf } from './reserved.ts';
-import { keysIn } from './select.ts';
+import { lockKey, parseTicket, waiterKey, waitQueueRange } from './reserved.ts';
+import { scanKeys } from './select.ts';
 import { keysSlot } from './state.ts';
 
 /*
@@ -28,22 +28,22 @@ import { keysSlot } from './state.ts';
 const waitersMax = 1000;
 
 const token = count();
-const revision = revisionShape;
+const revision = revisionCodec;
 
-type Hold = { readonly ttlMs: number | undefined; readonly lease: number | undefined };
+type LeaseRequest = { readonly ttlMs: number | undefined; readonly lease: number | undefined };
 
 export const acquire = operation({
   code: 7,
-  takes: {
-    lock: nameShape,
-    holder: nameShape,
+  input: {
+    lock: nameCodec,
+    holder: nameCodec,
     /** TTL of a private lease for the lock. Exactly one of `ttlMs` and `lease` must be set. */
-    ttlMs: optional(ttlShape),
+    ttlMs: optional(ttlCodec),
     lease: optional(count({ min: 1 })),
     /** Whether to join the wait queue if another client holds the lock. */
     waits: flag,
   },
-  gives: {
+  output: {
     revision,
     /** The fencing token. Undefined while another client holds the lock. */
     token: optional(token),
@@ -51,45 +51,49 @@ export const acquire = operation({
     ticket: optional(count()),
     ahead: count(),
     lease: count(),
-    ttlMs: remainingShape,
+    ttlMs: remainingTtlCodec,
   },
-  apply: (draft, { lock, holder, waits, ...hold }) => {
-    draft.demand((hold.ttlMs === undefined) !== (hold.lease === undefined), 'ttlOrLease');
-    const held = heldLock(draft, lock);
-    if (held !== undefined && held.value !== utf8BytesOf(holder)) {
-      draft.demand(waits, 'lockHeld');
-      return waitInLine(draft, lock, holder, hold);
+  apply: (draft, { lock, holder, waits, ...leaseRequest }) => {
+    draft.require(
+      (leaseRequest.ttlMs === undefined) !== (leaseRequest.lease === undefined),
+      'ttlOrLease',
+    );
+    const held = getLock(draft, lock);
+    if (held !== undefined && held.value !== encodeUtf8(holder)) {
+      draft.require(waits, 'lockHeld');
+      return enqueueWaiter(draft, lock, holder, leaseRequest);
     }
-    const lease = hung(draft, held?.lease, hold);
+    const lease = chooseLease(draft, held?.lease, leaseRequest);
     // A holder that retries after an unknown outcome keeps its existing token.
-    const granted = held?.token ?? draft.nextToken();
-    if (held?.lease !== lease) give(draft, lock, { value: utf8BytesOf(holder), lease }, granted);
-    return { ...answer(draft, lease), token: granted, ticket: undefined, ahead: 0 };
+    const fencingToken = held?.token ?? draft.nextToken();
+    if (held?.lease !== lease)
+      grantLock(draft, lock, { value: encodeUtf8(holder), lease }, fencingToken);
+    return { ...leaseResult(draft, lease), token: fencingToken, ticket: undefined, ahead: 0 };
   },
   text: ({ lock, holder, ttlMs, lease, waits }) => {
     const time = ttlMs === undefined ? `LEASE ${lease}` : String(ttlMs);
-    return `ACQUIRE ${quoted(lock)} ${quoted(holder)} ${time}${waits ? ' WAIT' : ''}`;
+    return `ACQUIRE ${quoteToken(lock)} ${quoteToken(holder)} ${time}${waits ? ' WAIT' : ''}`;
   },
 });
 
-export const heldLock = (draft: Draft, lock: string): KeyRecord | undefined =>
+export const getLock = (draft: Draft, lock: string): KeyRecord | undefined =>
   draft.get(keysSlot).keys.get(lockKey(lock));
 
-const answer = (draft: Draft, lease: number) => ({
-  revision: revisionNow(draft),
+const leaseResult = (draft: Draft, lease: number) => ({
+  revision: currentRevision(draft),
   lease,
-  ttlMs: leaseOf(draft, lease)?.ttlMs ?? 0,
+  ttlMs: getLease(draft, lease)?.ttlMs ?? 0,
 });
 
-function give(
+function grantLock(
   draft: Draft,
   lock: string,
   { value, lease }: Pick<KeyRecord, 'value' | 'lease'>,
-  granted: number,
+  fencingToken: number,
 ): void {
-  const before = heldLock(draft, lock);
-  write(draft, lockKey(lock), before, { value, type: 'text/plain', lease, token: granted });
-  if (before !== undefined) endPrivate(draft, [before.lease]);
+  const before = getLock(draft, lock);
+  writeKey(draft, lockKey(lock), before, { value, type: 'text/plain', lease, token: fencingToken });
+  if (before !== undefined) dropPrivateLeases(draft, [before.lease]);
 }
 
 /**
@@ -97,98 +101,104 @@ function give(
  * shortened, and the state machine does not know the remaining time, so it picks the longer lease
  * and renews it.
  */
-function hung(draft: Draft, held: number | undefined, hold: Hold): number {
-  const { ttlMs, lease } = hold;
-  const wantedMs = lease === undefined ? (ttlMs ?? 0) : demandLease(draft, lease).ttlMs;
-  const known = held === undefined ? undefined : leaseOf(draft, held);
-  if (held === undefined || known === undefined) return begun(draft, hold);
-  const isBetter =
-    lease === undefined ? !known.isPrivate && wantedMs > known.ttlMs : wantedMs >= known.ttlMs;
-  if (isBetter) return begun(draft, hold);
-  renewLease(draft, held, known.isPrivate ? Math.max(known.ttlMs, wantedMs) : known.ttlMs);
+function chooseLease(draft: Draft, held: number | undefined, leaseRequest: LeaseRequest): number {
+  const { ttlMs, lease } = leaseRequest;
+  const requestedMs = lease === undefined ? (ttlMs ?? 0) : requireSharedLease(draft, lease).ttlMs;
+  const existing = held === undefined ? undefined : getLease(draft, held);
+  if (held === undefined || existing === undefined) return grantOrRenewLease(draft, leaseRequest);
+  const shouldReplace =
+    lease === undefined
+      ? !existing.isPrivate && requestedMs > existing.ttlMs
+      : requestedMs >= existing.ttlMs;
+  if (shouldReplace) return grantOrRenewLease(draft, leaseRequest);
+  renewLease(
+    draft,
+    held,
+    existing.isPrivate ? Math.max(existing.ttlMs, requestedMs) : existing.ttlMs,
+  );
   return held;
 }
 
 /** Renews the requested lease, or grants a private one. */
-function begun(draft: Draft, { ttlMs = 1, lease }: Hold): number {
+function grantOrRenewLease(draft: Draft, { ttlMs = 1, lease }: LeaseRequest): number {
   if (lease === undefined) return grantLease(draft, { ttlMs, isPrivate: true });
   renewLease(draft, lease);
   return lease;
 }
 
-function waitInLine(draft: Draft, lock: string, holder: string, hold: Hold) {
-  const value = utf8BytesOf(holder);
-  const line = waitersOf(lock);
-  const waiters = [...keysIn(draft.get(keysSlot), line)];
-  const known = waiters.find(([, waiter]) => waiter.value === value);
-  const ticket = known === undefined ? newTicket(draft, lock) : ticketOf(known[0]);
+function enqueueWaiter(draft: Draft, lock: string, holder: string, leaseRequest: LeaseRequest) {
+  const value = encodeUtf8(holder);
+  const waiterRange = waitQueueRange(lock);
+  const waiters = [...scanKeys(draft.get(keysSlot), waiterRange)];
+  const existing = waiters.find(([, waiter]) => waiter.value === value);
+  const ticket = existing === undefined ? newTicket(draft, lock) : parseTicket(existing[0]);
   const key = waiterKey(lock, ticket);
-  const before = known?.[1].lease;
-  const lease = hung(draft, before, hold);
+  const before = existing?.[1].lease;
+  const lease = chooseLease(draft, before, leaseRequest);
   if (lease !== before) {
-    write(draft, key, known?.[1], { value, type: 'text/plain', lease, token: 0 });
-    if (before !== undefined) endPrivate(draft, [before]);
+    writeKey(draft, key, existing?.[1], { value, type: 'text/plain', lease, token: 0 });
+    if (before !== undefined) dropPrivateLeases(draft, [before]);
   }
-  const ahead = draft.get(keysSlot).keys.count(line.start, key);
-  return { ...answer(draft, lease), token: undefined, ticket, ahead };
+  const ahead = draft.get(keysSlot).keys.count(waiterRange.start, key);
+  return { ...leaseResult(draft, lease), token: undefined, ticket, ahead };
 }
 
 function newTicket(draft: Draft, lock: string): number {
-  const { start, end } = waitersOf(lock);
-  draft.demand(draft.get(keysSlot).keys.count(start, end) < waitersMax, 'lineTooLong');
+  const { start, end } = waitQueueRange(lock);
+  draft.require(draft.get(keysSlot).keys.count(start, end) < waitersMax, 'lineTooLong');
   return draft.nextToken();
 }
 
 /** Grants a free lock to the first waiter with a live lease, and renews that lease. */
-export function passOn(draft: Draft, lock: string): void {
-  for (const [key, waiter] of keysIn(draft.get(keysSlot), waitersOf(lock))) {
-    if (leaseOf(draft, waiter.lease) === undefined) continue;
-    erase(draft, [[key, waiter]]);
-    give(draft, lock, waiter, draft.nextToken());
+export function grantToNextWaiter(draft: Draft, lock: string): void {
+  for (const [key, waiter] of scanKeys(draft.get(keysSlot), waitQueueRange(lock))) {
+    if (getLease(draft, waiter.lease) === undefined) continue;
+    deleteKeys(draft, [[key, waiter]]);
+    grantLock(draft, lock, waiter, draft.nextToken());
     renewLease(draft, waiter.lease);
     return;
   }
 }
 
 /** Returns the lock's record. Aborts unless the lock is held under this token. */
-function demandHeld(draft: Draft, lock: string, held: number): KeyRecord {
-  const record = heldLock(draft, lock);
+function requireLockHeld(draft: Draft, lock: string, held: number): KeyRecord {
+  const record = getLock(draft, lock);
   if (record?.token !== held) throw new Aborted('staleToken');
   return record;
 }
 
 export const renew = operation({
   code: 8,
-  takes: { lock: nameShape, token, ttlMs: ttlShape },
-  gives: { revision, token, lease: count(), ttlMs: remainingShape },
+  input: { lock: nameCodec, token, ttlMs: ttlCodec },
+  output: { revision, token, lease: count(), ttlMs: remainingTtlCodec },
   apply: (draft, { lock, token, ttlMs }) => {
-    const { lease } = demandHeld(draft, lock, token);
+    const { lease } = requireLockHeld(draft, lock, token);
     // A shared lease keeps its TTL, because other keys may be attached to it.
-    renewLease(draft, lease, leaseOf(draft, lease)?.isPrivate ? ttlMs : undefined);
-    return { ...answer(draft, lease), token };
+    renewLease(draft, lease, getLease(draft, lease)?.isPrivate ? ttlMs : undefined);
+    return { ...leaseResult(draft, lease), token };
   },
-  text: ({ lock, token, ttlMs }) => `RENEW ${quoted(lock)} ${token} ${ttlMs}`,
+  text: ({ lock, token, ttlMs }) => `RENEW ${quoteToken(lock)} ${token} ${ttlMs}`,
 });
 
 export const release = operation({
   code: 9,
-  takes: { lock: nameShape, token },
-  gives: { revision },
+  input: { lock: nameCodec, token },
+  output: { revision },
   apply: (draft, { lock, token }) => {
-    const record = demandHeld(draft, lock, token);
-    erase(draft, [[lockKey(lock), record]]);
-    endPrivate(draft, [record.lease]);
-    passOn(draft, lock);
-    return { revision: revisionNow(draft) };
+    const record = requireLockHeld(draft, lock, token);
+    deleteKeys(draft, [[lockKey(lock), record]]);
+    dropPrivateLeases(draft, [record.lease]);
+    grantToNextWaiter(draft, lock);
+    return { revision: currentRevision(draft) };
   },
-  text: ({ lock, token }) => `RELEASE ${quoted(lock)} ${token}`,
+  text: ({ lock, token }) => `RELEASE ${quoteToken(lock)} ${token}`,
 });
 
 /** Removes a waiter from a lock's wait queue. */
 export const leave = operation({
   code: 10,
-  takes: { lock: nameShape, ticket: count() },
-  gives: {
+  input: { lock: nameCodec, ticket: count() },
+  output: {
     revision,
     /** False if the ticket is no longer queued. The waiter may have acquired the lock. */
     hasLeft: flag,
@@ -197,29 +207,29 @@ export const leave = operation({
     const key = waiterKey(lock, ticket);
     const waiter = draft.get(keysSlot).keys.get(key);
     if (waiter !== undefined) {
-      erase(draft, [[key, waiter]]);
-      endPrivate(draft, [waiter.lease]);
+      deleteKeys(draft, [[key, waiter]]);
+      dropPrivateLeases(draft, [waiter.lease]);
     }
-    return { revision: revisionNow(draft), hasLeft: waiter !== undefined };
+    return { revision: currentRevision(draft), hasLeft: waiter !== undefined };
   },
-  text: ({ lock, ticket }) => `LEAVE ${quoted(lock)} ${ticket}`,
+  text: ({ lock, ticket }) => `LEAVE ${quoteToken(lock)} ${ticket}`,
 });
 
 /** Aborts the transaction unless the lock is held under this token. */
 export const guard = operation({
   code: 11,
-  takes: { lock: nameShape, token },
-  gives: { revision },
+  input: { lock: nameCodec, token },
+  output: { revision },
   apply: (draft, { lock, token }) => {
-    demandHeld(draft, lock, token);
-    return { revision: revisionNow(draft) };
+    requireLockHeld(draft, lock, token);
+    return { revision: currentRevision(draft) };
   },
-  text: ({ lock, token }) => `GUARD ${quoted(lock)} ${token}`,
+  text: ({ lock, token }) => `GUARD ${quoteToken(lock)} ${token}`,
 });
 
 /** True if the lock is held under this token. */
 export const tokenIs = condition({
   code: 6,
-  takes: { lock: nameShape, token },
-  holds: (draft, { lock, token }) => heldLock(draft, lock)?.token === token,
+  input: { lock: nameCodec, token },
+  holds: (draft, { lock, token }) => getLock(draft, lock)?.token === token,
 });

@@ -1,23 +1,16 @@
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import type { Draft } from '../contract/draft.ts';
 import { machine } from '../contract/machine.ts';
-import { eraseOfLease } from './change.ts';
+import { deleteLeaseKeys } from './change.ts';
 import { createRevision, lease, modRevision, value, version } from './conditions.ts';
 import { revisionBefore } from './history.ts';
-import { acquire, guard, leave, passOn, release, renew, tokenIs } from './locks.ts';
+import { acquire, grantToNextWaiter, guard, leave, release, renew, tokenIs } from './locks.ts';
 import { add, compact, limit, put, range, remove } from './operations.ts';
 import { attached, lock, locks } from './read-locks.ts';
 import { range as readRange } from './read-range.ts';
-import {
-  allLocks,
-  allWaiters,
-  firstOfPeople,
-  isLockKey,
-  isReserved,
-  lockName,
-} from './reserved.ts';
+import { allLocks, allWaiters, firstUserKey, isLockKey, isReserved, lockName } from './reserved.ts';
 import { emptyHistory, parts } from './snapshot.ts';
-import { compacted, type KeysState, keysSlot, newestRevision, oldestRevision } from './state.ts';
+import { compactTo, type KeysState, keysSlot, newestRevision, oldestRevision } from './state.ts';
 import { changes } from './watch.ts';
 
 /** The key-value state machine, with MVCC history and locks. */
@@ -46,25 +39,29 @@ export const keys = machine(keysSlot, {
       // Let the history exceed its age limit by 25%, so that compaction runs in batches.
       return oldest.nowMs + 1.25 * limits.ageMs;
     },
-    end: (draft, limit) => {
+    fire: (draft, limit) => {
       const state = draft.get(keysSlot);
       const oldest = revisionBefore(state.history, draft.at.nowMs - state.limits.ageMs, limit);
       if (oldest === undefined) return 0;
-      draft.set(keysSlot, compacted(state, oldest));
+      draft.set(keysSlot, compactTo(state, oldest));
       return oldest - oldestRevision(state);
     },
   },
   leaseEnded: dropAttached,
   parts,
   changes,
-  raised: (state, floor) => {
+  afterRestore: (state, floor) => {
     const oldest = Math.max(newestRevision(state), floor);
-    const place = state.history.changes.end;
-    return { ...state, deleted: PersistentMap.empty(), history: emptyHistory({ oldest, place }) };
+    const changeIndex = state.history.changes.end;
+    return {
+      ...state,
+      deleted: PersistentMap.empty(),
+      history: emptyHistory({ oldest, place: changeIndex }),
+    };
   },
   memoryBytes: ({ liveBytes }) => liveBytes,
-  figures: state => ({
-    keys: state.keys.count(firstOfPeople),
+  metrics: state => ({
+    keys: state.keys.count(firstUserKey),
     revision: newestRevision(state),
     oldestRevision: oldestRevision(state),
     historyBytes: state.history.bytes,
@@ -75,9 +72,9 @@ export const keys = machine(keysSlot, {
 });
 
 function dropAttached(draft: Draft, lease: number): void {
-  const gone = eraseOfLease(draft, lease);
-  for (const [key] of gone) {
+  const removed = deleteLeaseKeys(draft, lease);
+  for (const [key] of removed) {
     if (!isReserved(key)) break;
-    if (isLockKey(key)) passOn(draft, lockName(key));
+    if (isLockKey(key)) grantToNextWaiter(draft, lockName(key));
   }
 }

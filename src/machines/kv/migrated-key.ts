@@ -7,7 +7,7 @@ import { keyMaxBytes } from './item.ts';
  * the limit by one byte. Such a key can be read, watched and deleted, but not written.
  */
 export const storedKeyMaxBytes = keyMaxBytes + 1;
-export const storedKeyShape = byteString({ min: 1, max: storedKeyMaxBytes });
+export const storedKeyCodec = byteString({ min: 1, max: storedKeyMaxBytes });
 
 export const isLongMigratedKey = (key: ByteString): boolean =>
   key.length === storedKeyMaxBytes && key.startsWith('\u0001');

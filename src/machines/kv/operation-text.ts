@@ -1,5 +1,5 @@
-import { type ByteString, bytesOf, endOfKey, textOf } from '../../common/codec/byte-string.ts';
-import { quoted } from '../../common/tokenize.ts';
+import { type ByteString, decodeUtf8, endOfKey, toBuffer } from '../../common/codec/byte-string.ts';
+import { quoteToken } from '../../common/tokenize.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { KeyBounds } from './reserved.ts';
 
@@ -16,36 +16,42 @@ type Put = {
   readonly lease: number | undefined;
 };
 
-export function putText({ key, value, type, ttlMs, lease }: Put): string {
-  const kind = type === 'text/plain' ? '' : ` TYPE ${quoted(type)}`;
-  const life = ttlMs === undefined ? '' : ` TTL ${ttlMs}`;
-  const held = lease === undefined ? '' : ` LEASE ${lease}`;
-  const rest = `${kind}${life}${held}`;
-  if (!isText(key)) return `SET_RAW ${base64(key)} ${base64(value)}${rest}`;
-  return isText(value) && !isLargeBinary(value)
-    ? `SET ${quoted(textOf(key))} ${quoted(textOf(value))}${rest}`
-    : `SET_BASE64 ${quoted(textOf(key))} ${base64(value)}${rest}`;
+export function formatPut({ key, value, type, ttlMs, lease }: Put): string {
+  const typeClause = type === 'text/plain' ? '' : ` TYPE ${quoteToken(type)}`;
+  const ttlClause = ttlMs === undefined ? '' : ` TTL ${ttlMs}`;
+  const leaseClause = lease === undefined ? '' : ` LEASE ${lease}`;
+  const rest = `${typeClause}${ttlClause}${leaseClause}`;
+  if (!isUtf8(key)) return `SET_RAW ${base64(key)} ${base64(value)}${rest}`;
+  return isUtf8(value) && !isLargeBinary(value)
+    ? `SET ${quoteToken(decodeUtf8(key))} ${quoteToken(decodeUtf8(value))}${rest}`
+    : `SET_BASE64 ${quoteToken(decodeUtf8(key))} ${base64(value)}${rest}`;
 }
 
-export const addText = ({ key, by }: { readonly key: ByteString; readonly by: number }): string =>
-  isText(key) ? `INCR ${quoted(textOf(key))} ${by}` : `INCR_RAW ${base64(key)} ${by}`;
+export const formatIncrement = ({
+  key,
+  by,
+}: {
+  readonly key: ByteString;
+  readonly by: number;
+}): string =>
+  isUtf8(key) ? `INCR ${quoteToken(decodeUtf8(key))} ${by}` : `INCR_RAW ${base64(key)} ${by}`;
 
-export const deleteText = (bounds: KeyBounds): string => boundsText('DEL', 'DEL_RANGE', bounds);
-export const rangeText = (bounds: KeyBounds): string => boundsText('GET', 'KEYS', bounds);
+export const formatDelete = (bounds: KeyBounds): string => formatBounds('DEL', 'DEL_RANGE', bounds);
+export const formatRange = (bounds: KeyBounds): string => formatBounds('GET', 'KEYS', bounds);
 
 /** Formats a range, using the single-key command if it covers exactly one key. */
-function boundsText(one: string, many: string, { start, end }: KeyBounds): string {
-  const isOne = start !== '' && end === endOfKey(start);
-  const bounds = isOne ? [start] : [start, end];
-  const name = isOne ? one : many;
-  if (!bounds.every(isText)) return `${name}_RAW ${bounds.map(base64).join(' ')}`;
-  return `${name} ${bounds.map(word).join(' ')}`;
+function formatBounds(keyCommand: string, rangeCommand: string, { start, end }: KeyBounds): string {
+  const isSingleKey = start !== '' && end === endOfKey(start);
+  const bounds = isSingleKey ? [start] : [start, end];
+  const name = isSingleKey ? keyCommand : rangeCommand;
+  if (!bounds.every(isUtf8)) return `${name}_RAW ${bounds.map(base64).join(' ')}`;
+  return `${name} ${bounds.map(quoteKey).join(' ')}`;
 }
 
-const word = (key: ByteString): string => (key === '' ? '""' : quoted(textOf(key)));
-const base64 = (bytes: ByteString): string => bytesOf(bytes).toString('base64') || '""';
-const isText = (bytes: ByteString): boolean =>
-  Buffer.from(textOf(bytes), 'utf8').equals(bytesOf(bytes));
+const quoteKey = (key: ByteString): string => (key === '' ? '""' : quoteToken(decodeUtf8(key)));
+const base64 = (bytes: ByteString): string => toBuffer(bytes).toString('base64') || '""';
+const isUtf8 = (bytes: ByteString): boolean =>
+  Buffer.from(decodeUtf8(bytes), 'utf8').equals(toBuffer(bytes));
 
 /** An escaped control character takes six bytes, so a large value could exhaust a small heap. */
 const isLargeBinary = (value: ByteString): boolean =>

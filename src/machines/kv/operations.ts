@@ -3,135 +3,141 @@ import { byteString, count, flag, integer, list, optional } from '../../common/c
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
 import {
-  demandLease,
-  endPrivate,
+  dropPrivateLeases,
+  getLease,
   grantLease,
-  leaseOf,
   renewLease,
-  ttlShape,
+  requireSharedLease,
+  ttlCodec,
 } from '../leases/lease-table.ts';
-import { erase, look, lookedAtMax, revisionNow, write } from './change.ts';
+import { countScanned, currentRevision, deleteKeys, scanLimit, writeKey } from './change.ts';
 import {
-  boundShape,
+  boundCodec,
   type Item,
-  itemOf,
-  itemShape,
-  keyShape,
-  revisionShape,
-  typeShape,
+  itemCodec,
+  keyCodec,
+  revisionCodec,
+  toItem,
+  typeCodec,
 } from './item.ts';
-import { addText, deleteText, putText, rangeText } from './operation-text.ts';
+import { formatDelete, formatIncrement, formatPut, formatRange } from './operation-text.ts';
 import type { KeyRecord } from './record.ts';
-import { isReserved, type KeyRange, rangeOf } from './reserved.ts';
-import { countIn, type FoundKey, foundIn } from './select.ts';
-import { compacted, keysSlot, newestRevision, oldestRevision, trimmed } from './state.ts';
+import { isReserved, type KeyRange, toKeyRange } from './reserved.ts';
+import { countKeys, type KeyEntry, takeKeys } from './select.ts';
+import {
+  compactTo,
+  enforceHistoryLimits,
+  keysSlot,
+  newestRevision,
+  oldestRevision,
+} from './state.ts';
 
 /** Maximum number of keys that one operation returns. */
 const itemsMax = 10_000;
 /** Result size charged for each item after the first, in addition to its key and value. */
 const itemOverheadBytes = 64;
 
-const ttl = optional(ttlShape);
-const answered = { revision: revisionShape };
+const ttl = optional(ttlCodec);
+const revisionFields = { revision: revisionCodec };
 
 export const put = operation({
   code: 1,
-  takes: {
-    key: keyShape,
+  input: {
+    key: keyCodec,
     value: byteString(),
-    type: typeShape,
+    type: typeCodec,
     /** The key expires this long after its last renewal. */
     ttlMs: ttl,
     /** The key is deleted when this lease ends. */
     lease: optional(count({ min: 1 })),
     wantsPrevious: flag,
   },
-  gives: { ...answered, item: itemShape, previous: optional(itemShape) },
+  output: { ...revisionFields, item: itemCodec, previous: optional(itemCodec) },
   apply: (draft, { key, value, type, ttlMs, lease, wantsPrevious }) => {
-    demandPeoples(draft, key);
+    requireUserKey(draft, key);
     const before = draft.get(keysSlot).keys.get(key);
-    const previous = wantsPrevious && before ? carried(draft, [key, before], true) : undefined;
-    const hangsOn = leaseFor(draft, before, { ttlMs, lease });
-    const record = write(draft, key, before, { value, type, lease: hangsOn, token: 0 });
-    if (before !== undefined && before.lease !== hangsOn) endPrivate(draft, [before.lease]);
-    const item = itemOf(key, record, { withValue: false, ttlMs });
-    return { revision: revisionNow(draft), item, previous };
+    const previous = wantsPrevious && before ? toResultItem(draft, [key, before], true) : undefined;
+    const leaseId = resolveLease(draft, before, { ttlMs, lease });
+    const record = writeKey(draft, key, before, { value, type, lease: leaseId, token: 0 });
+    if (before !== undefined && before.lease !== leaseId) dropPrivateLeases(draft, [before.lease]);
+    const item = toItem(key, record, { withValue: false, ttlMs });
+    return { revision: currentRevision(draft), item, previous };
   },
-  text: putText,
+  text: formatPut,
 });
 
-function demandPeoples(draft: Draft, key: ByteString): void {
-  draft.demand(!isReserved(key), 'reservedKey');
+function requireUserKey(draft: Draft, key: ByteString): void {
+  draft.require(!isReserved(key), 'reservedKey');
 }
 
 /** Returns the lease to attach a key to. With a TTL, an existing private lease is renewed. */
-function leaseFor(
+function resolveLease(
   draft: Draft,
   before: KeyRecord | undefined,
   { ttlMs, lease }: { readonly ttlMs: number | undefined; readonly lease: number | undefined },
 ): number {
-  draft.demand(ttlMs === undefined || lease === undefined, 'ttlAndLease');
+  draft.require(ttlMs === undefined || lease === undefined, 'ttlAndLease');
   if (lease !== undefined) {
-    demandLease(draft, lease);
+    requireSharedLease(draft, lease);
     return lease;
   }
   if (ttlMs === undefined) return 0;
-  const known = before?.lease ?? 0;
-  if (!leaseOf(draft, known)?.isPrivate) return grantLease(draft, { ttlMs, isPrivate: true });
-  renewLease(draft, known, ttlMs);
-  return known;
+  const existing = before?.lease ?? 0;
+  if (!getLease(draft, existing)?.isPrivate) return grantLease(draft, { ttlMs, isPrivate: true });
+  renewLease(draft, existing, ttlMs);
+  return existing;
 }
 
 export const remove = operation({
   code: 2,
-  takes: { start: boundShape, end: boundShape, wantsPrevious: flag },
-  gives: { ...answered, deleted: count(), previous: list(itemShape) },
+  input: { start: boundCodec, end: boundCodec, wantsPrevious: flag },
+  output: { ...revisionFields, deleted: count(), previous: list(itemCodec) },
   apply: (draft, { wantsPrevious, ...bounds }) => {
-    const range = rangeOf(bounds);
-    demandPeoples(draft, range.start);
-    const found = allIn(draft, range);
-    const previous = wantsPrevious ? items(draft, found, true) : [];
+    const range = toKeyRange(bounds);
+    requireUserKey(draft, range.start);
+    const found = scanRange(draft, range);
+    const previous = wantsPrevious ? toResultItems(draft, found, true) : [];
     const leases = found.map(([, { lease }]) => lease);
-    if (found.length > 0) erase(draft, found);
-    endPrivate(draft, leases);
-    return { revision: revisionNow(draft), deleted: found.length, previous };
+    if (found.length > 0) deleteKeys(draft, found);
+    dropPrivateLeases(draft, leases);
+    return { revision: currentRevision(draft), deleted: found.length, previous };
   },
-  text: deleteText,
+  text: formatDelete,
 });
 
-function allIn(draft: Draft, range: KeyRange): FoundKey[] {
-  const found = foundIn(draft.get(keysSlot), range, lookedAtMax + 1);
-  look(draft, found.length);
+function scanRange(draft: Draft, range: KeyRange): KeyEntry[] {
+  const found = takeKeys(draft.get(keysSlot), range, scanLimit + 1);
+  countScanned(draft, found.length);
   return found;
 }
 
 /** Builds result items and counts their size. For the first item only the value counts. */
-const items = (draft: Draft, found: readonly FoundKey[], withValue: boolean): Item[] =>
-  found.map((one, place) => {
-    if (place > 0) draft.carry(one[0].length + itemOverheadBytes);
-    return carried(draft, one, withValue);
+const toResultItems = (draft: Draft, found: readonly KeyEntry[], withValue: boolean): Item[] =>
+  found.map((entry, index) => {
+    if (index > 0) draft.addResultBytes(entry[0].length + itemOverheadBytes);
+    return toResultItem(draft, entry, withValue);
   });
 
-function carried(draft: Draft, [key, record]: FoundKey, withValue: boolean): Item {
-  if (withValue) draft.carry(record.value.length);
-  return itemOf(key, record, { withValue });
+function toResultItem(draft: Draft, [key, record]: KeyEntry, withValue: boolean): Item {
+  if (withValue) draft.addResultBytes(record.value.length);
+  return toItem(key, record, { withValue });
 }
 
 export const range = operation({
   code: 3,
-  takes: { start: boundShape, end: boundShape, limit: count({ max: itemsMax }), withValues: flag },
-  gives: { ...answered, count: count(), items: list(itemShape) },
+  input: { start: boundCodec, end: boundCodec, limit: count({ max: itemsMax }), withValues: flag },
+  output: { ...revisionFields, count: count(), items: list(itemCodec) },
   apply: (draft, { limit, withValues, ...bounds }) => {
     const state = draft.get(keysSlot);
-    const within = rangeOf(bounds);
-    const found = foundIn(state, within, limit);
+    const keyRange = toKeyRange(bounds);
+    const found = takeKeys(state, keyRange, limit);
     return {
-      revision: revisionNow(draft),
-      count: countIn(state, within),
-      items: items(draft, found, withValues),
+      revision: currentRevision(draft),
+      count: countKeys(state, keyRange),
+      items: toResultItems(draft, found, withValues),
     };
   },
-  text: rangeText,
+  text: formatRange,
 });
 
 const integerMax = 2n ** 63n - 1n;
@@ -141,52 +147,54 @@ const integerPattern = /^-?\d{1,19}$/;
 /** Increments a decimal 64-bit integer. An absent key counts as 0. The key keeps its lease. */
 export const add = operation({
   code: 4,
-  takes: { key: keyShape, by: integer },
-  gives: { ...answered, item: itemShape },
+  input: { key: keyCodec, by: integer },
+  output: { ...revisionFields, item: itemCodec },
   apply: (draft, { key, by }) => {
-    demandPeoples(draft, key);
+    requireUserKey(draft, key);
     const before = draft.get(keysSlot).keys.get(key);
     const text = before?.value ?? '0';
-    draft.demand(integerPattern.test(text), 'notANumber');
+    draft.require(integerPattern.test(text), 'notANumber');
     const sum = BigInt(text) + BigInt(by);
-    draft.demand(sum <= integerMax && sum >= integerMin, 'outOfRange');
+    draft.require(sum <= integerMax && sum >= integerMin, 'outOfRange');
     const { type = 'text/plain', lease = 0 } = before ?? {};
     const value = String(sum) as ByteString;
-    const record = write(draft, key, before, { value, type, lease, token: 0 });
-    return { revision: revisionNow(draft), item: itemOf(key, record, { withValue: true }) };
+    const record = writeKey(draft, key, before, { value, type, lease, token: 0 });
+    return { revision: currentRevision(draft), item: toItem(key, record, { withValue: true }) };
   },
-  text: addText,
+  text: formatIncrement,
 });
 
-const kept = { ...answered, oldest: revisionShape };
+const historyBoundsFields = { ...revisionFields, oldest: revisionCodec };
 
 /** Discards the versions that are visible only before this revision. */
 export const compact = operation({
   code: 5,
-  takes: { revision: revisionShape },
-  gives: kept,
+  input: { revision: revisionCodec },
+  output: historyBoundsFields,
   apply: (draft, { revision }) => {
     const state = draft.get(keysSlot);
     if (revision > newestRevision(state)) throw new Aborted('futureRevision');
-    draft.set(keysSlot, compacted(state, revision));
-    return keptNow(draft);
+    draft.set(keysSlot, compactTo(state, revision));
+    return getHistoryBounds(draft);
   },
   text: ({ revision }) => `COMPACT ${revision}`,
 });
 
-const keptNow = (draft: Draft): { readonly revision: number; readonly oldest: number } => ({
-  revision: revisionNow(draft),
+const getHistoryBounds = (
+  draft: Draft,
+): { readonly revision: number; readonly oldest: number } => ({
+  revision: currentRevision(draft),
   oldest: oldestRevision(draft.get(keysSlot)),
 });
 
 /** Sets the history retention limits. */
 export const limit = operation({
   code: 6,
-  takes: { setsMax: count({ min: 1 }), bytesMax: count({ min: 1 }), ageMs: count() },
-  gives: kept,
+  input: { setsMax: count({ min: 1 }), bytesMax: count({ min: 1 }), ageMs: count() },
+  output: historyBoundsFields,
   apply: (draft, limits) => {
-    draft.set(keysSlot, trimmed({ ...draft.get(keysSlot), limits }));
-    return keptNow(draft);
+    draft.set(keysSlot, enforceHistoryLimits({ ...draft.get(keysSlot), limits }));
+    return getHistoryBounds(draft);
   },
   text: ({ setsMax, bytesMax, ageMs }) => `KEEP ${setsMax} ${bytesMax} ${ageMs}`,
 });

@@ -1,11 +1,11 @@
-import { type ByteString, textOf } from '../../common/codec/byte-string.ts';
+import { type ByteString, decodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { byteString, count, fields, list, optional, text } from '../../common/codec/codecs.ts';
-import { type QueryView, query } from '../contract/machine.ts';
-import { remainingShape } from '../leases/lease-table.ts';
-import { boundShape, nameMaxBytes, nameShape, revisionShape } from './item.ts';
-import { attachedCount, keysOfLease } from './lease-index.ts';
-import { ttlOf } from './read-range.ts';
+import { type QueryContext, query } from '../contract/machine.ts';
+import { remainingTtlCodec } from '../leases/lease-table.ts';
+import { boundCodec, nameCodec, nameMaxBytes, revisionCodec } from './item.ts';
+import { attachedCount, iterateLeaseKeys } from './lease-index.ts';
+import { getRemainingTtl } from './read-range.ts';
 import type { KeyRecord } from './record.ts';
 import {
   allLocks,
@@ -13,91 +13,91 @@ import {
   isReserved,
   lockKey,
   lockName,
-  ticketOf,
-  waitersOf,
+  parseTicket,
+  waitQueueRange,
 } from './reserved.ts';
-import { keysIn } from './select.ts';
+import { scanKeys } from './select.ts';
 import type { KeysState } from './state.ts';
 
 const pageMax = 1000;
 const limit = count({ min: 1, max: pageMax });
 
-const remainingMs = optional(remainingShape);
+const remainingMs = optional(remainingTtlCodec);
 const heldLock = fields({
-  name: nameShape,
-  holder: nameShape,
+  name: nameCodec,
+  holder: nameCodec,
   token: count(),
   lease: count(),
   /** Remaining TTL of the lease, if known. */
   remainingMs,
   /** The revision at which the lock's holder or lease last changed. */
-  revision: revisionShape,
+  revision: revisionCodec,
   waiting: count(),
 });
-const waiter = fields({ holder: nameShape, ticket: count(), lease: count(), remainingMs });
+const waiter = fields({ holder: nameCodec, ticket: count(), lease: count(), remainingMs });
 
-const lockOf = (
+const describeLock = (
   { keys }: KeysState,
   name: string,
   record: KeyRecord,
-  view: QueryView,
+  view: QueryContext,
 ): ValueOf<typeof heldLock> => ({
   name,
-  holder: textOf(record.value),
+  holder: decodeUtf8(record.value),
   token: record.token,
   lease: record.lease,
-  remainingMs: ttlOf(record, view),
+  remainingMs: getRemainingTtl(record, view),
   revision: record.modRevision,
-  waiting: keys.count(waitersOf(name).start, waitersOf(name).end),
+  waiting: keys.count(waitQueueRange(name).start, waitQueueRange(name).end),
 });
 
 /** Returns a lock's holder and its first `limit` waiters. */
 export const lock = query({
-  takes: { lock: nameShape, limit },
-  gives: { found: optional(heldLock), waiters: list(waiter) },
-  answer: (state: KeysState, { lock: wanted, limit }, view) => {
-    const record = state.keys.get(lockKey(wanted));
+  input: { lock: nameCodec, limit },
+  output: { found: optional(heldLock), waiters: list(waiter) },
+  execute: (state: KeysState, { lock: name, limit }, view) => {
+    const record = state.keys.get(lockKey(name));
     const waiters: ValueOf<typeof waiter>[] = [];
-    for (const [key, { value, lease }] of keysIn(state, waitersOf(wanted))) {
+    for (const [key, { value, lease }] of scanKeys(state, waitQueueRange(name))) {
       if (waiters.length === limit) break;
       const remainingMs = view.leaseRemainingMs(lease);
-      waiters.push({ holder: textOf(value), ticket: ticketOf(key), lease, remainingMs });
+      waiters.push({ holder: decodeUtf8(value), ticket: parseTicket(key), lease, remainingMs });
     }
-    return { found: record && lockOf(state, wanted, record, view), waiters };
+    return { found: record && describeLock(state, name, record, view), waiters };
   },
 });
 
 /** Lists held locks in name order, starting at `start`. */
 export const locks = query({
-  takes: { start: text({ max: nameMaxBytes }), limit },
-  gives: { locks: list(heldLock), next: optional(nameShape), count: count() },
-  answer: (state: KeysState, { start, limit }, view) => {
-    const all = state.keys.count(allLocks.start, allLocks.end);
+  input: { start: text({ max: nameMaxBytes }), limit },
+  output: { locks: list(heldLock), next: optional(nameCodec), count: count() },
+  execute: (state: KeysState, { start, limit }, view) => {
+    const total = state.keys.count(allLocks.start, allLocks.end);
     const found: ValueOf<typeof heldLock>[] = [];
-    for (const [key, record] of keysIn(state, { ...allLocks, start: lockKey(start) })) {
-      if (found.length === limit) return { locks: found, next: lockName(key), count: all };
-      found.push(lockOf(state, lockName(key), record, view));
+    for (const [key, record] of scanKeys(state, { ...allLocks, start: lockKey(start) })) {
+      if (found.length === limit) return { locks: found, next: lockName(key), count: total };
+      found.push(describeLock(state, lockName(key), record, view));
     }
-    return { locks: found, next: undefined, count: all };
+    return { locks: found, next: undefined, count: total };
   },
 });
 
 /** Returns one page of the keys and locks attached to a lease, and their total count. */
 export const attached = query({
-  takes: { lease: count(), start: boundShape, limit },
-  gives: {
+  input: { lease: count(), start: boundCodec, limit },
+  output: {
     keys: list(byteString()),
-    locks: list(nameShape),
+    locks: list(nameCodec),
     /** Start key of the next page. */
-    next: optional(boundShape),
+    next: optional(boundCodec),
     /** Total number of attached keys, locks and lock waiters. */
     count: count(),
   },
-  answer: ({ attached }: KeysState, { lease, start, limit }) => {
-    const all = attachedCount(attached, lease);
+  execute: ({ attached }: KeysState, { lease, start, limit }) => {
+    const total = attachedCount(attached, lease);
     const page: ByteString[] = [];
     let next: ByteString | undefined;
-    for (const key of keysOfLease(attached, lease, start)) {
+    for (const key of iterateLeaseKeys(attached, lease, start)) {
       if (page.length === limit) {
         next = key;
         break;
@@ -106,6 +106,6 @@ export const attached = query({
     }
     const keys = page.filter(key => !isReserved(key));
     const locks = page.filter(isLockKey).map(lockName);
-    return { keys, locks, next, count: all };
+    return { keys, locks, next, count: total };
   },
 });

@@ -1,8 +1,8 @@
 import {
   type ByteString,
-  bytesOf,
+  encodeUtf8,
   endOfPrefix,
-  utf8BytesOf,
+  toBuffer,
 } from '../../common/codec/byte-string.ts';
 
 /*
@@ -11,7 +11,7 @@ import {
  */
 
 /** The smallest key that is not reserved. */
-export const firstOfPeople = '\u0001' as ByteString;
+export const firstUserKey = '\u0001' as ByteString;
 export const isReserved = (key: string): boolean => key.charCodeAt(0) === 0;
 
 /** A range as sent by a client. An empty `start` or `end` means unbounded. */
@@ -20,42 +20,43 @@ export type KeyBounds = { readonly start: ByteString; readonly end: ByteString }
 export type KeyRange = { readonly start: ByteString; readonly end: ByteString | undefined };
 
 /** Converts client bounds to a range. An empty start skips the reserved keys. */
-export const rangeOf = ({ start, end }: KeyBounds): KeyRange => ({
-  start: start === '' ? firstOfPeople : start,
+export const toKeyRange = ({ start, end }: KeyBounds): KeyRange => ({
+  start: start === '' ? firstUserKey : start,
   end: end === '' ? undefined : end,
 });
 
 export const isWithin = ({ start, end }: KeyRange, key: string): boolean =>
   key >= start && (end === undefined || key < end);
 
-const locks = '\0lock\0' as ByteString;
-const waiters = '\0wait\0' as ByteString;
+const lockPrefix = '\0lock\0' as ByteString;
+const waiterPrefix = '\0wait\0' as ByteString;
 
-const rangeOfPrefix = (prefix: ByteString): KeyRange => ({
+const prefixRange = (prefix: ByteString): KeyRange => ({
   start: prefix,
   end: endOfPrefix(prefix),
 });
 
 /** Returns the reserved key that stores a lock. */
-export const lockKey = (name: string): ByteString => `${locks}${utf8BytesOf(name)}` as ByteString;
-export const allLocks = rangeOfPrefix(locks);
-export const allWaiters = rangeOfPrefix(waiters);
+export const lockKey = (name: string): ByteString =>
+  `${lockPrefix}${encodeUtf8(name)}` as ByteString;
+export const allLocks = prefixRange(lockPrefix);
+export const allWaiters = prefixRange(waiterPrefix);
 
-export const isLockKey = (key: string): boolean => key.startsWith(locks);
+export const isLockKey = (key: string): boolean => key.startsWith(lockPrefix);
 export const lockName = (key: ByteString): string =>
-  bytesOf(key).subarray(locks.length).toString('utf8');
+  toBuffer(key).subarray(lockPrefix.length).toString('utf8');
 
 const hex = (number: number, digits: number): string => number.toString(16).padStart(digits, '0');
 const ticketDigits = 14;
 
 /** Returns the key prefix of a lock's waiters. The length separates names that share a prefix. */
-function lineOf(name: string): ByteString {
-  const bytes = utf8BytesOf(name);
-  return `${waiters}${hex(bytes.length, 4)}${bytes}` as ByteString;
+function waitQueuePrefix(name: string): ByteString {
+  const bytes = encodeUtf8(name);
+  return `${waiterPrefix}${hex(bytes.length, 4)}${bytes}` as ByteString;
 }
 
 /** Returns the reserved key of a waiter. The keys sort by ticket, which is arrival order. */
 export const waiterKey = (name: string, ticket: number): ByteString =>
-  `${lineOf(name)}${hex(ticket, ticketDigits)}` as ByteString;
-export const waitersOf = (name: string): KeyRange => rangeOfPrefix(lineOf(name));
-export const ticketOf = (key: string): number => Number.parseInt(key.slice(-ticketDigits), 16);
+  `${waitQueuePrefix(name)}${hex(ticket, ticketDigits)}` as ByteString;
+export const waitQueueRange = (name: string): KeyRange => prefixRange(waitQueuePrefix(name));
+export const parseTicket = (key: string): number => Number.parseInt(key.slice(-ticketDigits), 16);

@@ -1,7 +1,7 @@
 import type { ByteReader } from '../../common/codec/byte-reader.ts';
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { ByteWriter } from '../../common/codec/byte-writer.ts';
-import type { Shape, ValueOf } from '../../common/codec/codec.ts';
+import type { Codec, ValueOf } from '../../common/codec/codec.ts';
 import {
   byteString,
   count,
@@ -12,29 +12,29 @@ import {
   optional,
 } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
-import { Sequence } from '../../common/collections/persistent-queue.ts';
-import { derived, kept, keptAsOne } from '../contract/machine.ts';
+import { PersistentQueue } from '../../common/collections/persistent-queue.ts';
+import { derived, persisted, persistedValue } from '../contract/machine.ts';
 import {
-  appended,
+  appendRevision,
   type Change,
   type ChangeSet,
+  getChangeRange,
+  getOldestRevision,
   type History,
-  oldestOf,
-  placesOf,
 } from './history.ts';
-import { internedType, typeShape } from './item.ts';
-import { attachedOf } from './lease-index.ts';
+import { internContentType, typeCodec } from './item.ts';
+import { buildLeaseIndex } from './lease-index.ts';
 import { sumKeyBytes } from './memory.ts';
 import { isRecord, type KeyRecord, type Tombstone } from './record.ts';
-import { type KeysState, usualLimits } from './state.ts';
+import { defaultHistoryLimits, type KeysState } from './state.ts';
 
-const keyShape = byteString();
+const keyCodec = byteString();
 
 /** Hand-written in order to intern content types, which a million records may share. */
-const recordShape: Shape<KeyRecord> = {
+const recordCodec: Codec<KeyRecord> = {
   write: (writer: ByteWriter, record: KeyRecord): void => {
-    keyShape.write(writer, record.value);
-    typeShape.write(writer, record.type);
+    keyCodec.write(writer, record.value);
+    typeCodec.write(writer, record.type);
     writer.count(record.version);
     writer.count(record.createRevision);
     writer.count(record.modRevision);
@@ -45,8 +45,8 @@ const recordShape: Shape<KeyRecord> = {
     writer.count(record.depth);
   },
   read: (reader: ByteReader): KeyRecord => ({
-    value: keyShape.read(reader),
-    type: internedType(typeShape.read(reader)),
+    value: keyCodec.read(reader),
+    type: internContentType(typeCodec.read(reader)),
     version: reader.count(),
     createRevision: reader.count(),
     modRevision: reader.count(),
@@ -59,28 +59,28 @@ const recordShape: Shape<KeyRecord> = {
 };
 
 const link = fields({ modRevision: count(), place: count(), jump: count(), depth: count() });
-const tombstoneShape: Shape<Tombstone> = {
+const tombstoneCodec: Codec<Tombstone> = {
   write: link.write,
   read: reader => ({ value: undefined, ...link.read(reader) }),
 };
 
-const keys = kept({
-  row: fields({ key: keyShape, record: recordShape }),
-  capture: (keys: PersistentMap<KeyRecord>) => rowsOf(keys, 'record'),
-  restore: rows => mapOf(rows, ({ record }) => record),
+const keys = persisted({
+  row: fields({ key: keyCodec, record: recordCodec }),
+  capture: (keys: PersistentMap<KeyRecord>) => toRows(keys, 'record'),
+  restore: rows => toMap(rows, ({ record }) => record),
 });
 
-const deleted = kept({
-  row: fields({ key: keyShape, stone: tombstoneShape }),
-  capture: (deleted: PersistentMap<Tombstone>) => rowsOf(deleted, 'stone'),
-  restore: rows => mapOf(rows, ({ stone }) => stone),
+const deleted = persisted({
+  row: fields({ key: keyCodec, stone: tombstoneCodec }),
+  capture: (deleted: PersistentMap<Tombstone>) => toRows(deleted, 'stone'),
+  restore: rows => toMap(rows, ({ stone: tombstone }) => tombstone),
 });
 
 type PartRow<Name extends string, Value> = { readonly key: ByteString } & Readonly<
   Record<Name, Value>
 >;
 
-function* rowsOf<Name extends string, Value extends object>(
+function* toRows<Name extends string, Value extends object>(
   map: PersistentMap<Value>,
   name: Name,
 ): Generator<PartRow<Name, Value>> {
@@ -89,7 +89,7 @@ function* rowsOf<Name extends string, Value extends object>(
   }
 }
 
-function mapOf<Row extends { readonly key: ByteString }, Value extends object>(
+function toMap<Row extends { readonly key: ByteString }, Value extends object>(
   rows: readonly Row[],
   pick: (row: Row) => Value,
 ): PersistentMap<Value> {
@@ -103,30 +103,30 @@ function mapOf<Row extends { readonly key: ByteString }, Value extends object>(
 type HistoryRow =
   | { readonly is: 'start'; readonly oldest: number; readonly place: number }
   | { readonly is: 'set'; readonly nowMs: number }
-  | ({ readonly is: 'change' } & ValueOf<typeof changeShape>);
+  | ({ readonly is: 'change' } & ValueOf<typeof changeCodec>);
 
-const changeShape = fields({
-  key: keyShape,
-  record: optional(recordShape),
-  stone: optional(tombstoneShape),
+const changeCodec = fields({
+  key: keyCodec,
+  record: optional(recordCodec),
+  stone: optional(tombstoneCodec),
   isDelete: flag,
 });
 
 const historyRow = oneOf<HistoryRow>('is', {
   start: { code: 1, shape: fields({ oldest: count(), place: count() }) },
   set: { code: 2, shape: fields({ nowMs: float }) },
-  change: { code: 3, shape: changeShape },
+  change: { code: 3, shape: changeCodec },
 });
 
 function* historyRows(history: History): Generator<HistoryRow> {
   const { sets, changes } = history;
-  yield { is: 'start', oldest: oldestOf(history), place: changes.first };
+  yield { is: 'start', oldest: getOldestRevision(history), place: changes.first };
   let revision = sets.first;
   for (const { nowMs } of sets.items()) {
     yield { is: 'set', nowMs };
-    const { from, end } = placesOf(history, revision);
-    for (let place = from; place < end; place += 1) {
-      const change = changes.get(place);
+    const { from, end } = getChangeRange(history, revision);
+    for (let changeIndex = from; changeIndex < end; changeIndex += 1) {
+      const change = changes.get(changeIndex);
       if (change !== undefined) yield changeRow(change);
     }
     revision += 1;
@@ -135,50 +135,50 @@ function* historyRows(history: History): Generator<HistoryRow> {
 
 function changeRow({ key, before, isDelete }: Change): HistoryRow {
   const record = isRecord(before) ? before : undefined;
-  const stone = before === undefined || isRecord(before) ? undefined : before;
-  return { is: 'change', key, record, stone, isDelete };
+  const tombstone = before === undefined || isRecord(before) ? undefined : before;
+  return { is: 'change', key, record, stone: tombstone, isDelete };
 }
 
-function historyOf(rows: readonly HistoryRow[]): History {
+function restoreHistory(rows: readonly HistoryRow[]): History {
   let history: History = emptyHistory({ oldest: 0, place: 0 });
   let nowMs: number | undefined;
-  let made: Change[] = [];
-  const close = (): void => {
-    if (nowMs !== undefined) history = appended(history, nowMs, made);
-    made = [];
+  let pending: Change[] = [];
+  const flush = (): void => {
+    if (nowMs !== undefined) history = appendRevision(history, nowMs, pending);
+    pending = [];
   };
   for (const row of rows) {
     if (row.is === 'start') history = emptyHistory(row);
     else if (row.is === 'set') {
-      close();
+      flush();
       nowMs = row.nowMs;
     } else {
-      const { key, record, stone, isDelete } = row;
-      made.push({ key, before: record ?? stone, isDelete });
+      const { key, record, stone: tombstone, isDelete } = row;
+      pending.push({ key, before: record ?? tombstone, isDelete });
     }
   }
-  close();
+  flush();
   return history;
 }
 
 /** Returns an empty history whose next revision is `oldest + 1`. */
 export const emptyHistory = ({
   oldest,
-  place,
+  place: changeIndex,
 }: {
   readonly oldest: number;
   readonly place: number;
 }): History => ({
-  sets: Sequence.emptyAt<ChangeSet>(oldest + 1),
-  changes: Sequence.emptyAt<Change>(place),
+  sets: PersistentQueue.emptyAt<ChangeSet>(oldest + 1),
+  changes: PersistentQueue.emptyAt<Change>(changeIndex),
   bytes: 0,
 });
 
-const history = kept({ row: historyRow, capture: historyRows, restore: historyOf });
+const history = persisted({ row: historyRow, capture: historyRows, restore: restoreHistory });
 
-const limits = keptAsOne(
+const limits = persistedValue(
   fields({ setsMax: count({ min: 1 }), bytesMax: count({ min: 1 }), ageMs: count() }),
-  usualLimits,
+  defaultHistoryLimits,
 );
 
 export const parts = {
@@ -186,6 +186,6 @@ export const parts = {
   deleted,
   history,
   limits,
-  attached: derived((state: KeysState) => attachedOf(state.keys)),
+  attached: derived((state: KeysState) => buildLeaseIndex(state.keys)),
   liveBytes: derived((state: KeysState) => sumKeyBytes(state.keys.entries())),
 };

@@ -3,15 +3,15 @@ import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Slot } from '../contract/draft.ts';
 import {
-  cut,
-  cutFor,
+  compactHistory,
+  findCompactionRevision,
+  getLatestRevision,
+  getOldestRevision,
   type History,
   type HistoryLimits,
   noHistory,
-  oldestOf,
-  revisionOf,
 } from './history.ts';
-import { type Attached, nothingAttached } from './lease-index.ts';
+import { emptyLeaseIndex, type LeaseIndex } from './lease-index.ts';
 import type { KeyRecord, Tombstone } from './record.ts';
 
 /** The current keys and their retained history. */
@@ -21,7 +21,7 @@ export type KeysState = {
   readonly deleted: PersistentMap<Tombstone>;
   readonly history: History;
   readonly limits: HistoryLimits;
-  readonly attached: Attached;
+  readonly attached: LeaseIndex;
   /** Estimated memory of `keys` and `attached`. */
   readonly liveBytes: number;
 };
@@ -30,7 +30,7 @@ export type KeysState = {
  * The defaults let a client paginate or resume a watch after a short outage, and cost little
  * compared with a million keys. The leader's configuration can override them.
  */
-export const usualLimits: HistoryLimits = {
+export const defaultHistoryLimits: HistoryLimits = {
   setsMax: 100_000,
   bytesMax: 64 * mebibyte,
   ageMs: 0,
@@ -42,30 +42,30 @@ export const keysSlot: Slot<KeysState, 'keys'> = {
     keys: PersistentMap.empty(),
     deleted: PersistentMap.empty(),
     history: noHistory,
-    limits: usualLimits,
-    attached: nothingAttached,
+    limits: defaultHistoryLimits,
+    attached: emptyLeaseIndex,
     liveBytes: 0,
   }),
 };
 
-export const newestRevision = ({ history }: KeysState): number => revisionOf(history);
-export const oldestRevision = ({ history }: KeysState): number => oldestOf(history);
+export const newestRevision = ({ history }: KeysState): number => getLatestRevision(history);
+export const oldestRevision = ({ history }: KeysState): number => getOldestRevision(history);
 
 /** Compacts the history so that `oldest` is the oldest readable revision. */
-export function compacted(state: KeysState, oldest: number): KeysState {
+export function compactTo(state: KeysState, oldest: number): KeysState {
   if (oldest <= oldestRevision(state)) return state;
-  const { history, deletes } = cut(state.history, oldest);
-  const gone = deletes
-    .filter(([key, place]) => state.deleted.get(key)?.place === place)
+  const { history, deletes } = compactHistory(state.history, oldest);
+  const staleTombstones = deletes
+    .filter(([key, changeIndex]) => state.deleted.get(key)?.place === changeIndex)
     .map(([key]) => key)
-    .sort(ascending);
-  return { ...state, history, deleted: state.deleted.withoutAll(gone) };
+    .sort(compareKeys);
+  return { ...state, history, deleted: state.deleted.withoutAll(staleTombstones) };
 }
 
 /** Compacts the history if it exceeds its count or size limit. */
-export function trimmed(state: KeysState): KeysState {
-  const oldest = cutFor(state.history, state.limits);
-  return oldest === undefined ? state : compacted(state, oldest);
+export function enforceHistoryLimits(state: KeysState): KeysState {
+  const oldest = findCompactionRevision(state.history, state.limits);
+  return oldest === undefined ? state : compactTo(state, oldest);
 }
 
-export const ascending = (a: ByteString, b: ByteString): number => (a < b ? -1 : 1);
+export const compareKeys = (a: ByteString, b: ByteString): number => (a < b ? -1 : 1);

@@ -45,15 +45,15 @@ export const leasesSlot: Slot<LeasesState, 'leases'> = {
 };
 
 export const ttlMaxMs = 100 * 365 * 24 * 60 * 60 * 1000;
-export const ttlShape = count({ min: 1, max: ttlMaxMs });
+export const ttlCodec = count({ min: 1, max: ttlMaxMs });
 /** A remaining TTL. 0 means that the lease has expired. */
-export const remainingShape = count({ max: ttlMaxMs });
+export const remainingTtlCodec = count({ max: ttlMaxMs });
 
 /** Encodes a lease ID as a string that sorts in numeric order. */
 export const leaseKey = (lease: number): string => lease.toString(16).padStart(14, '0');
-export const leaseOfKey = (key: string): number => Number.parseInt(key, 16);
+export const parseLeaseKey = (key: string): number => Number.parseInt(key, 16);
 
-export const leaseOf = (draft: Draft, lease: number): Lease | undefined =>
+export const getLease = (draft: Draft, lease: number): Lease | undefined =>
   draft.get(leasesSlot).granted.get(leaseKey(lease));
 
 /** The replicated deadline in log time; undefined before the first checkpoint. */
@@ -70,9 +70,9 @@ export function checkpointLeases(draft: Draft, keptAlive: readonly number[]): vo
   const { granted, firstCheckpointMs = draft.at.nowMs } = state;
   let { deadlines } = state;
   for (const key of keptAlive.map(leaseKey)) {
-    const known = granted.get(key);
-    if (known === undefined) continue;
-    deadlines = deadlines.with(key, { atMs: draft.at.nowMs + known.ttlMs + keepAliveMarginMs });
+    const existing = granted.get(key);
+    if (existing === undefined) continue;
+    deadlines = deadlines.with(key, { atMs: draft.at.nowMs + existing.ttlMs + keepAliveMarginMs });
   }
   draft.set(leasesSlot, { granted, deadlines, firstCheckpointMs });
 }
@@ -109,21 +109,21 @@ export function grantLease(
 
 /** Restarts a lease's TTL, optionally with a new duration. Aborts if the lease does not exist. */
 export function renewLease(draft: Draft, lease: number, ttlMs?: number): void {
-  const known = leaseOf(draft, lease);
-  if (known === undefined) throw new Aborted('leaseNotFound');
-  const renewed = { ...known, ttlMs: ttlMs ?? known.ttlMs, renewals: known.renewals + 1 };
+  const existing = getLease(draft, lease);
+  if (existing === undefined) throw new Aborted('leaseNotFound');
+  const renewed = { ...existing, ttlMs: ttlMs ?? existing.ttlMs, renewals: existing.renewals + 1 };
   // While this entry was in flight, the leader may have confirmed a keep-alive that relies on the
   // previous deadline. Only a shorter TTL overrides it.
   const previousMs = readDeadlineMs(draft.get(leasesSlot), lease);
-  put(draft, lease, renewed, renewed.ttlMs < known.ttlMs ? 0 : previousMs);
+  put(draft, lease, renewed, renewed.ttlMs < existing.ttlMs ? 0 : previousMs);
 }
 
 /** Returns a lease that a client wants to attach to. Aborts if it is missing or private. */
-export function demandLease(draft: Draft, lease: number): Lease {
-  const known = leaseOf(draft, lease);
-  if (known === undefined) throw new Aborted('leaseNotFound');
-  draft.demand(!known.isPrivate, 'leaseIsPrivate');
-  return known;
+export function requireSharedLease(draft: Draft, lease: number): Lease {
+  const existing = getLease(draft, lease);
+  if (existing === undefined) throw new Aborted('leaseNotFound');
+  draft.require(!existing.isPrivate, 'leaseIsPrivate');
+  return existing;
 }
 
 /** Ends the leases and deletes everything attached to them. Returns how many existed. */
@@ -141,7 +141,7 @@ export function endLeases(draft: Draft, leases: readonly number[]): number {
 }
 
 /** Removes the private leases among `leases`, once their key is detached. Runs no hooks. */
-export function endPrivate(draft: Draft, leases: readonly number[]): void {
+export function dropPrivateLeases(draft: Draft, leases: readonly number[]): void {
   const { granted } = draft.get(leasesSlot);
   const keys: string[] = [];
   for (const lease of leases) {

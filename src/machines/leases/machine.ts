@@ -3,26 +3,26 @@ import { count, fields, flag, list, optional } from '../../common/codec/codecs.t
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import {
   condition,
-  kept,
   machine,
   noLeases,
-  nothingDue,
+  noTimers,
   operation,
+  persisted,
   query,
 } from '../contract/machine.ts';
 import {
   checkpointLeases,
   checkpointLevel,
   endLeases,
+  getLease,
   grantLease,
   type Lease,
   type LeasesState,
   leaseKey,
-  leaseOf,
-  leaseOfKey,
   leasesSlot,
-  remainingShape,
-  ttlShape,
+  parseLeaseKey,
+  remainingTtlCodec,
+  ttlCodec,
 } from './lease-table.ts';
 
 /** Maximum number of leases in one revoke, expire or keep-alive request. */
@@ -31,12 +31,12 @@ const pageMaxLeases = 10_000;
 /** Estimated memory of a lease, including the deadline that the leader tracks. */
 const leaseBytes = 520;
 
-const numbers = list(count(), { max: leasesPerOperationMax });
+const leaseIds = list(count(), { max: leasesPerOperationMax });
 
 const grant = operation({
   code: 1,
-  takes: { ttlMs: ttlShape },
-  gives: { lease: count(), ttlMs: ttlShape },
+  input: { ttlMs: ttlCodec },
+  output: { lease: count(), ttlMs: ttlCodec },
   apply: (draft, { ttlMs }) => ({
     lease: grantLease(draft, { ttlMs, isPrivate: false }),
     ttlMs,
@@ -47,8 +47,8 @@ const grant = operation({
 /** Revokes leases at a client's request. Leases that have already ended are ignored. */
 const revoke = operation({
   code: 2,
-  takes: { leases: numbers },
-  gives: { ended: count() },
+  input: { leases: leaseIds },
+  output: { ended: count() },
   apply: (draft, { leases }) => ({ ended: endLeases(draft, leases) }),
   text: ({ leases }) => `REVOKE ${leases.join(' ')}`,
 });
@@ -59,18 +59,18 @@ const revoke = operation({
  */
 const expire = operation({
   code: 3,
-  takes: {
+  input: {
     leases: list(fields({ lease: count(), renewals: count() }), { max: leasesPerOperationMax }),
   },
-  gives: { ended: count() },
+  output: { ended: count() },
   apply: (draft, { leases }) => {
-    const over = leases.filter(
-      ({ lease, renewals }) => leaseOf(draft, lease)?.renewals === renewals,
+    const expired = leases.filter(
+      ({ lease, renewals }) => getLease(draft, lease)?.renewals === renewals,
     );
     return {
       ended: endLeases(
         draft,
-        over.map(({ lease }) => lease),
+        expired.map(({ lease }) => lease),
       ),
     };
   },
@@ -81,8 +81,8 @@ const expire = operation({
 const checkpoint = operation({
   code: 4,
   since: checkpointLevel,
-  takes: { keptAlive: numbers },
-  gives: {},
+  input: { keptAlive: leaseIds },
+  output: {},
   apply: (draft, { keptAlive }) => {
     checkpointLeases(draft, keptAlive);
     return {};
@@ -92,50 +92,51 @@ const checkpoint = operation({
 
 const alive = condition({
   code: 1,
-  takes: { lease: count() },
-  holds: (draft, { lease }) => leaseOf(draft, lease) !== undefined,
+  input: { lease: count() },
+  holds: (draft, { lease }) => getLease(draft, lease) !== undefined,
 });
 
 /** A lease as returned by queries. */
-const toldLease = fields({
+const leaseInfoCodec = fields({
   lease: count(),
-  ttlMs: ttlShape,
+  ttlMs: ttlCodec,
   isPrivate: flag,
   /** Remaining TTL. Only the leader knows it. */
   remainingMs: optional(count()),
 });
 
-const told = (
+const describeLease = (
   key: string,
   { ttlMs, isPrivate }: Lease,
   leaseRemainingMs: (lease: number) => number | undefined,
-): ValueOf<typeof toldLease> => {
-  const lease = leaseOfKey(key);
+): ValueOf<typeof leaseInfoCodec> => {
+  const lease = parseLeaseKey(key);
   return { lease, ttlMs, isPrivate, remainingMs: leaseRemainingMs(lease) };
 };
 
 /** Lists leases in ID order, starting at `start`. */
-const page = query({
-  takes: { start: count(), limit: count({ min: 1, max: pageMaxLeases }) },
-  gives: { leases: list(toldLease), next: optional(count()), count: count() },
-  answer: ({ granted }: LeasesState, { start, limit }, view) => {
-    const leases: ValueOf<typeof toldLease>[] = [];
+const listLeases = query({
+  input: { start: count(), limit: count({ min: 1, max: pageMaxLeases }) },
+  output: { leases: list(leaseInfoCodec), next: optional(count()), count: count() },
+  execute: ({ granted }: LeasesState, { start, limit }, view) => {
+    const leases: ValueOf<typeof leaseInfoCodec>[] = [];
     for (const [key, lease] of granted.entries(leaseKey(start))) {
       if (leases.length === limit) {
-        return { leases, next: leaseOfKey(key), count: granted.size };
+        return { leases, next: parseLeaseKey(key), count: granted.size };
       }
-      leases.push(told(key, lease, of => view.leaseRemainingMs(of)));
+      leases.push(describeLease(key, lease, id => view.leaseRemainingMs(id)));
     }
     return { leases, next: undefined, count: granted.size };
   },
 });
 
 const get = query({
-  takes: { lease: count() },
-  gives: { found: optional(toldLease) },
-  answer: ({ granted }: LeasesState, { lease }, view) => {
-    const known = granted.get(leaseKey(lease));
-    const found = known && told(leaseKey(lease), known, of => view.leaseRemainingMs(of));
+  input: { lease: count() },
+  output: { found: optional(leaseInfoCodec) },
+  execute: ({ granted }: LeasesState, { lease }, view) => {
+    const existing = granted.get(leaseKey(lease));
+    const found =
+      existing && describeLease(leaseKey(lease), existing, id => view.leaseRemainingMs(id));
     return { found };
   },
 });
@@ -145,9 +146,9 @@ const get = query({
  * deadlines. `ttlMs` is 0 for a lease that has ended.
  */
 const keepAlive = query({
-  takes: { leases: numbers },
-  gives: {
-    leases: list(fields({ lease: count(), ttlMs: remainingShape }), {
+  input: { leases: leaseIds },
+  output: {
+    leases: list(fields({ lease: count(), ttlMs: remainingTtlCodec }), {
       max: leasesPerOperationMax,
     }),
   },
@@ -159,30 +160,31 @@ export const leases = machine(leasesSlot, {
   since: 1,
   operations: { grant, revoke, expire, checkpoint },
   conditions: { alive },
-  queries: { list: page, get, keepAlive },
-  due: nothingDue,
+  queries: { list: listLeases, get, keepAlive },
+  due: noTimers,
   leaseEnded: noLeases,
   parts: {
-    granted: kept({
-      row: fields({ lease: count(), ttlMs: ttlShape, isPrivate: flag, renewals: count() }),
-      capture: (granted: PersistentMap<Lease>) => rowsOf(granted),
+    granted: persisted({
+      row: fields({ lease: count(), ttlMs: ttlCodec, isPrivate: flag, renewals: count() }),
+      capture: (granted: PersistentMap<Lease>) => toRows(granted),
       restore: rows =>
         PersistentMap.fromSorted(
           rows.map(({ lease, ...value }) => [leaseKey(lease), value] as const),
         ),
     }),
     // Both are empty before the first checkpoint, so older members can read the snapshot.
-    deadlines: kept({
+    deadlines: persisted({
       row: fields({ lease: count(), atMs: count() }),
       *capture(deadlines: LeasesState['deadlines']) {
-        for (const [key, { atMs }] of deadlines.entries()) yield { lease: leaseOfKey(key), atMs };
+        for (const [key, { atMs }] of deadlines.entries())
+          yield { lease: parseLeaseKey(key), atMs };
       },
       restore: rows =>
         PersistentMap.fromSorted(
           rows.map(({ lease, atMs }) => [leaseKey(lease), { atMs }] as const),
         ),
     }),
-    firstCheckpointMs: kept({
+    firstCheckpointMs: persisted({
       row: count(),
       capture: (atMs: number | undefined) => (atMs === undefined ? [] : [atMs]),
       restore: rows => rows.at(-1),
@@ -191,11 +193,11 @@ export const leases = machine(leasesSlot, {
   changes: undefined,
   // Lease IDs come from the shared token counter, which a restore advances. Deadlines are dropped,
   // because the backup lacks later keep-alives.
-  raised: ({ granted }) => ({ ...leasesSlot.create(), granted }),
+  afterRestore: ({ granted }) => ({ ...leasesSlot.create(), granted }),
   memoryBytes: ({ granted }) => granted.size * leaseBytes,
-  figures: ({ granted }) => ({ leases: granted.size }),
+  metrics: ({ granted }) => ({ leases: granted.size }),
 });
 
-function* rowsOf(granted: PersistentMap<Lease>): Generator<Lease & { readonly lease: number }> {
-  for (const [key, value] of granted.entries()) yield { lease: leaseOfKey(key), ...value };
+function* toRows(granted: PersistentMap<Lease>): Generator<Lease & { readonly lease: number }> {
+  for (const [key, value] of granted.entries()) yield { lease: parseLeaseKey(key), ...value };
 }

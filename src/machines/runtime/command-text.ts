@@ -1,6 +1,6 @@
-import { quoted } from '../../common/tokenize.ts';
+import { quoteToken } from '../../common/tokenize.ts';
 import type { Command } from './command.ts';
-import { operationText, type Transaction } from './transaction.ts';
+import { formatOperation, type Transaction } from './transaction.ts';
 
 /*
  * Formats commands as lines of logs.txt, such as `SET name1 Jaggu`. Session and batch IDs are
@@ -8,37 +8,39 @@ import { operationText, type Transaction } from './transaction.ts';
  */
 
 /** Formats a command as one line, or as one line per transaction in the entry. */
-export function commandTexts(command: Command): readonly string[] {
+export function formatCommand(command: Command): readonly string[] {
   switch (command.type) {
     case 'openSession':
       return ['SESSION'];
     case 'tick':
-      return ['TICK', ...command.operations.map(operationText)];
+      return ['TICK', ...command.operations.map(formatOperation)];
     case 'raiseLevel':
       return [`LEVEL ${command.level}`];
     case 'setQuota':
       return [`QUOTA ${command.quotaBytes}`];
     case 'transact':
-      return command.items.map(({ transaction }) => transactionText(transaction));
+      return command.items.map(({ transaction }) => formatTransaction(transaction));
   }
 }
 
-export function transactionText(transaction: Transaction): string {
+export function formatTransaction(transaction: Transaction): string {
   const { compare, success } = transaction;
   const [operation] = success;
   const isPlain = compare.length === 0 && success.length === 1 && operation !== undefined;
-  return isPlain ? operationText(operation) : `TXN ${quoted(transactionJson(transaction))}`;
+  return isPlain
+    ? formatOperation(operation)
+    : `TXN ${quoteToken(stringifyTransaction(transaction))}`;
 }
 
 /** Serializes a transaction as JSON, with binary data in base64. */
-const transactionJson = (transaction: Transaction): string =>
+const stringifyTransaction = (transaction: Transaction): string =>
   JSON.stringify(transaction, (_, value) => {
     const isBytes = value?.type === 'Buffer' || value instanceof Uint8Array;
     return isBytes ? { base64: Buffer.from(value.data ?? value).toString('base64') } : value;
   });
 
 /** Parses the JSON form of a transaction, without validating it. */
-export const transactionOfJson = (json: string): unknown =>
+export const parseTransactionJson = (json: string): unknown =>
   JSON.parse(json, (_, value) =>
     typeof value?.base64 === 'string' ? Buffer.from(value.base64, 'base64') : value,
   );

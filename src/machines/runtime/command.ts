@@ -1,13 +1,13 @@
 import { ByteReader, MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { ByteWriter } from '../../common/codec/byte-writer.ts';
-import { decode, encode, type Shape } from '../../common/codec/codec.ts';
+import { type Codec, decode, encode } from '../../common/codec/codec.ts';
 import { count, fields, list, oneOf, optional, text } from '../../common/codec/codecs.ts';
 import type { Operation } from './registry.ts';
 import {
-  operationShape,
+  operationCodec,
   operationsMax,
   type Transaction,
-  transactionShape,
+  transactionCodec,
 } from './transaction.ts';
 
 /** A client-chosen idempotency key, which makes a repeated write take effect only once. */
@@ -61,24 +61,24 @@ const transactCode = 4;
 /** Upper bound on the encoded header of the command, and of each item. */
 const headMaxBytes = 32;
 
-export const idempotencyShape = optional(
+export const idempotencyCodec = optional(
   fields({
     key: text({ min: 1, max: idempotencyKeyMaxBytes }),
     fingerprint: text({ max: textMaxBytes }),
   }),
 );
-const requestFields = { idempotency: idempotencyShape, transaction: transactionShape };
+const requestFields = { idempotency: idempotencyCodec, transaction: transactionCodec };
 /** A command item without its sequence number. */
-const requestShape: Shape<TransactRequest> = fields(requestFields);
-const itemShape: Shape<CommandItem> = fields({ sequence: count(), ...requestFields });
+const requestCodec: Codec<TransactRequest> = fields(requestFields);
+const itemCodec: Codec<CommandItem> = fields({ sequence: count(), ...requestFields });
 
-const commandShape = oneOf<Command>('type', {
+const commandCodec = oneOf<Command>('type', {
   openSession: { code: 1, shape: fields({ nonce: text({ max: textMaxBytes }) }) },
   tick: {
     code: 2,
     shape: fields({
       idempotencyMaxBytes: optional(count()),
-      operations: list(operationShape, { max: operationsMax }),
+      operations: list(operationCodec, { max: operationsMax }),
     }),
   },
   raiseLevel: { code: 3, shape: fields({ level: count({ min: 1 }) }) },
@@ -88,24 +88,24 @@ const commandShape = oneOf<Command>('type', {
     shape: fields({
       session: count(),
       ackedBelow: count(),
-      items: list(itemShape, { max: itemsMax }),
+      items: list(itemCodec, { max: itemsMax }),
     }),
   },
 });
 
-export const encodeCommand = (command: Command): Buffer => encode(commandShape, command);
+export const encodeCommand = (command: Command): Buffer => encode(commandCodec, command);
 
 /** Throws `MalformedBytes`, or its subclass `UnknownKind` for a command from a newer version. */
-export const decodeCommand = (bytes: Uint8Array): Command => decode(commandShape, bytes);
+export const decodeCommand = (bytes: Uint8Array): Command => decode(commandCodec, bytes);
 
 /** Index of the first undecodable transaction of a command; undefined if none is at fault. */
 export function findUndecodableItem(bytes: Uint8Array): number | undefined {
   const reader = new ByteReader(bytes);
   let index: number | undefined;
   try {
-    const { code, itemCount } = transactHeadShape.read(reader);
+    const { code, itemCount } = transactHeadCodec.read(reader);
     if (code !== transactCode) return undefined;
-    for (index = 0; index < itemCount; index += 1) itemShape.read(reader);
+    for (index = 0; index < itemCount; index += 1) itemCodec.read(reader);
     return undefined;
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
@@ -113,7 +113,7 @@ export function findUndecodableItem(bytes: Uint8Array): number | undefined {
   }
 }
 
-const transactHeadShape = fields({
+const transactHeadCodec = fields({
   code: count(),
   session: count(),
   ackedBelow: count(),
@@ -121,7 +121,7 @@ const transactHeadShape = fields({
 });
 
 /** Encodes a request separately, so that retries can reuse the bytes. */
-export const encodeRequest = (request: TransactRequest): Buffer => encode(requestShape, request);
+export const encodeRequest = (request: TransactRequest): Buffer => encode(requestCodec, request);
 
 /** Builds a `transact` command from requests that are already encoded. */
 export function encodeTransact(

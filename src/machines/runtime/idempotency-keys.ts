@@ -1,17 +1,17 @@
 import { bytes, count, fields, refined } from '../../common/codec/codecs.ts';
-import { kept, type PartRule } from '../contract/machine.ts';
+import { persisted, type SnapshotRule } from '../contract/machine.ts';
 import {
-  bytesOfRecord,
-  bytesPerUse,
-  type Use,
-  type UsePage,
-  type UseRecord,
-  UseTable,
+  bytesPerRecord,
+  type IdempotencyMatch,
+  type IdempotencyPage,
+  type IdempotencyRecord,
+  IdempotencyTable,
+  recordBytes,
 } from './idempotency-table.ts';
 
 export type IdempotencyLimits = {
   /** Minimum retention: a younger key is never evicted. */
-  readonly promisedMs: number;
+  readonly retentionMinMs: number;
   /** Maximum retention: an older key expires even if there is free space. */
   readonly lifetimeMs: number;
   /** The initial size limit. A leader can change it through the log. */
@@ -31,51 +31,51 @@ export type IdempotencyKeys = {
   maxBytes: number;
   /** Log time of the newest record that was evicted for lack of space. */
   forgottenAtMs: number | undefined;
-  readonly uses: UseTable;
+  readonly uses: IdempotencyTable;
 };
 
 export const createIdempotencyKeys = (limits: IdempotencyLimits): IdempotencyKeys => ({
   limits,
   maxBytes: limits.maxBytes,
   forgottenAtMs: undefined,
-  uses: new UseTable(),
+  uses: new IdempotencyTable(),
 });
 
-export function earlierUse(
-  { uses, limits }: IdempotencyKeys,
+export function findIdempotencyRecord(
+  { uses: table, limits }: IdempotencyKeys,
   key: string,
   fingerprint: string,
   nowMs: number,
-): Use | undefined {
-  const use = uses.find(key, fingerprint);
-  return use !== undefined && nowMs - use.atMs < limits.lifetimeMs ? use : undefined;
+): IdempotencyMatch | undefined {
+  const record = table.find(key, fingerprint);
+  return record !== undefined && nowMs - record.atMs < limits.lifetimeMs ? record : undefined;
 }
 
 /** Whether a new record would displace one that is still within its minimum retention. */
-export function isFull({ uses, limits, maxBytes }: IdempotencyKeys, nowMs: number): boolean {
-  if (uses.sizeBytes + bytesPerUse <= maxBytes) return false;
-  return uses.oldestAtMs === undefined || nowMs - uses.oldestAtMs < limits.promisedMs;
+export function isFull({ uses: table, limits, maxBytes }: IdempotencyKeys, nowMs: number): boolean {
+  if (table.sizeBytes + bytesPerRecord <= maxBytes) return false;
+  return table.oldestAtMs === undefined || nowMs - table.oldestAtMs < limits.retentionMinMs;
 }
 
 /** Evicts expired records, and records past their minimum retention if space is needed. */
-export function makeRoom(keys: IdempotencyKeys, nowMs: number): void {
-  const { uses, limits } = keys;
-  for (let atMs = uses.oldestAtMs; atMs !== undefined; atMs = uses.oldestAtMs) {
+export function evictIdempotencyRecords(keys: IdempotencyKeys, nowMs: number): void {
+  const { uses: table, limits } = keys;
+  for (let atMs = table.oldestAtMs; atMs !== undefined; atMs = table.oldestAtMs) {
     const ageMs = nowMs - atMs;
     if (ageMs < limits.lifetimeMs) {
-      const isOver = uses.sizeBytes + bytesPerUse > keys.maxBytes;
-      if (!isOver || ageMs < limits.promisedMs) return;
+      const isOverLimit = table.sizeBytes + bytesPerRecord > keys.maxBytes;
+      if (!isOverLimit || ageMs < limits.retentionMinMs) return;
       keys.forgottenAtMs = atMs;
     }
-    uses.dropOldest();
+    table.dropOldest();
   }
 }
 
-export const rememberUse = (
-  { uses }: IdempotencyKeys,
+export const addIdempotencyRecord = (
+  { uses: table }: IdempotencyKeys,
   { key, fingerprint }: { readonly key: string; readonly fingerprint: string },
-  use: UseRecord,
-): void => uses.add(key, fingerprint, use);
+  record: IdempotencyRecord,
+): void => table.add(key, fingerprint, record);
 
 /** Returns the deduplication window: every key used within this time is still recorded. */
 export function windowMs({ limits, forgottenAtMs }: IdempotencyKeys, nowMs: number): number {
@@ -83,37 +83,37 @@ export function windowMs({ limits, forgottenAtMs }: IdempotencyKeys, nowMs: numb
   return Math.floor(Math.min(limits.lifetimeMs, nowMs - forgottenAtMs));
 }
 
-const useRow = refined(
+const pageRowCodec = refined(
   fields({
     ...{ term: count(), index: count(), atMs: count(), from: count(), count: count() },
     records: bytes(),
     answers: bytes(),
   }),
-  ({ from, count, records }) => from < count && records.length === count * bytesOfRecord,
+  ({ from, count, records }) => from < count && records.length === count * recordBytes,
   'an idempotency page whose length does not match its record count',
 );
 
 /** The snapshot section for idempotency records, with one row per page. */
-export const usesPart: PartRule<UseTable> = kept({
-  row: useRow,
-  capture: uses => uses.capture().map(rowOf),
+export const idempotencySection: SnapshotRule<IdempotencyTable> = persisted({
+  row: pageRowCodec,
+  capture: table => table.capture().map(toRow),
   restore: rows => {
-    const uses = new UseTable();
-    for (const row of rows) uses.restore(pageOf(row));
-    return uses;
+    const table = new IdempotencyTable();
+    for (const row of rows) table.restore(toPage(row));
+    return table;
   },
 });
 
-type UseRow = Omit<UsePage, 'records' | 'answersBytes'> & { readonly records: Uint8Array };
+type PageRow = Omit<IdempotencyPage, 'records' | 'answersBytes'> & { readonly records: Uint8Array };
 
-const rowOf = ({ records, answers, answersBytes, ...page }: UsePage): UseRow => ({
+const toRow = ({ records, answers, answersBytes, ...page }: IdempotencyPage): PageRow => ({
   ...page,
-  records: new Uint8Array(records.buffer, 0, page.count * bytesOfRecord),
+  records: new Uint8Array(records.buffer, 0, page.count * recordBytes),
   answers: answers.subarray(0, answersBytes),
 });
 
 /** Copies the data, because a row is a view that would keep the whole file in memory. */
-const pageOf = ({ records, answers, ...page }: UseRow): UsePage => ({
+const toPage = ({ records, answers, ...page }: PageRow): IdempotencyPage => ({
   ...page,
   records: new Uint32Array(Uint8Array.from(records).buffer),
   answers: Uint8Array.from(answers),

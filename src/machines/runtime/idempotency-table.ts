@@ -1,5 +1,5 @@
 import { assert } from '../../common/assert.ts';
-import { hashOf } from '../../common/codec/murmur3.ts';
+import { murmur3 } from '../../common/codec/murmur3.ts';
 
 /*
  * Compact storage for idempotency records. Each holds hashes of the key and of the request, the log
@@ -12,28 +12,28 @@ import { hashOf } from '../../common/codec/murmur3.ts';
  * Record layout in 32-bit words: key hash (4), request hash (2), result offset and length, then the
  * log index and time relative to the page's.
  */
-const words = { key: 0, use: 4, answer: 6, answerBytes: 7, index: 8, at: 9, size: 10 };
-export const bytesOfRecord = 4 * words.size;
+const layout = { key: 0, use: 4, answer: 6, resultBytes: 7, index: 8, at: 9, size: 10 };
+export const recordBytes = 4 * layout.size;
 /** Approximate size of a record and its hash slots, excluding its result. */
-export const bytesPerUse = 50;
+export const bytesPerRecord = 50;
 
 /** One less than 10 bits can address, so that no valid address equals `emptySlot`. */
 const pageMaxRecords = 1023;
-const placeBits = 10;
-const pageNumberMask = 2 ** (32 - placeBits) - 1;
+const offsetBits = 10;
+const pageNumberMask = 2 ** (32 - offsetBits) - 1;
 const emptySlot = 0xffffffff;
 const shardCount = 256;
 const slotsMin = 8;
-const answersMinBytes = 256;
+const resultsMinBytes = 256;
 /**
  * A page is closed once its results reach this size. Pages are freed whole, so without the limit a
  * thousand 64 KiB results would stay in memory until the last one expired, and would form a single
  * 64 MB snapshot record.
  */
-const answersPerPageMaxBytes = 64 * 1024;
+const resultsPerPageMaxBytes = 64 * 1024;
 
 /** A run of consecutive records. Their indexes and times are stored relative to the page's. */
-export type UsePage = {
+export type IdempotencyPage = {
   readonly term: number;
   readonly index: number;
   readonly atMs: number;
@@ -46,25 +46,25 @@ export type UsePage = {
 };
 
 /** The log position and time of a write, and its encoded result. */
-export type UseRecord = {
+export type IdempotencyRecord = {
   readonly term: number;
   readonly index: number;
   readonly atMs: number;
   readonly answer: Uint8Array;
 };
-export type Use = UseRecord & {
+export type IdempotencyMatch = IdempotencyRecord & {
   /** Whether the stored fingerprint matches that of the current request. */
   readonly isSame: boolean;
 };
 
-type Hash = ReturnType<typeof hashOf>;
+type Hash = ReturnType<typeof murmur3>;
 type Shard = { slots: Uint32Array; count: number };
 
 /** A hash table of idempotency records that also keeps them in log order, oldest first. */
-export class UseTable {
+export class IdempotencyTable {
   /** Number of the oldest retained page. Page numbers only increase. */
   #firstPage = 0;
-  readonly #pages: UsePage[] = [];
+  readonly #pages: IdempotencyPage[] = [];
   readonly #shards: (Shard | undefined)[] = Array.from({ length: shardCount });
   #size = 0;
   #answersBytes = 0;
@@ -74,66 +74,66 @@ export class UseTable {
   }
 
   get sizeBytes(): number {
-    return this.#size * bytesPerUse + this.#answersBytes;
+    return this.#size * bytesPerRecord + this.#answersBytes;
   }
 
   /** Log time of the oldest record. */
   get oldestAtMs(): number | undefined {
     const [page] = this.#pages;
-    return page === undefined ? undefined : page.atMs + wordOf(page, page.from, words.at);
+    return page === undefined ? undefined : page.atMs + readWord(page, page.from, layout.at);
   }
 
   /** Looks up a key's record and compares its fingerprint. */
-  find(key: string, fingerprint: string): Use | undefined {
-    const hash = hashOf(key);
+  find(key: string, fingerprint: string): IdempotencyMatch | undefined {
+    const hash = murmur3(key);
     const shard = this.#shards[hash[0] % shardCount];
     if (shard === undefined) return undefined;
     const mask = shard.slots.length - 1;
     for (let slot = hash[1] & mask; ; slot = (slot + 1) & mask) {
       const address = shard.slots[slot] ?? emptySlot;
       if (address === emptySlot) return undefined;
-      const { page, place } = this.#at(address);
-      if (isOfKey(page, place, hash)) return useAt(page, place, fingerprint);
+      const { page, offset } = this.#resolve(address);
+      if (matchesKey(page, offset, hash)) return readRecord(page, offset, fingerprint);
     }
   }
 
   /** Adds a record. The key must not be in the table. */
-  add(key: string, fingerprint: string, use: UseRecord): void {
-    const [use1, use2] = hashOf(fingerprint);
-    this.addHashed(hashOf(key), [use1, use2], use);
+  add(key: string, fingerprint: string, record: IdempotencyRecord): void {
+    const [hash1, hash2] = murmur3(fingerprint);
+    this.addHashed(murmur3(key), [hash1, hash2], record);
   }
 
   /** Like `add`, for a key and a fingerprint that are already hashed. */
-  addHashed(key: Hash, usedFor: readonly [number, number], use: UseRecord): void {
-    const page = this.#pageFor(use);
-    const place = page.count;
-    if (place * words.size === page.records.length) grow(page);
+  addHashed(key: Hash, requestHash: readonly [number, number], record: IdempotencyRecord): void {
+    const page = this.#pageFor(record);
+    const offset = page.count;
+    if (offset * layout.size === page.records.length) grow(page);
     page.count += 1;
     const { records } = page;
-    const at = place * words.size;
+    const base = offset * layout.size;
     // Assign word by word, because `TypedArray.set` from an array would double the cost.
     const [key1, key2, key3, key4] = key;
-    records[at + words.key] = key1;
-    records[at + words.key + 1] = key2;
-    records[at + words.key + 2] = key3;
-    records[at + words.key + 3] = key4;
-    const [use1, use2] = usedFor;
-    records[at + words.use] = use1;
-    records[at + words.use + 1] = use2;
-    records[at + words.answer] = page.answersBytes;
-    records[at + words.answerBytes] = use.answer.length;
-    records[at + words.index] = use.index - page.index;
-    records[at + words.at] = use.atMs - page.atMs;
-    addAnswer(page, use.answer);
-    this.#answersBytes += use.answer.length;
-    this.#enter(this.#firstPage + this.#pages.length - 1, place);
+    records[base + layout.key] = key1;
+    records[base + layout.key + 1] = key2;
+    records[base + layout.key + 2] = key3;
+    records[base + layout.key + 3] = key4;
+    const [hash1, hash2] = requestHash;
+    records[base + layout.use] = hash1;
+    records[base + layout.use + 1] = hash2;
+    records[base + layout.answer] = page.answersBytes;
+    records[base + layout.resultBytes] = record.answer.length;
+    records[base + layout.index] = record.index - page.index;
+    records[base + layout.at] = record.atMs - page.atMs;
+    appendResult(page, record.answer);
+    this.#answersBytes += record.answer.length;
+    this.#addSlot(this.#firstPage + this.#pages.length - 1, offset);
   }
 
   dropOldest(): void {
     const [page] = this.#pages;
     if (page === undefined) return;
-    this.#leave(page);
-    this.#answersBytes -= wordOf(page, page.from, words.answerBytes);
+    this.#removeOldestSlot(page);
+    this.#answersBytes -= readWord(page, page.from, layout.resultBytes);
     page.from += 1;
     if (page.from < page.count) return;
     this.#pages.shift();
@@ -141,35 +141,35 @@ export class UseTable {
   }
 
   /** Returns a point-in-time view of the pages. */
-  capture(): readonly UsePage[] {
+  capture(): readonly IdempotencyPage[] {
     return this.#pages.map(page => ({ ...page }));
   }
 
   /** Appends a page from a snapshot. */
-  restore(page: UsePage): void {
+  restore(page: IdempotencyPage): void {
     this.#pages.push(page);
-    this.#answersBytes += page.answersBytes - wordOf(page, page.from, words.answer);
+    this.#answersBytes += page.answersBytes - readWord(page, page.from, layout.answer);
     const number = this.#firstPage + this.#pages.length - 1;
-    for (let place = page.from; place < page.count; place += 1) this.#enter(number, place);
+    for (let offset = page.from; offset < page.count; offset += 1) this.#addSlot(number, offset);
   }
 
-  #at(address: number): { readonly page: UsePage; readonly place: number } {
-    const number = ((address >>> placeBits) - this.#firstPage) & pageNumberMask;
+  #resolve(address: number): { readonly page: IdempotencyPage; readonly offset: number } {
+    const number = ((address >>> offsetBits) - this.#firstPage) & pageNumberMask;
     const page = this.#pages[number];
     assert(page !== undefined, 'a hash slot must point to a retained record');
-    return { page, place: address & pageMaxRecords };
+    return { page, offset: address & pageMaxRecords };
   }
 
   /**
    * Returns the last page if the record fits its limits and relative encoding, or else a new page.
    */
-  #pageFor({ term, index, atMs }: UseRecord): UsePage {
+  #pageFor({ term, index, atMs }: IdempotencyRecord): IdempotencyPage {
     const last = this.#pages.at(-1);
     const fits = (number: number): boolean => number >= 0 && number < emptySlot;
     if (
       last !== undefined &&
       last.count < pageMaxRecords &&
-      last.answersBytes < answersPerPageMaxBytes &&
+      last.answersBytes < resultsPerPageMaxBytes &&
       last.term === term &&
       fits(index - last.index) &&
       fits(atMs - last.atMs)
@@ -178,19 +178,19 @@ export class UseTable {
     }
     const page = {
       ...{ term, index, atMs, from: 0, count: 0 },
-      records: new Uint32Array(slotsMin * words.size),
-      ...{ answers: new Uint8Array(answersMinBytes), answersBytes: 0 },
+      records: new Uint32Array(slotsMin * layout.size),
+      ...{ answers: new Uint8Array(resultsMinBytes), answersBytes: 0 },
     };
     this.#pages.push(page);
     return page;
   }
 
-  #enter(pageNumber: number, place: number): void {
+  #addSlot(pageNumber: number, offset: number): void {
     this.#size += 1;
-    const address = addressOf(pageNumber, place);
-    const { page } = this.#at(address);
-    const number = wordOf(page, place, words.key) % shardCount;
-    const shard = this.#shards[number] ?? { slots: slotsFor(slotsMin), count: 0 };
+    const address = toAddress(pageNumber, offset);
+    const { page } = this.#resolve(address);
+    const number = readWord(page, offset, layout.key) % shardCount;
+    const shard = this.#shards[number] ?? { slots: createSlots(slotsMin), count: 0 };
     this.#shards[number] = shard;
     shard.count += 1;
     if (shard.count > 0.7 * shard.slots.length) this.#rehash(shard);
@@ -198,35 +198,35 @@ export class UseTable {
   }
 
   #rehash(shard: Shard): void {
-    const slots = slotsFor(2 * shard.slots.length);
+    const slots = createSlots(2 * shard.slots.length);
     for (const address of shard.slots) if (address !== emptySlot) this.#put(slots, address);
     shard.slots = slots;
   }
 
   #put(slots: Uint32Array, address: number): void {
-    let slot = this.#homeOf(address) & (slots.length - 1);
+    let slot = this.#getSlotHash(address) & (slots.length - 1);
     while (slots[slot] !== emptySlot) slot = (slot + 1) & (slots.length - 1);
     slots[slot] = address;
   }
 
-  #homeOf(address: number): number {
-    const { page, place } = this.#at(address);
-    return wordOf(page, place, words.key + 1);
+  #getSlotHash(address: number): number {
+    const { page, offset } = this.#resolve(address);
+    return readWord(page, offset, layout.key + 1);
   }
 
   /** Clears the oldest record's slot by backward-shift deletion. */
-  #leave(page: UsePage): void {
-    const shard = this.#shards[wordOf(page, page.from, words.key) % shardCount];
+  #removeOldestSlot(page: IdempotencyPage): void {
+    const shard = this.#shards[readWord(page, page.from, layout.key) % shardCount];
     assert(shard !== undefined, 'every record must have a hash slot');
     const { slots } = shard;
     const mask = slots.length - 1;
-    const address = addressOf(this.#firstPage, page.from);
-    let gap = this.#homeOf(address) & mask;
+    const address = toAddress(this.#firstPage, page.from);
+    let gap = this.#getSlotHash(address) & mask;
     while (slots[gap] !== address) gap = (gap + 1) & mask;
     for (let slot = (gap + 1) & mask; ; slot = (slot + 1) & mask) {
       const next = slots[slot] ?? emptySlot;
       if (next === emptySlot) break;
-      const home = this.#homeOf(next) & mask;
+      const home = this.#getSlotHash(next) & mask;
       // An entry stays in place unless its probe sequence crosses the gap.
       if (((slot - home) & mask) < ((slot - gap) & mask)) continue;
       slots[gap] = next;
@@ -238,51 +238,51 @@ export class UseTable {
   }
 }
 
-const slotsFor = (count: number): Uint32Array => new Uint32Array(count).fill(emptySlot);
+const createSlots = (count: number): Uint32Array => new Uint32Array(count).fill(emptySlot);
 
-const addressOf = (pageNumber: number, place: number): number =>
-  (((pageNumber & pageNumberMask) << placeBits) | place) >>> 0;
+const toAddress = (pageNumber: number, offset: number): number =>
+  (((pageNumber & pageNumberMask) << offsetBits) | offset) >>> 0;
 
-const wordOf = (page: UsePage, place: number, word: number): number =>
-  page.records[place * words.size + word] ?? 0;
+const readWord = (page: IdempotencyPage, offset: number, word: number): number =>
+  page.records[offset * layout.size + word] ?? 0;
 
-const isOfKey = (page: UsePage, place: number, hash: Hash): boolean =>
-  wordOf(page, place, words.key) === hash[0] &&
-  wordOf(page, place, words.key + 1) === hash[1] &&
-  wordOf(page, place, words.key + 2) === hash[2] &&
-  wordOf(page, place, words.key + 3) === hash[3];
+const matchesKey = (page: IdempotencyPage, offset: number, hash: Hash): boolean =>
+  readWord(page, offset, layout.key) === hash[0] &&
+  readWord(page, offset, layout.key + 1) === hash[1] &&
+  readWord(page, offset, layout.key + 2) === hash[2] &&
+  readWord(page, offset, layout.key + 3) === hash[3];
 
-function grow(page: UsePage): void {
+function grow(page: IdempotencyPage): void {
   const countMax = Math.min(pageMaxRecords, 2 * page.count);
-  const records = new Uint32Array(countMax * words.size);
+  const records = new Uint32Array(countMax * layout.size);
   records.set(page.records);
   page.records = records;
 }
 
 /** Appends a result. Growing copies the buffer, because a capture may reference the old one. */
-function addAnswer(page: UsePage, answer: Uint8Array): void {
-  const neededBytes = page.answersBytes + answer.length;
+function appendResult(page: IdempotencyPage, result: Uint8Array): void {
+  const neededBytes = page.answersBytes + result.length;
   if (neededBytes > page.answers.length) {
     const larger = new Uint8Array(Math.max(neededBytes, 2 * page.answers.length));
     larger.set(page.answers);
     page.answers = larger;
   }
-  page.answers.set(answer, page.answersBytes);
+  page.answers.set(result, page.answersBytes);
   page.answersBytes = neededBytes;
 }
 
-function useAt(page: UsePage, place: number, fingerprint: string): Use {
-  const number = (word: number): number => wordOf(page, place, word);
-  const [hash1, hash2] = hashOf(fingerprint);
+function readRecord(page: IdempotencyPage, offset: number, fingerprint: string): IdempotencyMatch {
+  const read = (word: number): number => readWord(page, offset, word);
+  const [hash1, hash2] = murmur3(fingerprint);
   // A zero hash marks a migrated record with no fingerprint. Only the empty string also hashes to
   // 0.
-  const isAny = number(words.use) === 0 && number(words.use + 1) === 0;
-  const start = number(words.answer);
+  const isWildcard = read(layout.use) === 0 && read(layout.use + 1) === 0;
+  const start = read(layout.answer);
   return {
     term: page.term,
-    index: page.index + number(words.index),
-    atMs: page.atMs + number(words.at),
-    answer: page.answers.subarray(start, start + number(words.answerBytes)),
-    isSame: isAny || (hash1 === number(words.use) && hash2 === number(words.use + 1)),
+    index: page.index + read(layout.index),
+    atMs: page.atMs + read(layout.at),
+    answer: page.answers.subarray(start, start + read(layout.resultBytes)),
+    isSame: isWildcard || (hash1 === read(layout.use) && hash2 === read(layout.use + 1)),
   };
 }

@@ -16,18 +16,18 @@ export type LogClock = {
   readonly wallMs: number;
 };
 
-export const stoppedClock: LogClock = { nowMs: 0, term: 0, wallMs: 0 };
+export const initialClock: LogClock = { nowMs: 0, term: 0, wallMs: 0 };
 
 /** Returns the clock advanced to a command's term and timestamp. */
-export function advanced(
+export function advanceClock(
   clock: LogClock,
   { term, wallMs }: { readonly term: number; readonly wallMs: number },
 ): LogClock {
-  return { nowMs: timeAt(clock, { term, wallMs }), term, wallMs };
+  return { nowMs: logTimeAt(clock, { term, wallMs }), term, wallMs };
 }
 
 /** Returns the log time at a timestamp. A timestamp from another term does not advance it. */
-export const timeAt = (
+export const logTimeAt = (
   clock: LogClock,
   { term, wallMs }: { readonly term: number; readonly wallMs: number },
 ): number => clock.nowMs + (term === clock.term ? Math.max(0, wallMs - clock.wallMs) : 0);

@@ -3,16 +3,16 @@ import { machines } from './registry.ts';
 import type { ReplicatedState } from './replicated-state.ts';
 
 /** One gauge of a state machine, such as `locks` of the machine `keys`. */
-export type Figure = {
+export type MachineMetric = {
   readonly machine: string;
   readonly name: string;
   readonly value: number;
 };
 
 /** Returns the metrics of all state machines. */
-export const figuresOf = ({ states }: ReplicatedState): readonly Figure[] =>
-  machines.flatMap(({ slot: { name: machine }, figures }) =>
-    Object.entries(figures(states[machine] ?? {})).map(([name, value]) => ({
+export const collectMachineMetrics = ({ states }: ReplicatedState): readonly MachineMetric[] =>
+  machines.flatMap(({ slot: { name: machine }, metrics }) =>
+    Object.entries(metrics(states[machine] ?? {})).map(([name, value]) => ({
       machine,
       name,
       value,
@@ -20,9 +20,13 @@ export const figuresOf = ({ states }: ReplicatedState): readonly Figure[] =>
   );
 
 /** Memory usage and quota, under the machine name `memory`. */
-export const memoryFigures = (state: ReplicatedState): readonly Figure[] =>
+export const collectMemoryMetrics = (state: ReplicatedState): readonly MachineMetric[] =>
   Object.entries(memoryMetrics(state)).map(([name, value]) => ({ machine: 'memory', name, value }));
 
 /** Returns the value of one metric, or 0 if it is absent. */
-export const figureIn = (figures: readonly Figure[], machine: string, wanted: string): number =>
-  figures.find(({ machine: of, name }) => of === machine && name === wanted)?.value ?? 0;
+export const findMetric = (
+  metrics: readonly MachineMetric[],
+  machine: string,
+  metricName: string,
+): number =>
+  metrics.find(({ machine: owner, name }) => owner === machine && name === metricName)?.value ?? 0;

@@ -1,17 +1,17 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import {
   type ByteString,
-  byteStringOf,
+  encodeUtf8,
   endOfKey,
-  utf8BytesOf,
+  toByteString,
 } from '../../common/codec/byte-string.ts';
 import { decode, encode } from '../../common/codec/codec.ts';
-import { UnfinishedLine, wordsOf } from '../../common/tokenize.ts';
-import { transactionOfJson } from './command-text.ts';
-import { transactionOfOldLine } from './legacy/old-lines.ts';
-import type { OldTransaction } from './legacy/old-transaction.ts';
+import { TokenizeError, tokenize } from '../../common/tokenize.ts';
+import { parseTransactionJson } from './command-text.ts';
+import { convertLegacyTransaction } from './legacy/old-lines.ts';
+import type { LegacyTransaction } from './legacy/old-transaction.ts';
 import type { Condition, Operation } from './registry.ts';
-import { only, type Transaction, transactionShape } from './transaction.ts';
+import { singleOperation, type Transaction, transactionCodec } from './transaction.ts';
 
 /** Thrown for a line of logs.txt that cannot be parsed. */
 export class UnreadableLine extends Error {
@@ -26,7 +26,7 @@ export type RestoredCommand =
 /** Prefix of a line that belongs to the same log entry as the previous line. */
 export const sameEntryMark = '&';
 
-const withoutTrace = new Set([
+const ignoredCommands = new Set([
   'NO-OP',
   'SESSION',
   'TICK',
@@ -46,7 +46,7 @@ const withoutTrace = new Set([
  * Commands that are not replayed. Holders of locks and leases cannot know that the cluster was
  * replaced, and the lines for jobs do not record their outcomes.
  */
-const held = new Set([
+const ephemeralCommands = new Set([
   'JOBS',
   'ACQUIRE',
   'RENEW',
@@ -59,7 +59,7 @@ const held = new Set([
   'CHECKPOINT',
 ]);
 
-const heldOperations: ReadonlySet<string> = new Set<Operation['op']>([
+const ephemeralOperations: ReadonlySet<string> = new Set<Operation['op']>([
   'keys.acquire',
   'keys.renew',
   'keys.release',
@@ -69,7 +69,7 @@ const heldOperations: ReadonlySet<string> = new Set<Operation['op']>([
   'leases.revoke',
   'leases.expire',
 ]);
-const heldConditions: ReadonlySet<string> = new Set<Condition['on']>([
+const ephemeralConditions: ReadonlySet<string> = new Set<Condition['on']>([
   'keys.token',
   'keys.lease',
   'leases.alive',
@@ -79,64 +79,64 @@ const heldConditions: ReadonlySet<string> = new Set<Condition['on']>([
  * Removes the conditions and operations on locks, leases and jobs. They held when the transaction
  * was logged, but do not exist in the new cluster and would make the whole transaction fail.
  */
-function withoutHolds({ compare, success, failure }: Transaction): Transaction {
-  const isLeft = (operation: Operation): boolean =>
+function stripEphemeral({ compare, success, failure }: Transaction): Transaction {
+  const isReplayable = (operation: Operation): boolean =>
     !operation.op.startsWith('jobs.') &&
-    !heldOperations.has(operation.op) &&
+    !ephemeralOperations.has(operation.op) &&
     !(operation.op === 'keys.put' && operation.lease !== undefined);
   return {
-    compare: compare.filter(({ on }) => !heldConditions.has(on) && !on.startsWith('jobs.')),
-    success: success.filter(isLeft),
-    failure: failure.filter(isLeft),
+    compare: compare.filter(({ on }) => !ephemeralConditions.has(on) && !on.startsWith('jobs.')),
+    success: success.filter(isReplayable),
+    failure: failure.filter(isReplayable),
   };
 }
 
 /** Parses a line of logs.txt, which ends with its term. Returns undefined if it is not replayed. */
-export function restoredCommand(line: string): RestoredCommand | undefined {
-  const words = split(line);
-  if (words[0] === sameEntryMark) words.shift();
-  const term = words.pop();
+export function parseCommandLine(line: string): RestoredCommand | undefined {
+  const tokens = split(line);
+  if (tokens[0] === sameEntryMark) tokens.shift();
+  const term = tokens.pop();
   if (term === undefined || !/^\d+$/.test(term)) {
     throw new UnreadableLine('the line does not end with a term number');
   }
-  const [name = '', ...rest] = words;
-  if (withoutTrace.has(name) || held.has(name)) return undefined;
+  const [name = '', ...rest] = tokens;
+  if (ignoredCommands.has(name) || ephemeralCommands.has(name)) return undefined;
   if (name === 'PUT_ALL') {
     return { type: 'putAll', data: Buffer.from(rest[0] ?? '', 'utf8') };
   }
-  const transaction = transactionOf(name, rest);
+  const transaction = parseTransaction(name, rest);
   return transaction && { type: 'transact', transaction };
 }
 
 function split(line: string): string[] {
   try {
-    return wordsOf(line);
+    return tokenize(line);
   } catch (error) {
-    if (error instanceof UnfinishedLine) throw new UnreadableLine(error.message);
+    if (error instanceof TokenizeError) throw new UnreadableLine(error.message);
     throw error;
   }
 }
 
-function transactionOf(name: string, words: readonly string[]): Transaction | undefined {
+function parseTransaction(name: string, tokens: readonly string[]): Transaction | undefined {
   try {
-    if (name === 'TXN') return checked(withoutHolds(parsed(words[0])));
-    const operation = operationOf(name, words);
-    return operation && checked(only(operation));
+    if (name === 'TXN') return validate(stripEphemeral(parseTxnArgument(tokens[0])));
+    const operation = parseOperation(name, tokens);
+    return operation && validate(singleOperation(operation));
   } catch (error) {
-    const isOfLine = error instanceof MalformedBytes || error instanceof TypeError;
-    if (!isOfLine && !(error instanceof RangeError)) throw error;
+    const isInvalidInput = error instanceof MalformedBytes || error instanceof TypeError;
+    if (!isInvalidInput && !(error instanceof RangeError)) throw error;
     throw new UnreadableLine(`${name} has missing or invalid arguments`);
   }
 }
 
 /** Validates a transaction by encoding and decoding it. Throws the codec's errors. */
-const checked = (transaction: Transaction): Transaction =>
-  decode(transactionShape, encode(transactionShape, transaction));
+const validate = (transaction: Transaction): Transaction =>
+  decode(transactionCodec, encode(transactionCodec, transaction));
 
-function operationOf(name: string, words: readonly string[]): Operation | undefined {
-  const [first = '', second = '', ...rest] = words;
-  const text = utf8BytesOf;
-  const raw = (base64: string): ByteString => byteStringOf(Buffer.from(base64, 'base64'));
+function parseOperation(name: string, tokens: readonly string[]): Operation | undefined {
+  const [first = '', second = '', ...rest] = tokens;
+  const text = encodeUtf8;
+  const raw = (base64: string): ByteString => toByteString(Buffer.from(base64, 'base64'));
   switch (name) {
     case 'SET':
       return put(text(first), text(second), rest);
@@ -162,14 +162,14 @@ function operationOf(name: string, words: readonly string[]): Operation | undefi
 }
 
 /** Parses a put with its TYPE and TTL options. The TTL restarts; a put with a lease is skipped. */
-function put(key: ByteString, value: ByteString, words: readonly string[]): Operation | undefined {
-  const qualities = new Map<string, string>();
-  for (let place = 0; place < words.length; place += 2) {
-    qualities.set(words[place] ?? '', words[place + 1] ?? '');
+function put(key: ByteString, value: ByteString, tokens: readonly string[]): Operation | undefined {
+  const options = new Map<string, string>();
+  for (let index = 0; index < tokens.length; index += 2) {
+    options.set(tokens[index] ?? '', tokens[index + 1] ?? '');
   }
-  if (qualities.has('LEASE')) return undefined;
-  const ttl = qualities.get('TTL');
-  const type = qualities.get('TYPE') ?? 'text/plain';
+  if (options.has('LEASE')) return undefined;
+  const ttl = options.get('TTL');
+  const type = options.get('TYPE') ?? 'text/plain';
   const ttlMs = ttl === undefined ? undefined : Number(ttl);
   return { op: 'keys.put', key, value, type, ttlMs, lease: undefined, wantsPrevious: false };
 }
@@ -181,10 +181,10 @@ const remove = (start: ByteString, end: ByteString): Operation => ({
   wantsPrevious: false,
 });
 
-function parsed(text: string | undefined): Transaction {
+function parseTxnArgument(text: string | undefined): Transaction {
   try {
-    const parts = transactionOfJson(text ?? '');
-    return transactionOfOldLine(parts as OldTransaction) ?? (parts as Transaction);
+    const parts = parseTransactionJson(text ?? '');
+    return convertLegacyTransaction(parts as LegacyTransaction) ?? (parts as Transaction);
   } catch {
     throw new UnreadableLine('TXN must be followed by a transaction in JSON');
   }

@@ -1,13 +1,13 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
-import { decode, encode, type FieldShapes, type Shape } from '../../common/codec/codec.ts';
+import { type Codec, decode, encode, type FieldCodecs } from '../../common/codec/codec.ts';
 import { fields } from '../../common/codec/codecs.ts';
 import type { States } from '../contract/draft.ts';
-import type { ChangesRule, Machine, QueryRule, QueryView } from '../contract/machine.ts';
+import type { ChangeFeedRule, Machine, QueryContext, QueryRule } from '../contract/machine.ts';
 import {
   machines,
-  type QueryAnswer,
   type QueryFields,
   type QueryName,
+  type QueryResult,
   type WatchChange,
   type WatchFilter,
   type WatchName,
@@ -15,131 +15,131 @@ import {
 
 /* Encodes and dispatches queries and watches by name, so new machines need no protocol change. */
 
-type Rule = QueryRule<object, FieldShapes, FieldShapes> & {
+type Rule = QueryRule<object, FieldCodecs, FieldCodecs> & {
   readonly machine: Machine;
-  readonly takesShape: Shape<unknown>;
-  readonly givesShape: Shape<unknown>;
+  readonly inputCodec: Codec<unknown>;
+  readonly outputCodec: Codec<unknown>;
 };
 
 const rules: ReadonlyMap<string, Rule> = new Map(
   machines.flatMap(machine =>
     Object.entries(machine.queries).map(([name, rule]) => [
       `${machine.name}.${name}`,
-      { ...rule, machine, takesShape: fields(rule.takes), givesShape: fields(rule.gives) },
+      { ...rule, machine, inputCodec: fields(rule.input), outputCodec: fields(rule.output) },
     ]),
   ),
 );
 
-function ruleOf(name: string): Rule {
+function getRule(name: string): Rule {
   const rule = rules.get(name);
   if (rule === undefined) throw new MalformedBytes(`unknown query "${name.slice(0, 64)}"`);
   return rule;
 }
 
 export const queryNames: readonly string[] = [...rules.keys()];
-export const queryCodec = (name: string): Shape<unknown> => ruleOf(name).takesShape;
+export const queryCodec = (name: string): Codec<unknown> => getRule(name).inputCodec;
 
 export const encodeQuery = <Name extends QueryName>(name: Name, query: QueryFields<Name>): Buffer =>
-  encode(ruleOf(name).takesShape, query);
+  encode(getRule(name).inputCodec, query);
 
 /** Throws `MalformedBytes` for invalid bytes or an unknown query name. */
 export const decodeQuery = <Name extends QueryName>(
   name: Name,
   bytes: Uint8Array,
-): QueryFields<Name> => decode(ruleOf(name).takesShape, bytes) as QueryFields<Name>;
+): QueryFields<Name> => decode(getRule(name).inputCodec, bytes) as QueryFields<Name>;
 
-export const encodeAnswer = <Name extends QueryName>(
+export const encodeQueryResult = <Name extends QueryName>(
   name: Name,
-  answer: QueryAnswer<Name>,
-): Buffer => encode(ruleOf(name).givesShape, answer);
+  result: QueryResult<Name>,
+): Buffer => encode(getRule(name).outputCodec, result);
 
 /** Throws `MalformedBytes` for invalid bytes. */
-export const decodeAnswer = <Name extends QueryName>(
+export const decodeQueryResult = <Name extends QueryName>(
   name: Name,
   bytes: Uint8Array,
-): QueryAnswer<Name> => decode(ruleOf(name).givesShape, bytes) as QueryAnswer<Name>;
+): QueryResult<Name> => decode(getRule(name).outputCodec, bytes) as QueryResult<Name>;
 
 /** Formats a query for logging. */
-export function queryText<Name extends QueryName>(name: Name, query: QueryFields<Name>): string {
-  return ruleOf(name).text?.(query as Record<string, unknown>) ?? name;
+export function formatQuery<Name extends QueryName>(name: Name, query: QueryFields<Name>): string {
+  return getRule(name).text?.(query as Record<string, unknown>) ?? name;
 }
 
 /** Runs a query against the given states. May throw `QueryRefused`. */
-export function answerQuery<Name extends QueryName>(
+export function executeQuery<Name extends QueryName>(
   states: States,
   name: Name,
   query: QueryFields<Name>,
-  view: QueryView,
-): QueryAnswer<Name> {
-  const { machine, answer } = ruleOf(name);
-  if (answer === undefined)
+  view: QueryContext,
+): QueryResult<Name> {
+  const { machine, execute } = getRule(name);
+  if (execute === undefined)
     throw new RangeError(`query ${name} must be served by the host, not by a state machine`);
   const state = states[machine.name] ?? {};
-  return answer(state, query as Record<string, unknown>, view) as QueryAnswer<Name>;
+  return execute(state, query as Record<string, unknown>, view) as QueryResult<Name>;
 }
 
 type Watchable = {
   readonly machine: Machine;
-  readonly rule: ChangesRule<object, FieldShapes, FieldShapes>;
-  readonly filterShape: Shape<unknown>;
-  readonly changeShape: Shape<unknown>;
+  readonly rule: ChangeFeedRule<object, FieldCodecs, FieldCodecs>;
+  readonly filterCodec: Codec<unknown>;
+  readonly changeCodec: Codec<unknown>;
 };
 
 const watchables: ReadonlyMap<string, Watchable> = new Map(
   machines.flatMap(machine => {
     const { changes: rule } = machine;
     if (rule === undefined) return [];
-    const shapes = { filterShape: fields(rule.takes), changeShape: fields(rule.gives) };
-    return [[machine.name, { machine, rule, ...shapes }] as const];
+    const codecs = { filterCodec: fields(rule.input), changeCodec: fields(rule.output) };
+    return [[machine.name, { machine, rule, ...codecs }] as const];
   }),
 );
 
-function watchableOf(name: string): Watchable {
+function getWatchable(name: string): Watchable {
   const watchable = watchables.get(name);
   if (watchable !== undefined) return watchable;
   throw new MalformedBytes(`"${name.slice(0, 64)}" is not a state machine that can be watched`);
 }
 
 export const watchNames: readonly string[] = [...watchables.keys()];
-export const filterCodec = (name: string): Shape<unknown> => watchableOf(name).filterShape;
+export const filterCodec = (name: string): Codec<unknown> => getWatchable(name).filterCodec;
 
 export const encodeFilter = <Name extends WatchName>(
   name: Name,
   filter: WatchFilter<Name>,
-): Buffer => encode(watchableOf(name).filterShape, filter);
+): Buffer => encode(getWatchable(name).filterCodec, filter);
 
 /** Throws `MalformedBytes` for invalid bytes or an unknown machine name. */
 export const decodeFilter = <Name extends WatchName>(
   name: Name,
   bytes: Uint8Array,
-): WatchFilter<Name> => decode(watchableOf(name).filterShape, bytes) as WatchFilter<Name>;
+): WatchFilter<Name> => decode(getWatchable(name).filterCodec, bytes) as WatchFilter<Name>;
 
 export const encodeChange = <Name extends WatchName>(
   name: Name,
   change: WatchChange<Name>,
-): Buffer => encode(watchableOf(name).changeShape, change);
+): Buffer => encode(getWatchable(name).changeCodec, change);
 
 /** Throws `MalformedBytes` for invalid bytes. */
 export const decodeChange = <Name extends WatchName>(
   name: Name,
   bytes: Uint8Array,
-): WatchChange<Name> => decode(watchableOf(name).changeShape, bytes) as WatchChange<Name>;
+): WatchChange<Name> => decode(getWatchable(name).changeCodec, bytes) as WatchChange<Name>;
 
 /** Returns the cursor of a machine's latest change. */
-export const placeOf = (states: States, name: WatchName): number => {
-  const { machine, rule } = watchableOf(name);
-  return rule.place(states[machine.name] ?? {});
+export const getWatchCursor = (states: States, name: WatchName): number => {
+  const { machine, rule } = getWatchable(name);
+  return rule.cursor(states[machine.name] ?? {});
 };
 
 /** Returns the changes after a cursor. Throws `QueryRefused` if they have been compacted. */
 export function changesAfter<Name extends WatchName>(
   states: States,
   name: Name,
-  from: { readonly place: number; readonly maxBytes: number },
+  from: { readonly cursor: number; readonly maxBytes: number },
   filter: WatchFilter<Name>,
-  view: QueryView,
+  view: QueryContext,
 ): { readonly changes: readonly WatchChange<Name>[]; readonly through: number } {
-  const { machine, rule } = watchableOf(name);
+  const { machine, rule } = getWatchable(name);
   const state = states[machine.name] ?? {};
   const found = rule.after(state, from, filter as Record<string, unknown>, view);
   return found as { changes: readonly WatchChange<Name>[]; through: number };

@@ -1,7 +1,7 @@
 import { quotaAbortReason } from '../../common/errors/quota-error.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { jobsSlot } from '../jobs/state.ts';
-import { compacted, keysSlot, newestRevision } from '../kv/state.ts';
+import { compactTo, keysSlot, newestRevision } from '../kv/state.ts';
 import { servicesSlot } from '../services/state.ts';
 import {
   bookkeepingBytes,
@@ -79,7 +79,7 @@ export function createQuotaCheck(
 function reclaimHistory(draft: Draft, availableBytes: number): void {
   const keys = draft.get(keysSlot);
   if (keys.history.bytes <= availableBytes) return;
-  draft.set(keysSlot, compacted(keys, newestRevision(keys)));
+  draft.set(keysSlot, compactTo(keys, newestRevision(keys)));
 }
 
 /** The multiple of the quota up to which an operation may grow the state. */

@@ -2,17 +2,17 @@ import type { ValuesOf } from '../../common/codec/codec.ts';
 import type { Machine } from '../contract/machine.ts';
 import * as list from './built-in.ts';
 
-type Listed = (typeof list)[keyof typeof list];
-export type MachineName = Listed['name'];
+type RegisteredMachine = (typeof list)[keyof typeof list];
+export type MachineName = RegisteredMachine['name'];
 
 /** The union of a machine's rules, each tagged with its qualified name, such as `keys.put`. */
-type Tagged<Tag extends string, Rules, Fields extends 'takes' | 'gives', Name extends string> = {
+type Tagged<Tag extends string, Rules, Fields extends 'input' | 'output', Name extends string> = {
   [Rule in keyof Rules & string]: {
     readonly [T in Tag]: `${Name}.${Rule}`;
   } & (Rules[Rule] extends {
-    readonly [F in Fields]: infer Shapes;
+    readonly [F in Fields]: infer Codecs;
   }
-    ? ValuesOf<Shapes>
+    ? ValuesOf<Codecs>
     : never);
 }[keyof Rules & string];
 
@@ -20,52 +20,54 @@ type OperationsOf<M> = M extends {
   readonly name: infer Name extends string;
   operations: infer Rules;
 }
-  ? Tagged<'op', Rules, 'takes', Name>
+  ? Tagged<'op', Rules, 'input', Name>
   : never;
-type AnswersOf<M> = M extends { readonly name: infer Name extends string; operations: infer Rules }
-  ? Tagged<'op', Rules, 'gives', Name>
+type ResultsOf<M> = M extends { readonly name: infer Name extends string; operations: infer Rules }
+  ? Tagged<'op', Rules, 'output', Name>
   : never;
 type ConditionsOf<M> = M extends {
   readonly name: infer Name extends string;
   conditions: infer Rules;
 }
-  ? Tagged<'on', Rules, 'takes', Name>
+  ? Tagged<'on', Rules, 'input', Name>
   : never;
 
 type QueriesOf<M> = M extends { readonly name: infer Name extends string; queries: infer Rules }
   ? { readonly [Rule in keyof Rules & string as `${Name}.${Rule}`]: Rules[Rule] }
   : never;
-type Both<Union> = (Union extends unknown ? (one: Union) => void : never) extends (
-  all: infer All,
-) => void
+type UnionToIntersection<Union> = (
+  Union extends unknown
+    ? (member: Union) => void
+    : never
+) extends (all: infer All) => void
   ? All
   : never;
-type QueryRules = Both<QueriesOf<Listed>>;
+type QueryRules = UnionToIntersection<QueriesOf<RegisteredMachine>>;
 
 /** A qualified query name, such as `keys.range` for the query `range` of the machine `keys`. */
 export type QueryName = keyof QueryRules & string;
 export type QueryFields<Name extends QueryName> = QueryRules[Name] extends {
-  readonly takes: infer Shapes;
+  readonly input: infer Codecs;
 }
-  ? ValuesOf<Shapes>
+  ? ValuesOf<Codecs>
   : never;
-export type QueryAnswer<Name extends QueryName> = QueryRules[Name] extends {
-  readonly gives: infer Shapes;
+export type QueryResult<Name extends QueryName> = QueryRules[Name] extends {
+  readonly output: infer Codecs;
 }
-  ? ValuesOf<Shapes>
+  ? ValuesOf<Codecs>
   : never;
 
 type ChangesOf<M> = M extends { readonly name: infer Name extends string; changes: infer Rule }
-  ? Rule extends { readonly takes: infer Takes; readonly gives: infer Gives }
+  ? Rule extends { readonly input: infer Input; readonly output: infer Output }
     ? {
         readonly [N in Name]: {
-          readonly filter: ValuesOf<Takes>;
-          readonly change: ValuesOf<Gives>;
+          readonly filter: ValuesOf<Input>;
+          readonly change: ValuesOf<Output>;
         };
       }
     : never
   : never;
-type Watched = Both<ChangesOf<Listed>>;
+type Watched = UnionToIntersection<ChangesOf<RegisteredMachine>>;
 
 /** A machine whose changes can be watched. */
 export type WatchName = keyof Watched & string;
@@ -77,15 +79,15 @@ export type WatchChange<Name extends WatchName> = Watched[Name] extends { change
   : never;
 
 /** An operation of any machine, discriminated by `op`. */
-export type Operation = OperationsOf<Listed>;
+export type Operation = OperationsOf<RegisteredMachine>;
 /** The result of an operation, with the same `op`. */
-export type Answer = AnswersOf<Listed>;
+export type OperationResult = ResultsOf<RegisteredMachine>;
 /** A transaction condition of any machine, discriminated by `on`. */
-export type Condition = ConditionsOf<Listed>;
+export type Condition = ConditionsOf<RegisteredMachine>;
 
 /**
  * All machines in name order. The order must be fixed, because each sees the earlier ones' changes.
  */
 export const machines: readonly Machine[] = Object.values(list);
 
-export type ClaimedJob = QueryAnswer<'jobs.claimed'>['jobs'][number];
+export type ClaimedJob = QueryResult<'jobs.claimed'>['jobs'][number];

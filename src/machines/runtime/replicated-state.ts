@@ -1,40 +1,40 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { decode, encode } from '../../common/codec/codec.ts';
 import { firstCommandLevel, mebibyte } from '../../common/types.ts';
-import { Draft, type Moment, type States } from '../contract/draft.ts';
+import { type ApplyPoint, Draft, type States } from '../contract/draft.ts';
 import { type Command, type CommandItem, decodeCommand, type Idempotency } from './command.ts';
 import {
+  addIdempotencyRecord,
   createIdempotencyKeys,
-  earlierUse,
+  evictIdempotencyRecords,
+  findIdempotencyRecord,
   type IdempotencyKeys,
   type IdempotencyLimits,
   isFull,
-  makeRoom,
-  rememberUse,
   windowMs,
 } from './idempotency-keys.ts';
-import { isOldCommand } from './legacy/old-command.ts';
-import { applyOld, createOldState, type OldState } from './legacy/old-state.ts';
-import { upgraded } from './legacy/upgrade.ts';
-import { advanced, type LogClock, stoppedClock } from './log-clock.ts';
+import { isLegacyCommand } from './legacy/old-command.ts';
+import { applyLegacyEntry, createLegacyState, type LegacyState } from './legacy/old-state.ts';
+import { upgradeLegacyState } from './legacy/upgrade.ts';
+import { advanceClock, initialClock, type LogClock } from './log-clock.ts';
 import { quotaShareBytes } from './memory-usage.ts';
 import { createQuotaCheck } from './quota-check.ts';
 import { machines } from './registry.ts';
-import { type Result, transactionResultShape } from './result.ts';
+import { type Result, transactionResultCodec } from './result.ts';
 import {
+  type CachedResult,
+  cacheResult,
   createSessions,
-  earlierAnswer,
   evictResults,
-  forgetAnswers,
-  type KeptAnswer,
+  findCachedResult,
   openSession,
-  rememberAnswer,
+  pruneResults,
   type Session,
   type SessionLimits,
   type Sessions,
-  useSession,
+  touchSession,
 } from './sessions.ts';
-import { knownLevel, type Transaction, transact } from './transaction.ts';
+import { supportedLevel, type Transaction, transact } from './transaction.ts';
 
 /** Thrown for a log entry that this version cannot apply. The server must not continue past it. */
 export class UnreadableEntry extends Error {
@@ -47,19 +47,19 @@ export type StateLimits = {
   /** Maximum timers fired per log entry. The rest fire with later entries. */
   readonly duePerEntryMax: number;
   /** The highest feature level that this version supports. */
-  readonly knownLevel: number;
+  readonly supportedLevel: number;
 };
 
 /** These limits must be equal on all servers, or their states would diverge. */
 export const stateLimits: StateLimits = {
   sessions: { sessionsMax: 10_000, answersMax: 10_000, valuesMaxBytes: 64 * mebibyte },
   idempotency: {
-    promisedMs: 10 * 60 * 1000,
+    retentionMinMs: 10 * 60 * 1000,
     lifetimeMs: 24 * 60 * 60 * 1000,
     maxBytes: 64 * mebibyte,
   },
   duePerEntryMax: 1000,
-  knownLevel,
+  supportedLevel,
 };
 
 /** The fields of a log entry that the state machines use. */
@@ -77,7 +77,7 @@ export type ReplicatedState = {
   /** The feature level enabled in the cluster. 0 while the state is in the legacy format. */
   level: number;
   /** The version 0.1 state, until all members have upgraded. The other state is empty meanwhile. */
-  old: OldState | undefined;
+  legacy: LegacyState | undefined;
   clock: LogClock;
   /** The last value of the counter shared by lease IDs, fencing tokens and job numbers. */
   token: number;
@@ -92,8 +92,8 @@ export type ReplicatedState = {
 export const createReplicatedState = (limits: StateLimits = stateLimits): ReplicatedState => ({
   appliedIndex: 0,
   level: firstCommandLevel,
-  old: undefined,
-  clock: stoppedClock,
+  legacy: undefined,
+  clock: initialClock,
   token: 0,
   quotaBytes: undefined,
   states: Object.fromEntries(machines.map(({ slot }) => [slot.name, slot.create()])),
@@ -103,13 +103,13 @@ export const createReplicatedState = (limits: StateLimits = stateLimits): Replic
 });
 
 /** Overwrites the state in place, so that existing references see the new contents. */
-export const replaceState = (state: ReplicatedState, by: ReplicatedState): void => {
-  Object.assign(state, by);
+export const replaceState = (state: ReplicatedState, replacement: ReplicatedState): void => {
+  Object.assign(state, replacement);
 };
 
 /** Whether no command has been applied yet. */
-export const isUntouched = ({ clock, token, old }: ReplicatedState): boolean =>
-  clock === stoppedClock && token === 0 && old === undefined;
+export const isUntouched = ({ clock, token, legacy }: ReplicatedState): boolean =>
+  clock === initialClock && token === 0 && legacy === undefined;
 
 /** The result of one transaction, with the session and sequence number of the waiting client. */
 export type AppliedItem = {
@@ -129,11 +129,11 @@ export function applyEntry(state: ReplicatedState, entry: AppliedEntry): readonl
     state.appliedIndex = entry.index;
     return [];
   }
-  if (isOldCommand(entry.payload)) return applyToOld(state, entry);
-  const command = commandOf(entry, state.limits);
+  if (isLegacyCommand(entry.payload)) return applyToLegacyState(state, entry);
+  const command = readCommand(entry, state.limits);
   state.appliedIndex = entry.index;
-  if (state.old !== undefined) return beforeUpgrade(state, state.old, entry, command);
-  passTime(state, entry);
+  if (state.legacy !== undefined) return applyBeforeUpgrade(state, state.legacy, entry, command);
+  advanceTime(state, entry);
   switch (command.type) {
     case 'openSession':
       openSession(state.sessions, entry.index);
@@ -152,32 +152,32 @@ export function applyEntry(state: ReplicatedState, entry: AppliedEntry): readonl
   }
 }
 
-function commandOf({ index, payload }: AppliedEntry, limits: StateLimits): Command {
+function readCommand({ index, payload }: AppliedEntry, limits: StateLimits): Command {
   try {
     const command = decodeCommand(payload);
-    if (command.type !== 'raiseLevel' || command.level <= limits.knownLevel) return command;
+    if (command.type !== 'raiseLevel' || command.level <= limits.supportedLevel) return command;
     throw new MalformedBytes(`it enables feature level ${command.level}`);
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
     throw new UnreadableEntry(
       `cannot apply log entry ${index}: this version supports features up to level ` +
-        `${limits.knownLevel} (${error.message}); start a newer version here`,
+        `${limits.supportedLevel} (${error.message}); start a newer version here`,
     );
   }
 }
 
 /** Applies an entry written by version 0.1. The first such entry creates the legacy state. */
-function applyToOld(state: ReplicatedState, entry: AppliedEntry): readonly AppliedItem[] {
-  if (state.old === undefined && !isUntouched(state)) {
+function applyToLegacyState(state: ReplicatedState, entry: AppliedEntry): readonly AppliedItem[] {
+  if (state.legacy === undefined && !isUntouched(state)) {
     throw new UnreadableEntry(
       `log entry ${entry.index} was written by a version before 0.2 but follows entries of ` +
         'a newer version: a member is still running the old version',
     );
   }
-  state.old ??= createOldState();
+  state.legacy ??= createLegacyState();
   state.level = 0;
   state.appliedIndex = entry.index;
-  const applied = applyOld(state.old, entry);
+  const applied = applyLegacyEntry(state.legacy, entry);
   return applied === undefined ? [] : [{ ...applied, result: { type: 'sessionExpired' } }];
 }
 
@@ -185,15 +185,15 @@ function applyToOld(state: ReplicatedState, entry: AppliedEntry): readonly Appli
  * Handles a current-format command while the state is still legacy. Version 0.1 members skip such
  * commands, so they must have no effect here either, except `raiseLevel`, which upgrades the state.
  */
-function beforeUpgrade(
+function applyBeforeUpgrade(
   state: ReplicatedState,
-  old: OldState,
+  legacy: LegacyState,
   entry: AppliedEntry,
   command: Command,
 ): readonly AppliedItem[] {
   if (command.type === 'raiseLevel') {
-    old.clock = advanced(old.clock, entry);
-    become(state, old, command.level);
+    legacy.clock = advanceClock(legacy.clock, entry);
+    installUpgradedState(state, legacy, command.level);
   }
   if (command.type !== 'transact') return [];
   const { session, items } = command;
@@ -203,11 +203,11 @@ function beforeUpgrade(
 
 /** Converts a legacy state to the current format at the last applied index. */
 export function upgrade(state: ReplicatedState): void {
-  if (state.old !== undefined) become(state, state.old, firstCommandLevel);
+  if (state.legacy !== undefined) installUpgradedState(state, state.legacy, firstCommandLevel);
 }
 
-function become(state: ReplicatedState, old: OldState, level: number): void {
-  const { clock, token, states, idempotency } = upgraded(old, state.appliedIndex);
+function installUpgradedState(state: ReplicatedState, legacy: LegacyState, level: number): void {
+  const { clock, token, states, idempotency } = upgradeLegacyState(legacy, state.appliedIndex);
   const fresh = createReplicatedState(state.limits);
   replaceState(state, {
     ...fresh,
@@ -218,7 +218,11 @@ function become(state: ReplicatedState, old: OldState, level: number): void {
   });
 }
 
-const momentOf = ({ clock }: ReplicatedState, entry: AppliedEntry, item: number): Moment => ({
+const toApplyPoint = (
+  { clock }: ReplicatedState,
+  entry: AppliedEntry,
+  item: number,
+): ApplyPoint => ({
   term: entry.term,
   index: entry.index,
   item,
@@ -226,29 +230,29 @@ const momentOf = ({ clock }: ReplicatedState, entry: AppliedEntry, item: number)
   wallMs: clock.wallMs,
 });
 
-const draftOf = (state: ReplicatedState, at: Moment, transaction?: Transaction): Draft =>
+const createDraft = (state: ReplicatedState, at: ApplyPoint, transaction?: Transaction): Draft =>
   new Draft(at, state, endLease, transaction && createQuotaCheck(state, transaction));
 
 function endLease(draft: Draft, lease: number): void {
   for (const { leaseEnded } of machines) leaseEnded(draft, lease);
 }
 
-function keep(state: ReplicatedState, draft: Draft): void {
+function commitDraft(state: ReplicatedState, draft: Draft): void {
   const { states, token } = draft.commit();
   state.states = states;
   state.token = token;
 }
 
 /** Advances log time and fires due timers, before the entry's command runs. */
-function passTime(state: ReplicatedState, entry: AppliedEntry): void {
-  state.clock = advanced(state.clock, entry);
-  let left = state.limits.duePerEntryMax;
+function advanceTime(state: ReplicatedState, entry: AppliedEntry): void {
+  state.clock = advanceClock(state.clock, entry);
+  let budget = state.limits.duePerEntryMax;
   for (const { slot, due } of machines) {
     const nextMs = due.nextMs(state.states[slot.name] ?? {}, state.clock);
-    if (nextMs === undefined || nextMs > state.clock.nowMs || left <= 0) continue;
-    const draft = draftOf(state, momentOf(state, entry, 0));
-    left -= due.end(draft, left);
-    keep(state, draft);
+    if (nextMs === undefined || nextMs > state.clock.nowMs || budget <= 0) continue;
+    const draft = createDraft(state, toApplyPoint(state, entry, 0));
+    budget -= due.fire(draft, budget);
+    commitDraft(state, draft);
   }
 }
 
@@ -270,9 +274,9 @@ function tick(
   state.idempotency.maxBytes = idempotencyMaxBytes ?? state.idempotency.maxBytes;
   if (operations.length === 0) return;
   const transaction = { compare: [], success: operations, failure: [] };
-  const draft = draftOf(state, momentOf(state, entry, 0), transaction);
+  const draft = createDraft(state, toApplyPoint(state, entry, 0), transaction);
   const { type } = transact(draft, transaction);
-  if (type === 'done') keep(state, draft);
+  if (type === 'done') commitDraft(state, draft);
 }
 
 function transactAll(
@@ -280,12 +284,12 @@ function transactAll(
   entry: AppliedEntry,
   { session: id, ackedBelow, items }: Extract<Command, { type: 'transact' }>,
 ): readonly AppliedItem[] {
-  const session = useSession(state.sessions, id);
-  const applied = items.map((item, place) => {
-    const { result, hadEffect } = transactOnce(state, entry, { session, item, place });
+  const session = touchSession(state.sessions, id);
+  const applied = items.map((item, itemIndex) => {
+    const { result, hadEffect } = transactOnce(state, entry, { session, item, itemIndex });
     return { session: id, sequence: item.sequence, result, hadEffect };
   });
-  forgetAnswers(state.sessions, session, ackedBelow);
+  pruneResults(state.sessions, session, ackedBelow);
   evictResults(state.sessions, quotaShareBytes(state, 'results'));
   return applied;
 }
@@ -299,46 +303,46 @@ function transactOnce(
   {
     session,
     item,
-    place,
-  }: { readonly session: Session | undefined; item: CommandItem; place: number },
+    itemIndex,
+  }: { readonly session: Session | undefined; item: CommandItem; itemIndex: number },
 ): Pick<AppliedItem, 'result' | 'hadEffect'> {
-  const earlier = earlierAnswer(session, item.sequence);
+  const earlier = findCachedResult(session, item.sequence);
   if (earlier !== undefined) return { result: earlier, hadEffect: false };
-  const use = repeatedUse(state, item.idempotency);
-  const draft = draftOf(state, momentOf(state, entry, place), item.transaction);
-  const result = use?.result ?? transactUnderKey(state, draft, item);
+  const duplicate = checkIdempotency(state, item.idempotency);
+  const draft = createDraft(state, toApplyPoint(state, entry, itemIndex), item.transaction);
+  const result = duplicate?.result ?? transactAndRecord(state, draft, item);
   // A result decoded from an idempotency record is a full copy, so count its whole size.
-  const valueBytes = use === undefined ? draft.answerBytes : use.answerBytes;
-  const kept: KeptAnswer = { result, valueBytes };
-  rememberAnswer(state.sessions, session, item.sequence, kept);
-  return { result, hadEffect: use === undefined && result.type !== 'aborted' };
+  const valueBytes = duplicate === undefined ? draft.resultBytes : duplicate.resultBytes;
+  const cached: CachedResult = { result, valueBytes };
+  cacheResult(state.sessions, session, item.sequence, cached);
+  return { result, hadEffect: duplicate === undefined && result.type !== 'aborted' };
 }
 
 /** Returns a result if the idempotency key was already used or the table is full. */
-function repeatedUse(
+function checkIdempotency(
   { idempotency: keys, clock: { nowMs } }: ReplicatedState,
   idempotency: Idempotency | undefined,
-): { readonly result: Result; readonly answerBytes: number } | undefined {
+): { readonly result: Result; readonly resultBytes: number } | undefined {
   if (idempotency === undefined) return undefined;
-  const use = earlierUse(keys, idempotency.key, idempotency.fingerprint, nowMs);
-  if (use === undefined) {
-    makeRoom(keys, nowMs);
+  const record = findIdempotencyRecord(keys, idempotency.key, idempotency.fingerprint, nowMs);
+  if (record === undefined) {
+    evictIdempotencyRecords(keys, nowMs);
     return isFull(keys, nowMs)
-      ? { result: { type: 'idempotencyFull' }, answerBytes: 0 }
+      ? { result: { type: 'idempotencyFull' }, resultBytes: 0 }
       : undefined;
   }
-  if (!use.isSame) return { result: { type: 'keyReused' }, answerBytes: 0 };
-  const { term, index, answer } = use;
+  if (!record.isSame) return { result: { type: 'keyReused' }, resultBytes: 0 };
+  const { term, index, answer: encodedResult } = record;
   const replay = { term, index, isReplay: true, windowMs: windowMs(keys, nowMs) };
-  const result = decode(transactionResultShape, answer);
-  return { result: { type: 'remembered', result, ...replay }, answerBytes: answer.length };
+  const result = decode(transactionResultCodec, encodedResult);
+  return { result: { type: 'remembered', result, ...replay }, resultBytes: encodedResult.length };
 }
 
 /**
  * Runs a transaction and records its idempotency key. Aborts are not recorded, so a retry can
  * succeed.
  */
-function transactUnderKey(
+function transactAndRecord(
   state: ReplicatedState,
   draft: Draft,
   {
@@ -348,11 +352,16 @@ function transactUnderKey(
 ): Result {
   const result = transact(draft, transaction);
   if (result.type === 'aborted') return result;
-  keep(state, draft);
+  commitDraft(state, draft);
   if (idempotency === undefined) return result;
   const { term, index, nowMs } = draft.at;
-  const answer = encode(transactionResultShape, result);
-  rememberUse(state.idempotency, idempotency, { term, index, atMs: nowMs, answer });
+  const encodedResult = encode(transactionResultCodec, result);
+  addIdempotencyRecord(state.idempotency, idempotency, {
+    term,
+    index,
+    atMs: nowMs,
+    answer: encodedResult,
+  });
   const window = windowMs(state.idempotency, nowMs);
   return { type: 'remembered', result, term, index, isReplay: false, windowMs: window };
 }

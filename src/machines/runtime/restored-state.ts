@@ -11,27 +11,27 @@ import { createSessions } from './sessions.ts';
  * cluster. At 10,000 entries per second the original cluster needs three years to cover one step,
  * and thousands of restores fit below 2^52.
  */
-const floorStep = 1e12;
+const baseIndexStep = 1e12;
 
 /** Returns the base index of a restored log: one to two steps above the backup's index. */
-export const floorBeyond = (index: number): number =>
-  (Math.floor(index / floorStep) + (index % floorStep === 0 ? 1 : 2)) * floorStep;
+export const restoreBaseIndex = (index: number): number =>
+  (Math.floor(index / baseIndexStep) + (index % baseIndexStep === 0 ? 1 : 2)) * baseIndexStep;
 
 /**
  * Returns the initial state of a restored cluster, with IDs continuing above `baseIndex`. Sessions
  * are dropped. A legacy state is upgraded, because no version 0.1 server will read it.
  */
-export function raisedState(state: ReplicatedState, floor: number): ReplicatedState {
+export function createRestoredState(state: ReplicatedState, baseIndex: number): ReplicatedState {
   upgrade(state);
   return {
     ...state,
-    appliedIndex: floor,
-    token: Math.max(state.token, floor),
+    appliedIndex: baseIndex,
+    token: Math.max(state.token, baseIndex),
     sessions: createSessions(state.limits.sessions),
     states: Object.fromEntries(
-      machines.map(({ slot, raised }) => [
+      machines.map(({ slot, afterRestore }) => [
         slot.name,
-        raised(state.states[slot.name] ?? slot.create(), floor),
+        afterRestore(state.states[slot.name] ?? slot.create(), baseIndex),
       ]),
     ),
   };

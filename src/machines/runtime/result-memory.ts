@@ -1,5 +1,5 @@
 import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
-import type { Answer } from './registry.ts';
+import type { OperationResult } from './registry.ts';
 import type { Result } from './result.ts';
 
 const objectBytes = 200;
@@ -12,7 +12,7 @@ export function resultBytes(result: Result): number {
   return objectBytes * (1 + result.answers.length) + sumBytes(result.answers, contentBytes);
 }
 
-function contentBytes(answer: Answer): number {
+function contentBytes(answer: OperationResult): number {
   switch (answer.op) {
     case 'keys.put':
     case 'keys.add':

@@ -24,14 +24,14 @@ export type Result =
   /** The session or its cached result was evicted. The first attempt may have committed. */
   | { readonly type: 'sessionExpired' };
 
-export const transactionResultShape = oneOf<TransactionResult>('type', transactionResultVariants);
+export const transactionResultCodec = oneOf<TransactionResult>('type', transactionResultVariants);
 
-export const resultShape = oneOf<Result>('type', {
+export const resultCodec = oneOf<Result>('type', {
   ...transactionResultVariants,
   remembered: {
     code: 3,
     shape: fields({
-      result: transactionResultShape,
+      result: transactionResultCodec,
       term: count(),
       index: count(),
       isReplay: flag,
@@ -43,7 +43,7 @@ export const resultShape = oneOf<Result>('type', {
   sessionExpired: { code: 6, shape: fields({}) },
 });
 
-export const encodeResult = (result: Result): Buffer => encode(resultShape, result);
+export const encodeResult = (result: Result): Buffer => encode(resultCodec, result);
 
 /** Throws `MalformedBytes` for invalid bytes. */
-export const decodeResult = (bytes: Uint8Array): Result => decode(resultShape, bytes);
+export const decodeResult = (bytes: Uint8Array): Result => decode(resultCodec, bytes);

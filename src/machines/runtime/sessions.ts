@@ -1,7 +1,7 @@
 import { count, fields, list } from '../../common/codec/codecs.ts';
-import { renewed } from '../../common/collections/copy-map.ts';
-import { kept, type PartRule } from '../contract/machine.ts';
-import { type Result, resultShape } from './result.ts';
+import { copyMap } from '../../common/collections/copy-map.ts';
+import { persisted, type SnapshotRule } from '../contract/machine.ts';
+import { type Result, resultCodec } from './result.ts';
 import { resultBytes } from './result-memory.ts';
 
 /** Limits on sessions and cached results. The least recently used are evicted first. */
@@ -14,11 +14,11 @@ export type SessionLimits = {
 };
 
 /** A result cached for retries, with the size of the values it contains. */
-export type KeptAnswer = { readonly result: Result; readonly valueBytes: number };
+export type CachedResult = { readonly result: Result; readonly valueBytes: number };
 
 export type Session = {
   /** Cached results by sequence number, in log order. */
-  answers: Map<number, KeptAnswer>;
+  answers: Map<number, CachedResult>;
   /** Results for sequence numbers below this one have been dropped. */
   floor: number;
   /** Total size of the values in this session's cached results. */
@@ -48,7 +48,7 @@ export const createSessions = (limits: SessionLimits): Sessions => ({
 });
 
 export function openSession(sessions: Sessions, id: number, floor = 0): Session {
-  const session = { answers: new Map<number, KeptAnswer>(), floor, valueBytes: 0 };
+  const session = { answers: new Map<number, CachedResult>(), floor, valueBytes: 0 };
   sessions.byId.set(id, session);
   sessions.newest = session;
   if (sessions.byId.size <= sessions.limits.sessionsMax) return session;
@@ -56,12 +56,12 @@ export function openSession(sessions: Sessions, id: number, floor = 0): Session 
   if (oldest === undefined) return session;
   sessions.byId.delete(oldest[0]);
   sessions.valueBytes -= oldest[1].valueBytes;
-  for (const answer of oldest[1].answers.values()) sessions.resultsBytes -= keptBytes(answer);
+  for (const cached of oldest[1].answers.values()) sessions.resultsBytes -= cachedBytes(cached);
   return session;
 }
 
 /** Returns a session and marks it most recently used. Returns undefined if it was evicted. */
-export function useSession(sessions: Sessions, id: number): Session | undefined {
+export function touchSession(sessions: Sessions, id: number): Session | undefined {
   const session = sessions.byId.get(id);
   // Fast path: the session is usually the most recently used one already.
   if (session === undefined || session === sessions.newest) return session;
@@ -72,47 +72,50 @@ export function useSession(sessions: Sessions, id: number): Session | undefined 
 }
 
 /** Returns the cached result or `sessionExpired`, or undefined if the command is new. */
-export function earlierAnswer(session: Session | undefined, sequence: number): Result | undefined {
+export function findCachedResult(
+  session: Session | undefined,
+  sequence: number,
+): Result | undefined {
   if (session === undefined || sequence < session.floor) return { type: 'sessionExpired' };
   return session.answers.get(sequence)?.result;
 }
 
 /** Caches a result for retries. */
-export function rememberAnswer(
+export function cacheResult(
   sessions: Sessions,
   session: Session | undefined,
   sequence: number,
-  answer: KeptAnswer,
+  cached: CachedResult,
 ): void {
   if (session === undefined) return;
-  session.answers.set(sequence, answer);
-  session.valueBytes += answer.valueBytes;
-  sessions.valueBytes += answer.valueBytes;
-  sessions.resultsBytes += keptBytes(answer);
+  session.answers.set(sequence, cached);
+  session.valueBytes += cached.valueBytes;
+  sessions.valueBytes += cached.valueBytes;
+  sessions.resultsBytes += cachedBytes(cached);
 }
 
 /** Drops the results that the client has acknowledged, and any that exceed the limits. */
-export function forgetAnswers(
+export function pruneResults(
   sessions: Sessions,
   session: Session | undefined,
   ackedBelow: number,
 ): void {
   if (session === undefined) return;
   session.floor = Math.max(session.floor, ackedBelow);
-  const heldCount = session.answers.size;
+  const countBefore = session.answers.size;
   for (const sequence of session.answers.keys()) {
-    const isOver = session.answers.size > sessions.limits.answersMax;
-    if (sequence >= session.floor && !isOver) break;
-    dropAnswer(sessions, session, sequence);
+    const isOverLimit = session.answers.size > sessions.limits.answersMax;
+    if (sequence >= session.floor && !isOverLimit) break;
+    dropResult(sessions, session, sequence);
   }
   // Rebuild the map only if at least half of it was dropped, which amortises the copy.
-  if (2 * session.answers.size <= heldCount) session.answers = renewed(session.answers);
-  forgetValues(sessions);
+  if (2 * session.answers.size <= countBefore) session.answers = copyMap(session.answers);
+  enforceValueLimit(sessions);
 }
 
-function dropAnswer(sessions: Sessions, session: Session, sequence: number): void {
+function dropResult(sessions: Sessions, session: Session, sequence: number): void {
   const { valueBytes = 0 } = session.answers.get(sequence) ?? {};
-  sessions.resultsBytes -= keptBytes(session.answers.get(sequence));
+  sessions.resultsBytes -= cachedBytes(session.answers.get(sequence));
   session.answers.delete(sequence);
   session.valueBytes -= valueBytes;
   sessions.valueBytes -= valueBytes;
@@ -120,11 +123,11 @@ function dropAnswer(sessions: Sessions, session: Session, sequence: number): voi
 }
 
 /** Enforces the size limit on cached values, starting with the least recently used session. */
-function forgetValues(sessions: Sessions): void {
+function enforceValueLimit(sessions: Sessions): void {
   for (const session of sessions.byId.values()) {
     if (sessions.valueBytes <= sessions.limits.valuesMaxBytes) return;
     if (session.valueBytes === 0) continue;
-    for (const sequence of session.answers.keys()) dropAnswer(sessions, session, sequence);
+    for (const sequence of session.answers.keys()) dropResult(sessions, session, sequence);
   }
 }
 
@@ -137,7 +140,7 @@ export function evictResults(sessions: Sessions, maxBytes: number): void {
   for (const session of sessions.byId.values()) {
     for (const evicted of session.answers.keys()) {
       if (sessions.resultsBytes <= maxBytes / 2) return;
-      dropAnswer(sessions, session, evicted);
+      dropResult(sessions, session, evicted);
     }
   }
 }
@@ -147,27 +150,27 @@ const sessionOverheadBytes = 280;
 export const sessionsMemoryBytes = ({ byId, resultsBytes }: Sessions): number =>
   byId.size * sessionOverheadBytes + resultsBytes;
 
-const keptBytes = (answer: KeptAnswer | undefined): number =>
-  answer === undefined ? 0 : answer.valueBytes + resultBytes(answer.result);
+const cachedBytes = (cached: CachedResult | undefined): number =>
+  cached === undefined ? 0 : cached.valueBytes + resultBytes(cached.result);
 
-const answerRow = fields({ sequence: count(), valueBytes: count(), result: resultShape });
+const resultRow = fields({ sequence: count(), valueBytes: count(), result: resultCodec });
 
 /** The snapshot section for sessions, with one row each, least recently used first. */
-export const sessionsPart = (limits: SessionLimits): PartRule<Sessions> =>
-  kept({
-    row: fields({ id: count(), floor: count(), answers: list(answerRow) }),
+export const sessionsSection = (limits: SessionLimits): SnapshotRule<Sessions> =>
+  persisted({
+    row: fields({ id: count(), floor: count(), answers: list(resultRow) }),
     capture: ({ byId }) =>
       [...byId].map(([id, { floor, answers }]) => ({
         id,
         floor,
-        answers: [...answers].map(([sequence, answer]) => ({ sequence, ...answer })),
+        answers: [...answers].map(([sequence, cached]) => ({ sequence, ...cached })),
       })),
     restore: rows => {
       const sessions = createSessions(limits);
       for (const { id, floor, answers } of rows) {
         const session = openSession(sessions, id, floor);
-        for (const { sequence, ...answer } of answers) {
-          rememberAnswer(sessions, session, sequence, answer);
+        for (const { sequence, ...cached } of answers) {
+          cacheResult(sessions, session, sequence, cached);
         }
       }
       return sessions;

@@ -1,11 +1,11 @@
 import { assert } from '../../common/assert.ts';
 import { ByteReader, MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { ByteWriter } from '../../common/codec/byte-writer.ts';
-import { count, fields, optional, UnknownKind } from '../../common/codec/codecs.ts';
-import { type DerivedRule, kept, type PartRule } from '../contract/machine.ts';
+import { count, fields, optional, UnknownVariant } from '../../common/codec/codecs.ts';
+import { type DerivedRule, persisted, type SnapshotRule } from '../contract/machine.ts';
 import { keys } from '../kv/machine.ts';
-import { usesPart } from './idempotency-keys.ts';
-import { isOldRecord, keysInOldRecord, OldStateBuilder } from './legacy/old-records.ts';
+import { idempotencySection } from './idempotency-keys.ts';
+import { countLegacyKeys, isLegacyRecord, LegacyStateBuilder } from './legacy/old-records.ts';
 import type { LogClock } from './log-clock.ts';
 import { machines } from './registry.ts';
 import {
@@ -14,7 +14,7 @@ import {
   type StateLimits,
   stateLimits,
 } from './replicated-state.ts';
-import { sessionsPart } from './sessions.ts';
+import { sessionsSection } from './sessions.ts';
 
 /*
  * Serializes the replicated state as binary records for snapshots and backups. Each record holds
@@ -22,14 +22,14 @@ import { sessionsPart } from './sessions.ts';
  */
 
 /** The machine code reserved for the runtime's own sections. */
-const frameCode = 0;
+const runtimeCode = 0;
 const nameMaxBytes = 64;
 /** A record ends once it reaches either limit. A row is never split. */
 const recordMaxRows = 1000;
 const recordMaxBytes = 64 * 1024;
 
-type Rule = PartRule<unknown> | DerivedRule<object, unknown>;
-type Parts = readonly (readonly [name: string, rule: Rule])[];
+type Rule = SnapshotRule<unknown> | DerivedRule<object, unknown>;
+type Sections = readonly (readonly [name: string, rule: Rule])[];
 
 const head = fields({
   appliedIndex: count(),
@@ -44,7 +44,7 @@ const head = fields({
 type Head = ReturnType<typeof head.read>;
 
 /** The only required section. Any other missing section is treated as empty. */
-const headPart = kept({
+const headSection = persisted({
   row: head,
   capture: (value: Head) => [value],
   restore: rows => {
@@ -56,57 +56,65 @@ const headPart = kept({
 });
 
 /** Empty until a quota is set, so members below feature level 4 can read the snapshot. */
-const quotaPart = kept({
+const quotaSection = persisted({
   row: count({ min: 1 }),
   capture: (quotaBytes: number | undefined) => (quotaBytes === undefined ? [] : [quotaBytes]),
   restore: rows => rows.at(-1),
 });
 
-const frameParts = ({ sessions }: StateLimits): Parts => [
-  ['head', headPart as PartRule<unknown>],
-  ['sessions', sessionsPart(sessions) as PartRule<unknown>],
-  ['uses', usesPart as PartRule<unknown>],
-  ['quota', quotaPart as PartRule<unknown>],
+const runtimeSections = ({ sessions }: StateLimits): Sections => [
+  ['head', headSection as SnapshotRule<unknown>],
+  ['sessions', sessionsSection(sessions) as SnapshotRule<unknown>],
+  ['uses', idempotencySection as SnapshotRule<unknown>],
+  ['quota', quotaSection as SnapshotRule<unknown>],
 ];
 
-function frameValues(state: ReplicatedState): Readonly<Record<string, unknown>> {
+function runtimeValues(state: ReplicatedState): Readonly<Record<string, unknown>> {
   const { appliedIndex, level, clock, token, sessions, idempotency } = state;
   const { maxBytes: idempotencyMaxBytes, forgottenAtMs, uses } = idempotency;
-  const own = { appliedIndex, level, ...clock, token, idempotencyMaxBytes, forgottenAtMs };
-  return { head: own, sessions, uses, quota: state.quotaBytes };
+  const header = { appliedIndex, level, ...clock, token, idempotencyMaxBytes, forgottenAtMs };
+  return { head: header, sessions, uses, quota: state.quotaBytes };
 }
 
-const machineParts = machines.map(({ code, slot, since, parts }) => ({
+const machineSections = machines.map(({ code, slot, since, parts }) => ({
   code,
   slot,
   since,
-  parts: Object.entries(parts) as unknown as Parts,
+  parts: Object.entries(parts) as unknown as Sections,
 }));
 
-const isKept = (rule: Rule): rule is PartRule<unknown> => 'row' in rule;
+const isPersisted = (rule: Rule): rule is SnapshotRule<unknown> => 'row' in rule;
 
 /** Captures the current state. The records are encoded lazily and ignore later changes. */
 export function captureState(state: ReplicatedState): Iterable<Uint8Array> {
-  assert(state.old === undefined, 'a legacy state cannot be captured in a snapshot');
-  const held: { code: number; name: string; rule: PartRule<unknown>; rows: Iterable<unknown> }[] =
-    [];
-  const hold = (code: number, parts: Parts, values: Readonly<Record<string, unknown>>): void => {
+  assert(state.legacy === undefined, 'a legacy state cannot be captured in a snapshot');
+  const captured: {
+    code: number;
+    name: string;
+    rule: SnapshotRule<unknown>;
+    rows: Iterable<unknown>;
+  }[] = [];
+  const captureSections = (
+    code: number,
+    parts: Sections,
+    values: Readonly<Record<string, unknown>>,
+  ): void => {
     for (const [name, rule] of parts) {
-      if (isKept(rule)) held.push({ code, name, rule, rows: rule.capture(values[name]) });
+      if (isPersisted(rule)) captured.push({ code, name, rule, rows: rule.capture(values[name]) });
     }
   };
-  hold(frameCode, frameParts(state.limits), frameValues(state));
-  for (const { code, slot, since, parts } of machineParts) {
+  captureSections(runtimeCode, runtimeSections(state.limits), runtimeValues(state));
+  for (const { code, slot, since, parts } of machineSections) {
     // Omit machines above the cluster's feature level, so that older members can read the snapshot.
     if (since > state.level) continue;
-    hold(code, parts, state.states[slot.name] as Readonly<Record<string, unknown>>);
+    captureSections(code, parts, state.states[slot.name] as Readonly<Record<string, unknown>>);
   }
   return (function* records(): Generator<Uint8Array> {
-    for (const part of held) yield* recordsOf(part);
+    for (const part of captured) yield* encodeSection(part);
   })();
 }
 
-function* recordsOf({
+function* encodeSection({
   code,
   name,
   rule,
@@ -114,40 +122,40 @@ function* recordsOf({
 }: {
   readonly code: number;
   readonly name: string;
-  readonly rule: PartRule<unknown>;
+  readonly rule: SnapshotRule<unknown>;
   readonly rows: Iterable<unknown>;
 }): Generator<Uint8Array> {
   const writer = new ByteWriter();
   let rowCount = 0;
-  const finished = (): Uint8Array => {
-    const front = new ByteWriter();
-    front.count(code);
-    front.utf8(name);
-    front.count(rowCount);
+  const finishRecord = (): Uint8Array => {
+    const header = new ByteWriter();
+    header.count(code);
+    header.utf8(name);
+    header.count(rowCount);
     rowCount = 0;
-    return writer.takeBehind(front.finish());
+    return writer.takeWithPrefix(header.finish());
   };
   for (const row of rows) {
     rule.row.write(writer, row);
     rowCount += 1;
-    if (rowCount >= recordMaxRows || writer.length >= recordMaxBytes) yield finished();
+    if (rowCount >= recordMaxRows || writer.length >= recordMaxBytes) yield finishRecord();
   }
-  if (rowCount > 0) yield finished();
+  if (rowCount > 0) yield finishRecord();
 }
 
 /** Counts the keys in a snapshot record from its header, without decoding the rows. */
-export function keysIn(record: Uint8Array): number {
-  if (isOldRecord(record)) return keysInOldRecord(record);
+export function countKeysInRecord(record: Uint8Array): number {
+  if (isLegacyRecord(record)) return countLegacyKeys(record);
   const reader = new ByteReader(record);
-  const isOfKeys = reader.count() === keys.code && reader.utf8(nameMaxBytes) === 'keys';
-  return isOfKeys ? reader.count() : 0;
+  const isKeysSection = reader.count() === keys.code && reader.utf8(nameMaxBytes) === 'keys';
+  return isKeysSection ? reader.count() : 0;
 }
 
 /** Rebuilds the replicated state from snapshot records. */
 export class StateBuilder {
   readonly #limits: StateLimits;
   readonly #rows = new Map<string, unknown[]>();
-  #old: OldStateBuilder | undefined;
+  #legacyBuilder: LegacyStateBuilder | undefined;
 
   constructor(limits: StateLimits = stateLimits) {
     this.#limits = limits;
@@ -155,49 +163,50 @@ export class StateBuilder {
 
   /** Throws `MalformedBytes`, or its subclass `UnknownKind` for a record from a newer version. */
   add(record: Uint8Array): void {
-    if (isOldRecord(record)) {
-      this.#old ??= new OldStateBuilder();
-      this.#old.add(record);
+    if (isLegacyRecord(record)) {
+      this.#legacyBuilder ??= new LegacyStateBuilder();
+      this.#legacyBuilder.add(record);
       return;
     }
     const reader = new ByteReader(record);
     const code = reader.count();
     const name = reader.utf8(nameMaxBytes);
-    const rule = this.#partsOf(code).find(([known]) => known === name)?.[1];
-    if (rule === undefined || !isKept(rule)) {
-      throw new UnknownKind(`unknown snapshot section "${name}" of state machine ${code}`);
+    const rule = this.#getSections(code).find(([sectionName]) => sectionName === name)?.[1];
+    if (rule === undefined || !isPersisted(rule)) {
+      throw new UnknownVariant(`unknown snapshot section "${name}" of state machine ${code}`);
     }
-    const rows = this.#rowsOf(code, name);
-    for (let left = reader.count(); left > 0; left -= 1) rows.push(rule.row.read(reader));
+    const rows = this.#getRows(code, name);
+    for (let remaining = reader.count(); remaining > 0; remaining -= 1)
+      rows.push(rule.row.read(reader));
     reader.end();
   }
 
   /** The snapshot's feature level. Available once the first record has been added. */
   get level(): number {
-    const [head] = this.#rowsOf(frameCode, 'head') as readonly Head[];
+    const [head] = this.#getRows(runtimeCode, 'head') as readonly Head[];
     return head?.level ?? 0;
   }
 
   /** Returns the state after all records have been added. May throw `MalformedBytes`. */
   finish(): ReplicatedState {
-    if (this.#old !== undefined) {
-      const { state: old, appliedIndex } = this.#old.finish();
-      return { ...createReplicatedState(this.#limits), appliedIndex, level: 0, old };
+    if (this.#legacyBuilder !== undefined) {
+      const { state: legacy, appliedIndex } = this.#legacyBuilder.finish();
+      return { ...createReplicatedState(this.#limits), appliedIndex, level: 0, legacy };
     }
     const {
-      head: own,
+      head: header,
       sessions,
       uses,
       quota,
-    } = this.#restored(frameCode) as {
+    } = this.#restoreMachine(runtimeCode) as {
       readonly head: Head;
       readonly quota: number | undefined;
       readonly sessions: ReplicatedState['sessions'];
       readonly uses: ReplicatedState['idempotency']['uses'];
     };
     const empty = createReplicatedState(this.#limits);
-    const { appliedIndex, level, nowMs, term, wallMs, token } = own;
-    const { idempotencyMaxBytes: maxBytes, forgottenAtMs } = own;
+    const { appliedIndex, level, nowMs, term, wallMs, token } = header;
+    const { idempotencyMaxBytes: maxBytes, forgottenAtMs } = header;
     const clock: LogClock = { nowMs, term, wallMs };
     return {
       ...empty,
@@ -205,17 +214,17 @@ export class StateBuilder {
       quotaBytes: quota,
       idempotency: { ...empty.idempotency, maxBytes, forgottenAtMs, uses },
       states: Object.fromEntries(
-        machineParts.map(({ code, slot }) => [slot.name, this.#restored(code)]),
+        machineSections.map(({ code, slot }) => [slot.name, this.#restoreMachine(code)]),
       ),
     };
   }
 
-  #partsOf(code: number): Parts {
-    if (code === frameCode) return frameParts(this.#limits);
-    return machineParts.find(machine => machine.code === code)?.parts ?? [];
+  #getSections(code: number): Sections {
+    if (code === runtimeCode) return runtimeSections(this.#limits);
+    return machineSections.find(machine => machine.code === code)?.parts ?? [];
   }
 
-  #rowsOf(code: number, name: string): unknown[] {
+  #getRows(code: number, name: string): unknown[] {
     const key = `${code} ${name}`;
     const rows = this.#rows.get(key) ?? [];
     this.#rows.set(key, rows);
@@ -223,15 +232,15 @@ export class StateBuilder {
   }
 
   /** Restores a machine's persisted properties, then derives the others in declaration order. */
-  #restored(code: number): object {
+  #restoreMachine(code: number): object {
     const values: Record<string, unknown> = {};
-    for (const [name, rule] of this.#partsOf(code)) {
-      if (!isKept(rule)) continue;
-      values[name] = rule.restore(this.#rowsOf(code, name));
+    for (const [name, rule] of this.#getSections(code)) {
+      if (!isPersisted(rule)) continue;
+      values[name] = rule.restore(this.#getRows(code, name));
       this.#rows.delete(`${code} ${name}`);
     }
-    for (const [name, rule] of this.#partsOf(code)) {
-      if (!isKept(rule)) values[name] = rule.derive(values);
+    for (const [name, rule] of this.#getSections(code)) {
+      if (!isPersisted(rule)) values[name] = rule.derive(values);
     }
     return values;
   }

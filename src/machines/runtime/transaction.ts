@@ -1,4 +1,4 @@
-import type { FieldShapes, Shape } from '../../common/codec/codec.ts';
+import type { Codec, FieldCodecs } from '../../common/codec/codec.ts';
 import {
   count,
   fields,
@@ -13,7 +13,7 @@ import {
 import { Aborted, type Draft, reasonMaxBytes } from '../contract/draft.ts';
 import type { ConditionRule, OperationRule } from '../contract/machine.ts';
 import { quotaLevel } from '../contract/memory-estimate.ts';
-import { type Answer, type Condition, machines, type Operation } from './registry.ts';
+import { type Condition, machines, type Operation, type OperationResult } from './registry.ts';
 
 /** Maximum total number of operations and conditions in one transaction. */
 export const operationsMax = 1000;
@@ -28,7 +28,7 @@ export type Transaction = {
 };
 
 /** Wraps one operation in an unconditional transaction. */
-export const only = (operation: Operation): Transaction => ({
+export const singleOperation = (operation: Operation): Transaction => ({
   compare: [],
   success: [operation],
   failure: [],
@@ -40,7 +40,7 @@ export type TransactionResult =
       readonly type: 'done';
       /** Whether the success branch ran. */
       readonly succeeded: boolean;
-      readonly answers: readonly Answer[];
+      readonly answers: readonly OperationResult[];
     }
   /**
    * The transaction had no effect. `place` is the index of the failed operation in its branch, or
@@ -53,7 +53,7 @@ type Rules<Rule> = ReadonlyMap<string, Rule & { readonly number: number; readonl
 /**
  * Indexes all machines' operations or conditions by qualified name, and assigns their log codes.
  */
-function rulesOf<Rule extends { readonly code: number; readonly since?: number }>(
+function indexRules<Rule extends { readonly code: number; readonly since?: number }>(
   pick: (machine: (typeof machines)[number]) => Readonly<Record<string, Rule>>,
 ): Rules<Rule> {
   return new Map(
@@ -66,53 +66,56 @@ function rulesOf<Rule extends { readonly code: number; readonly since?: number }
   );
 }
 
-const operationRules = rulesOf<OperationRule<FieldShapes, FieldShapes>>(
+const operationRules = indexRules<OperationRule<FieldCodecs, FieldCodecs>>(
   ({ operations }) => operations,
 );
-const conditionRules = rulesOf<ConditionRule<FieldShapes>>(({ conditions }) => conditions);
+const conditionRules = indexRules<ConditionRule<FieldCodecs>>(({ conditions }) => conditions);
 
-function ruleOf<Rule>(rules: ReadonlyMap<string, Rule>, name: string): Rule {
+function getRule<Rule>(rules: ReadonlyMap<string, Rule>, name: string): Rule {
   const rule = rules.get(name);
   if (rule === undefined) throw new RangeError(`unknown operation or condition "${name}"`);
   return rule;
 }
 
-const variantsOf = <Rule extends { readonly number: number }>(
+const toVariants = <Rule extends { readonly number: number }>(
   rules: ReadonlyMap<string, Rule>,
-  shapesOf: (rule: Rule) => FieldShapes,
+  getCodecs: (rule: Rule) => FieldCodecs,
 ): Record<string, Variant> =>
   Object.fromEntries(
     [...rules].map(([name, rule]) => [
       name,
-      { code: rule.number, shape: fields(shapesOf(rule)) as Shape<unknown> },
+      { code: rule.number, shape: fields(getCodecs(rule)) as Codec<unknown> },
     ]),
   );
 
-export const operationShape = oneOf<Operation>(
+export const operationCodec = oneOf<Operation>(
   'op',
-  variantsOf(operationRules, ({ takes }) => takes),
+  toVariants(operationRules, ({ input }) => input),
 );
-const answerShape = oneOf<Answer>(
+const operationResultCodec = oneOf<OperationResult>(
   'op',
-  variantsOf(operationRules, ({ gives }) => gives),
+  toVariants(operationRules, ({ output }) => output),
 );
-const conditionShape = oneOf<Condition>(
+const conditionCodec = oneOf<Condition>(
   'on',
-  variantsOf(conditionRules, ({ takes }) => takes),
+  toVariants(conditionRules, ({ input }) => input),
 );
 
 const bounded = { max: operationsMax };
-const conditionsShape = list(conditionShape, bounded);
-const operationsShape = list(operationShape, bounded);
-export const transactionShape: Shape<Transaction> = refined(
-  fields({ compare: conditionsShape, success: operationsShape, failure: operationsShape }),
+const conditionsCodec = list(conditionCodec, bounded);
+const operationsCodec = list(operationCodec, bounded);
+export const transactionCodec: Codec<Transaction> = refined(
+  fields({ compare: conditionsCodec, success: operationsCodec, failure: operationsCodec }),
   ({ compare, success, failure }) =>
     compare.length + success.length + failure.length <= operationsMax,
   `more than ${operationsMax} operations in one transaction`,
 );
 
 export const transactionResultVariants: Record<TransactionResult['type'], Variant> = {
-  done: { code: 1, shape: fields({ succeeded: flag, answers: list(answerShape, bounded) }) },
+  done: {
+    code: 1,
+    shape: fields({ succeeded: flag, answers: list(operationResultCodec, bounded) }),
+  },
   aborted: {
     code: 2,
     shape: fields({ place: optional(count()), reason: text({ max: reasonMaxBytes }) }),
@@ -120,26 +123,26 @@ export const transactionResultVariants: Record<TransactionResult['type'], Varian
 };
 
 /** Returns the feature level that a server needs to apply the transaction. */
-export function levelOf({ compare, success, failure }: Transaction): number {
+export function requiredLevel({ compare, success, failure }: Transaction): number {
   let level = 0;
   for (const { on } of compare as readonly { readonly on: string }[])
-    level = Math.max(level, ruleOf(conditionRules, on).since);
+    level = Math.max(level, getRule(conditionRules, on).since);
   for (const { op } of [...success, ...failure]) {
-    level = Math.max(level, ruleOf(operationRules, op).since);
+    level = Math.max(level, getRule(operationRules, op).since);
   }
   return level;
 }
 
 /** The highest feature level that this version supports. */
-export const knownLevel = Math.max(
+export const supportedLevel = Math.max(
   quotaLevel,
   ...machines.map(({ since }) => since),
   ...[...operationRules.values(), ...conditionRules.values()].map(({ since }) => since),
 );
 
 /** Formats an operation as a line of logs.txt. */
-export const operationText = (operation: Operation): string =>
-  ruleOf(operationRules, operation.op).text(operation);
+export const formatOperation = (operation: Operation): string =>
+  getRule(operationRules, operation.op).text(operation);
 
 /**
  * Runs a transaction in a fresh draft. The caller must commit the draft if the result is `done`.
@@ -149,33 +152,33 @@ export function transact(
   { compare, success, failure }: Transaction,
 ): TransactionResult {
   // Index of the current operation. Undefined while the conditions are evaluated.
-  let place: number | undefined;
+  let operationIndex: number | undefined;
   try {
     draft.succeeded = compare.length === 0 || compare.every(condition => holds(draft, condition));
-    const answers = (draft.succeeded ? success : failure).map((operation, at) => {
-      place = at;
-      return operate(draft, operation);
+    const answers = (draft.succeeded ? success : failure).map((operation, index) => {
+      operationIndex = index;
+      return applyOperation(draft, operation);
     });
     draft.checkQuota();
     return { type: 'done', succeeded: draft.succeeded, answers };
   } catch (error) {
     if (!(error instanceof Aborted)) throw error;
     draft.abort();
-    return { type: 'aborted', place, reason: error.reason };
+    return { type: 'aborted', place: operationIndex, reason: error.reason };
   }
 }
 
 const holds = (draft: Draft, condition: Condition): boolean =>
-  ruleOf(conditionRules, (condition as { on: string }).on).holds(draft, condition);
+  getRule(conditionRules, (condition as { on: string }).on).holds(draft, condition);
 
 /**
  * Applies an operation. Its result is a fresh object, so `op` is added in place to avoid a copy.
  */
-function operate(draft: Draft, operation: Operation): Answer {
-  const answer: Record<string, unknown> = ruleOf(operationRules, operation.op).apply(
+function applyOperation(draft: Draft, operation: Operation): OperationResult {
+  const result: Record<string, unknown> = getRule(operationRules, operation.op).apply(
     draft,
     operation,
   );
-  answer['op'] = operation.op;
-  return answer as Answer;
+  result['op'] = operation.op;
+  return result as OperationResult;
 }

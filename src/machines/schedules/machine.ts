@@ -1,22 +1,22 @@
 import { count, fields, flag, list, optional } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
-import { quoted } from '../../common/tokenize.ts';
+import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft, Slot } from '../contract/draft.ts';
-import { kept, machine, noLeases, nothingDue, operation, query } from '../contract/machine.ts';
+import { machine, noLeases, noTimers, operation, persisted, query } from '../contract/machine.ts';
 import { addJob } from '../jobs/add.ts';
-import { isAtRest } from '../jobs/job.ts';
+import { isTerminal } from '../jobs/job.ts';
 import { jobsSlot } from '../jobs/state.ts';
 import { scheduleWeigher } from './memory.ts';
 import {
-  firesKept,
   type Recurrence,
-  type Scheduled,
-  scheduledShape,
+  runHistoryMax,
+  type ScheduleRecord,
   scheduleFields,
   scheduleId,
+  scheduleRecordCodec,
 } from './schedule.ts';
 
-export type SchedulesState = { readonly schedules: PersistentMap<Scheduled> };
+export type SchedulesState = { readonly schedules: PersistentMap<ScheduleRecord> };
 
 export const schedulesSlot: Slot<SchedulesState, 'schedules'> = {
   name: 'schedules',
@@ -25,86 +25,96 @@ export const schedulesSlot: Slot<SchedulesState, 'schedules'> = {
 
 const schedulesMax = 10_000;
 /** Maximum number of missed occurrences of one schedule that fire together. */
-export const slotsPerFireMax = 100;
+export const occurrencesPerFireMax = 100;
 
 const put = operation({
   code: 1,
-  takes: { id: scheduleId, ...scheduleFields },
-  gives: { isNew: flag },
-  apply: (draft, wanted) => {
-    const { id, timing, queue, type, group, payload, priority } = wanted;
-    const { ttlMs, rules, missed, overlap } = wanted;
+  input: { id: scheduleId, ...scheduleFields },
+  output: { isNew: flag },
+  apply: (draft, input) => {
+    const { id, timing, queue, type, group, payload, priority } = input;
+    const { ttlMs, rules, missed, overlap } = input;
     const { schedules } = draft.get(schedulesSlot);
-    const known = schedules.get(id);
-    draft.demand(known !== undefined || schedules.size < schedulesMax, 'tooManySchedules');
-    const { fires = [] } = known ?? {};
+    const existing = schedules.get(id);
+    draft.require(existing !== undefined || schedules.size < schedulesMax, 'tooManySchedules');
+    const { fires = [] } = existing ?? {};
     const job = { queue, type, group, payload, priority, ttlMs, rules };
     // A new timing starts now and fires no past occurrences. An unchanged timing keeps its
     // progress, so an application that puts its schedules at every startup does not reset them.
-    const isSameTiming = known !== undefined && isSame(known.timing, timing);
-    const throughMs = isSameTiming ? known.throughMs : draft.at.wallMs;
+    const isSameTiming = existing !== undefined && isSameRecurrence(existing.timing, timing);
+    const throughMs = isSameTiming ? existing.throughMs : draft.at.wallMs;
     const scheduled = { id, timing, ...job, missed, overlap, throughMs, fires };
     draft.set(schedulesSlot, { schedules: schedules.with(id, scheduled) });
-    return { isNew: known === undefined };
+    return { isNew: existing === undefined };
   },
-  text: ({ id, queue, type }) => `SCHEDULE ${quoted(id)} ${quoted(queue)} ${quoted(type)}`,
+  text: ({ id, queue, type }) =>
+    `SCHEDULE ${quoteToken(id)} ${quoteToken(queue)} ${quoteToken(type)}`,
 });
 
-const isSame = (one: Recurrence, other: Recurrence): boolean =>
-  one.type === 'every'
-    ? other.type === 'every' && other.everyMs === one.everyMs
-    : other.type === 'cron' && other.pattern === one.pattern && other.timezone === one.timezone;
+const isSameRecurrence = (a: Recurrence, b: Recurrence): boolean =>
+  a.type === 'every'
+    ? b.type === 'every' && b.everyMs === a.everyMs
+    : b.type === 'cron' && b.pattern === a.pattern && b.timezone === a.timezone;
 
 const remove = operation({
   code: 2,
-  takes: { id: scheduleId },
-  gives: { wasThere: flag },
+  input: { id: scheduleId },
+  output: { wasThere: flag },
   apply: (draft, { id }) => {
     const { schedules } = draft.get(schedulesSlot);
     draft.set(schedulesSlot, { schedules: schedules.without(id) });
     return { wasThere: schedules.has(id) };
   },
-  text: ({ id }) => `UNSCHEDULE ${quoted(id)}`,
+  text: ({ id }) => `UNSCHEDULE ${quoteToken(id)}`,
 });
 
 /** Proposed by the leader when occurrences are due. Those already processed are ignored. */
 const fire = operation({
   code: 3,
-  takes: { id: scheduleId, slotsMs: list(count(), { max: slotsPerFireMax }), throughMs: count() },
-  gives: { jobs: count() },
+  input: {
+    id: scheduleId,
+    slotsMs: list(count(), { max: occurrencesPerFireMax }),
+    throughMs: count(),
+  },
+  output: { jobs: count() },
   apply: (draft, { id, slotsMs, throughMs }) => {
     const { schedules } = draft.get(schedulesSlot);
-    const known = schedules.get(id);
-    if (known === undefined || throughMs <= known.throughMs) return { jobs: 0 };
-    const due = slotsMs.filter(slotMs => slotMs > known.throughMs && slotMs <= throughMs);
-    let { fires } = known;
+    const existing = schedules.get(id);
+    if (existing === undefined || throughMs <= existing.throughMs) return { jobs: 0 };
+    const due = slotsMs.filter(slotMs => slotMs > existing.throughMs && slotMs <= throughMs);
+    let { fires } = existing;
     for (const slotMs of due) {
-      const job = mayRun(draft, { ...known, fires }) ? addOne(draft, known) : undefined;
-      fires = withFire(fires, { slotMs, job });
+      const job = mayRun(draft, { ...existing, fires })
+        ? addScheduledJob(draft, existing)
+        : undefined;
+      fires = appendRun(fires, { slotMs, job });
     }
-    const scheduled = { ...known, throughMs, fires };
+    const scheduled = { ...existing, throughMs, fires };
     draft.set(schedulesSlot, { schedules: schedules.with(id, scheduled) });
     return { jobs: due.length };
   },
-  text: ({ id, slotsMs }) => `FIRE ${quoted(id)} ${slotsMs.join(' ')}`,
+  text: ({ id, slotsMs }) => `FIRE ${quoteToken(id)} ${slotsMs.join(' ')}`,
 });
 
 /** Appends to the bounded run history. The last run that created a job is always retained. */
-function withFire(fires: Scheduled['fires'], fire: Scheduled['fires'][number]): Scheduled['fires'] {
+function appendRun(
+  fires: ScheduleRecord['fires'],
+  fire: ScheduleRecord['fires'][number],
+): ScheduleRecord['fires'] {
   const all = [...fires, fire];
-  if (all.length <= firesKept) return all;
+  if (all.length <= runHistoryMax) return all;
   const isNeeded = all.findLastIndex(({ job }) => job !== undefined) === 0;
   return all.toSpliced(isNeeded ? 1 : 0, 1);
 }
 
-function mayRun(draft: Draft, { overlap, fires }: Scheduled): boolean {
+function mayRun(draft: Draft, { overlap, fires }: ScheduleRecord): boolean {
   if (overlap === 'allow') return true;
   const last = fires.findLast(({ job }) => job !== undefined);
   const job = draft.get(jobsSlot).table.get(last?.job ?? 0);
-  return job === undefined || isAtRest(job);
+  return job === undefined || isTerminal(job);
 }
 
-const addOne = (draft: Draft, scheduled: Scheduled): number => {
+const addScheduledJob = (draft: Draft, scheduled: ScheduleRecord): number => {
   const { queue, type, group, payload, priority, ttlMs, rules } = scheduled;
   const when = { delayMs: 0, startsAtMs: 0, ttlMs, after: undefined };
   return addJob(draft, { name: undefined, queue, type, group, payload, priority, rules, ...when });
@@ -113,11 +123,11 @@ const addOne = (draft: Draft, scheduled: Scheduled): number => {
 const pageMax = 1000;
 
 /** Lists schedules in ID order, starting at `start`. */
-const page = query({
-  takes: { start: optional(scheduleId), limit: count({ min: 1, max: pageMax }) },
-  gives: { schedules: list(scheduledShape), next: optional(scheduleId), count: count() },
-  answer: ({ schedules }: SchedulesState, { start, limit }) => {
-    const found: Scheduled[] = [];
+const listSchedules = query({
+  input: { start: optional(scheduleId), limit: count({ min: 1, max: pageMax }) },
+  output: { schedules: list(scheduleRecordCodec), next: optional(scheduleId), count: count() },
+  execute: ({ schedules }: SchedulesState, { start, limit }) => {
+    const found: ScheduleRecord[] = [];
     for (const [id, scheduled] of schedules.entries(start)) {
       if (found.length === limit) return { schedules: found, next: id, count: schedules.size };
       found.push(scheduled);
@@ -127,9 +137,9 @@ const page = query({
 });
 
 const get = query({
-  takes: { id: scheduleId },
-  gives: { found: optional(scheduledShape) },
-  answer: ({ schedules }: SchedulesState, { id }) => ({ found: schedules.get(id) }),
+  input: { id: scheduleId },
+  output: { found: optional(scheduleRecordCodec) },
+  execute: ({ schedules }: SchedulesState, { id }) => ({ found: schedules.get(id) }),
 });
 
 /** The state machine for recurring jobs. Each occurrence fires at most once. */
@@ -138,26 +148,26 @@ export const schedules = machine(schedulesSlot, {
   since: 2,
   operations: { put, remove, fire },
   conditions: {},
-  queries: { list: page, get },
+  queries: { list: listSchedules, get },
   // Only the leader evaluates cron patterns, because time zone data may differ between servers.
-  due: nothingDue,
+  due: noTimers,
   leaseEnded: noLeases,
   parts: {
-    schedules: kept({
-      row: fields({ scheduled: scheduledShape }),
-      capture: (schedules: PersistentMap<Scheduled>) => rowsOf(schedules),
+    schedules: persisted({
+      row: fields({ scheduled: scheduleRecordCodec }),
+      capture: (schedules: PersistentMap<ScheduleRecord>) => toRows(schedules),
       restore: rows =>
         PersistentMap.fromSorted(rows.map(({ scheduled }) => [scheduled.id, scheduled] as const)),
     }),
   },
   changes: undefined,
-  raised: state => state,
+  afterRestore: state => state,
   memoryBytes: ({ schedules }) => schedules.weigh(scheduleWeigher),
-  figures: ({ schedules }) => ({ schedules: schedules.size }),
+  metrics: ({ schedules }) => ({ schedules: schedules.size }),
 });
 
-function* rowsOf(
-  schedules: PersistentMap<Scheduled>,
-): Generator<{ readonly scheduled: Scheduled }> {
+function* toRows(
+  schedules: PersistentMap<ScheduleRecord>,
+): Generator<{ readonly scheduled: ScheduleRecord }> {
   for (const [, scheduled] of schedules.entries()) yield { scheduled };
 }

@@ -2,7 +2,7 @@ import type { Calendar } from '../../common/platform/calendar.ts';
 import type { Recurrence } from './schedule.ts';
 
 /** Returns the first occurrence after `atMs`, or undefined if there is none. */
-export function slotAfter(
+export function nextOccurrence(
   timing: Recurrence,
   atMs: number,
   calendar: Calendar,
@@ -18,7 +18,7 @@ const growth = 8;
  * Returns the latest `max` occurrences in `(throughMs, nowMs]`. It searches backwards in growing
  * windows, so a year of downtime does not require enumerating every occurrence.
  */
-export function slotsBetween(
+export function occurrencesBetween(
   timing: Recurrence,
   { throughMs, nowMs }: { readonly throughMs: number; readonly nowMs: number },
   max: number,
@@ -27,17 +27,20 @@ export function slotsBetween(
   if (timing.type === 'every') {
     const { everyMs } = timing;
     const count = Math.max(0, Math.floor((nowMs - throughMs) / everyMs));
-    const kept = Math.min(count, max);
-    return Array.from({ length: kept }, (_, n) => throughMs + (count - kept + n + 1) * everyMs);
+    const resultCount = Math.min(count, max);
+    return Array.from(
+      { length: resultCount },
+      (_, n) => throughMs + (count - resultCount + n + 1) * everyMs,
+    );
   }
   for (let spanMs = firstSpanMs; ; spanMs *= growth) {
-    const slotsMs: number[] = [];
+    const timesMs: number[] = [];
     const fromMs = Math.max(throughMs, nowMs - spanMs);
     for (let atMs: number | undefined = fromMs; ; ) {
-      atMs = slotAfter(timing, atMs, calendar);
+      atMs = nextOccurrence(timing, atMs, calendar);
       if (atMs === undefined || atMs > nowMs) break;
-      slotsMs.push(atMs);
+      timesMs.push(atMs);
     }
-    if (slotsMs.length >= max || fromMs === throughMs) return slotsMs.slice(-max);
+    if (timesMs.length >= max || fromMs === throughMs) return timesMs.slice(-max);
   }
 }

@@ -2,20 +2,20 @@ import type { ValueOf } from '../../common/codec/codec.ts';
 import {
   byteString,
   count,
+  enumeration,
   fields,
   list,
   oneOf,
   optional,
   text,
-  word,
 } from '../../common/codec/codecs.ts';
 import {
+  durationCodec,
   nameMaxBytes,
   payloadMaxBytes,
   priorityMax,
   queueName,
-  rulesGivenShape,
-  span,
+  ruleOverridesCodec,
 } from '../jobs/job.ts';
 
 export const scheduleId = text({ min: 1, max: nameMaxBytes });
@@ -26,7 +26,7 @@ export type Recurrence =
   | { readonly type: 'cron'; readonly pattern: string; readonly timezone: string }
   /** A fixed interval, counted from when the timing was set. */
   | { readonly type: 'every'; readonly everyMs: number };
-const timingShape = oneOf<Recurrence>('type', {
+const timingCodec = oneOf<Recurrence>('type', {
   cron: {
     code: 1,
     shape: fields({
@@ -34,39 +34,39 @@ const timingShape = oneOf<Recurrence>('type', {
       timezone: text({ min: 1, max: nameMaxBytes }),
     }),
   },
-  every: { code: 2, shape: fields({ everyMs: span }) },
+  every: { code: 2, shape: fields({ everyMs: durationCodec }) },
 });
 
 /** A schedule's definition: its timing and the job to create. */
 export const scheduleFields = {
-  timing: timingShape,
+  timing: timingCodec,
   queue: queueName,
   type: queueName,
   group: text({ max: nameMaxBytes }),
   payload: byteString({ min: 1, max: payloadMaxBytes }),
   priority: optional(count({ max: priorityMax })),
-  ttlMs: optional(span),
-  rules: optional(rulesGivenShape),
+  ttlMs: optional(durationCodec),
+  rules: optional(ruleOverridesCodec),
   /** How many of the occurrences missed during an outage or a clock jump should still fire. */
-  missed: word('skip', 'one', 'all'),
+  missed: enumeration('skip', 'one', 'all'),
   /** Whether to create a job while the schedule's previous job is unfinished. */
-  overlap: word('allow', 'skip'),
+  overlap: enumeration('allow', 'skip'),
 };
-export const firesKept = 10;
+export const runHistoryMax = 10;
 
 /** One run of a schedule. `slotMs` is the wall-clock time at which it was due. */
-export const fireShape = fields({
+export const scheduleRunCodec = fields({
   slotMs: count(),
   /** Number of the created job. Undefined if the run was skipped to avoid an overlap. */
   job: optional(count({ min: 1 })),
 });
 
-export const scheduledShape = fields({
+export const scheduleRecordCodec = fields({
   id: scheduleId,
   ...scheduleFields,
   /** Occurrences up to this time are processed, so none fires twice after a leader change. */
   throughMs: count(),
   /** Recent runs, oldest first. */
-  fires: list(fireShape, { max: firesKept }),
+  fires: list(scheduleRunCodec, { max: runHistoryMax }),
 });
-export type Scheduled = ValueOf<typeof scheduledShape>;
+export type ScheduleRecord = ValueOf<typeof scheduleRecordCodec>;

@@ -1,40 +1,40 @@
 import { flag, list } from '../../common/codec/codecs.ts';
 import { Aborted } from '../contract/draft.ts';
-import { QueryRefused, type QueryView, query } from '../contract/machine.ts';
-import { deployIn, wantedFields } from './deploy.ts';
+import { type QueryContext, QueryRefused, query } from '../contract/machine.ts';
+import { applyDeployment, deploymentSpecFields } from './deploy.ts';
 import { Fleet } from './fleet.ts';
-import { type Instance, type InstanceState, instanceShape, isLeaving } from './instance.ts';
-import { becomeWell } from './lifecycle.ts';
-import { settle } from './reconcile.ts';
-import { decisionShape, type ServicesState } from './state.ts';
+import { type Instance, type InstanceState, instanceCodec, isTerminating } from './instance.ts';
+import { markHealthy } from './lifecycle.ts';
+import { reconcile } from './reconcile.ts';
+import { decisionCodec, type ServicesState } from './state.ts';
 
 /** Maximum instance visits in a dry run, because the server is blocked while it runs. */
-const looksMax = 20_000;
+const visitsMax = 20_000;
 
 /** Simulates a deployment without changing the state, assuming that every instance starts. */
 export const plan = query({
-  takes: wantedFields,
-  gives: {
+  input: deploymentSpecFields,
+  output: {
     isChanged: flag,
-    decisions: list(decisionShape),
+    decisions: list(decisionCodec),
     /** Instances that would stop without a replacement. */
-    ends: list(instanceShape),
+    ends: list(instanceCodec),
     /** False if the simulation reached its work limit before the rollout finished. */
     isWhole: flag,
   },
-  answer: (state: ServicesState, wanted, { nowMs, wallMs }: QueryView) => {
+  execute: (state: ServicesState, spec, { nowMs, wallMs }: QueryContext) => {
     let token = Number.MAX_SAFE_INTEGER / 2;
     const fleet = new Fleet(state, { nowMs, wallMs, term: 0 }, () => {
       token += 1;
       return token;
     });
     try {
-      const isChanged = deployIn(fleet, wanted);
-      const before = instancesOf(fleet, wanted.name);
-      const isWhole = playOut(fleet, wanted.name);
-      const places = new Set(instancesOf(fleet, wanted.name).map(placeOf));
-      const ends = before.filter(one => !places.has(placeOf(one)));
-      return { isChanged, decisions: fleet.decisions, ends, isWhole };
+      const isChanged = applyDeployment(fleet, spec);
+      const before = listInstances(fleet, spec.name);
+      const isComplete = simulateRollout(fleet, spec.name);
+      const replicaKeys = new Set(listInstances(fleet, spec.name).map(replicaKey));
+      const ends = before.filter(instance => !replicaKeys.has(replicaKey(instance)));
+      return { isChanged, decisions: fleet.decisions, ends, isWhole: isComplete };
     } catch (error) {
       if (error instanceof Aborted) throw new QueryRefused('tooLarge', error.reason);
       throw error;
@@ -42,26 +42,26 @@ export const plan = query({
   },
 });
 
-const instancesOf = (fleet: Fleet, name: string): readonly Instance[] =>
+const listInstances = (fleet: Fleet, name: string): readonly Instance[] =>
   fleet.instances().filter(({ deployment }) => deployment === name);
 
-const placeOf = ({ unit, replica }: Instance): string => `${unit}/${replica}`;
+const replicaKey = ({ unit, replica }: Instance): string => `${unit}/${replica}`;
 
-const starting: readonly InstanceState[] = ['starting', 'running'];
+const startingStates: readonly InstanceState[] = ['starting', 'running'];
 
 /** Simulates successful starts and stops. Returns whether the rollout finished within the limit. */
-function playOut(fleet: Fleet, name: string): boolean {
-  for (let looks = 0; looks < looksMax; looks += fleet.instances().length) {
-    settle(fleet);
-    const moving = instancesOf(fleet, name).filter(
-      one => isLeaving(one) || starting.includes(one.state),
+function simulateRollout(fleet: Fleet, name: string): boolean {
+  for (let visits = 0; visits < visitsMax; visits += fleet.instances().length) {
+    reconcile(fleet);
+    const inTransition = listInstances(fleet, name).filter(
+      instance => isTerminating(instance) || startingStates.includes(instance.state),
     );
-    if (moving.length === 0) return true;
-    for (const { id } of moving) {
-      const one = fleet.instance(id);
-      if (one === undefined) continue;
-      if (isLeaving(one)) fleet.forget(one);
-      else becomeWell(fleet, one, []);
+    if (inTransition.length === 0) return true;
+    for (const { id } of inTransition) {
+      const instance = fleet.instance(id);
+      if (instance === undefined) continue;
+      if (isTerminating(instance)) fleet.remove(instance);
+      else markHealthy(fleet, instance, []);
     }
   }
   return false;

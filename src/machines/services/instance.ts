@@ -2,13 +2,13 @@ import type { ValueOf } from '../../common/codec/codec.ts';
 import {
   byteString,
   count,
+  enumeration,
   fields,
   list,
   optional,
   text,
-  word,
 } from '../../common/codec/codecs.ts';
-import { needsShape, nodeName, serviceName, type Unit, unitsMax } from './unit.ts';
+import { nodeName, resourcesCodec, serviceName, type Unit, unitsMax } from './unit.ts';
 
 export const messageMaxBytes = 4 * 1024;
 
@@ -36,17 +36,17 @@ export const instanceStates = [
 export type InstanceState = (typeof instanceStates)[number];
 
 /** A `host:port` address that is reachable from the node itself. */
-export const placeOnNode = text({ min: 1, max: 300 });
+export const localAddressCodec = text({ min: 1, max: 300 });
 /** The node-local address of a service's port while the instance runs. */
-export const addressShape = fields({
+export const addressCodec = fields({
   service: serviceName,
   port: count({ min: 1, max: 65_535 }),
-  address: placeOnNode,
+  address: localAddressCodec,
 });
 export const addressesMax = 1000;
-export const addresses = list(addressShape, { max: addressesMax });
+export const addresses = list(addressCodec, { max: addressesMax });
 
-export const instanceShape = fields({
+export const instanceCodec = fields({
   /** A generated name such as `brave-otter-3`. */
   id: serviceName,
   deployment: serviceName,
@@ -57,12 +57,12 @@ export const instanceShape = fields({
   version: count(),
   /** The services that the instance runs. A later plan may group them into different units. */
   services: list(serviceName, { max: unitsMax }),
-  state: word(...instanceStates),
+  state: enumeration(...instanceStates),
   /** Undefined while the instance is not assigned to a node. */
   node: optional(nodeName),
   /** Fencing token that increases with every start. Reports with an older epoch are ignored. */
   epoch: count(),
-  needs: needsShape,
+  needs: resourcesCodec,
   /** The preferred node for placement. */
   prefers: optional(nodeName),
   /** Log time at which the state times out or a replacement may be retried, or 0 for neither. */
@@ -81,17 +81,18 @@ export const instanceShape = fields({
   /** Wall-clock time of the last state change. */
   changedAtMs: count(),
 });
-export type Instance = ValueOf<typeof instanceShape>;
+export type Instance = ValueOf<typeof instanceCodec>;
 
 /** Whether the instance is shutting down, regardless of what happens to its successor. */
-export const isLeaving = ({ state }: Pick<Instance, 'state'>): boolean =>
+export const isTerminating = ({ state }: Pick<Instance, 'state'>): boolean =>
   state === 'draining' || state === 'stopping';
 
 const idleStates: readonly InstanceState[] = ['pending', 'failed', 'stopped'];
 /** Whether the instance may be running on its node, so that restarting it elsewhere is unsafe. */
-export const mayRun = ({ state }: Pick<Instance, 'state'>): boolean => !idleStates.includes(state);
+export const mayBeRunning = ({ state }: Pick<Instance, 'state'>): boolean =>
+  !idleStates.includes(state);
 
 /** Whether the instance runs exactly the unit's services, in any version. */
-export const isKin = ({ services }: Pick<Instance, 'services'>, unit: Unit): boolean =>
+export const hasSameServices = ({ services }: Pick<Instance, 'services'>, unit: Unit): boolean =>
   services.length === unit.services.length &&
   services.every(service => unit.services.includes(service));

@@ -1,83 +1,84 @@
 import {
   byteString,
   count,
+  enumeration,
   fields,
   flag,
   list,
   optional,
-  word,
 } from '../../common/codec/codecs.ts';
-import { quoted } from '../../common/tokenize.ts';
+import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
-import { by } from './deploy.ts';
-import { type Fleet, reasonsIn } from './fleet.ts';
-import { addresses, type Instance, mayRun, messageMaxBytes } from './instance.ts';
+import { requester } from './deploy.ts';
+import { type Fleet, formatRejections } from './fleet.ts';
+import { addresses, type Instance, mayBeRunning, messageMaxBytes } from './instance.ts';
 import {
-  becomeUnwell,
-  becomeWell,
-  endState,
-  forgetFailures,
-  leaveNode,
-  loseNode,
-  noteEnd,
-  wantedOf,
+  evictInstance,
+  fireInstanceTimer,
+  getDesiredUnit,
+  handleExit,
+  markHealthy,
+  markNodeLost,
+  markUnhealthy,
+  resetFailures,
 } from './lifecycle.ts';
-import { newNode, type ServiceNode, standingShape } from './node.ts';
-import { balance } from './rebalance.ts';
-import { replace } from './reconcile.ts';
-import { policyChangeShape, policyShape, servicesSlot } from './state.ts';
+import { newNode, nodeStatusCodec, type ServiceNode } from './node.ts';
+import { rebalance } from './rebalance.ts';
+import { replaceInstance } from './reconcile.ts';
+import { policyChangeCodec, policyCodec, servicesSlot } from './state.ts';
 import { nodeName, serviceName } from './unit.ts';
 import { changeFleet } from './update.ts';
 
 const dayMs = 24 * 60 * 60 * 1000;
 
 /** Aborts if the instance cannot be moved now, or the target node is invalid. */
-function demandWay(fleet: Fleet, one: Instance, to: string | undefined): void {
-  const isFree = fleet.successorOf(one) === undefined && one.replaces === undefined;
-  if (!isFree || !['healthy', 'unhealthy'].includes(one.state)) throw new Aborted('notSettled');
+function requireMovable(fleet: Fleet, instance: Instance, to: string | undefined): void {
+  const isStable = fleet.findSuccessor(instance) === undefined && instance.replaces === undefined;
+  if (!isStable || !['healthy', 'unhealthy'].includes(instance.state))
+    throw new Aborted('notSettled');
   if (to !== undefined && fleet.node(to) === undefined) throw new Aborted('nodeNotFound');
-  if (to === one.node) throw new Aborted(`nowhereToGo it is on ${to}`);
+  if (to === instance.node) throw new Aborted(`nowhereToGo it is on ${to}`);
 }
 
 /** Moves an instance to the node `to`, or else to the best other node. */
 const move = operation({
   code: 6,
-  takes: {
+  input: {
     /** If set, the instance must belong to this deployment. */
     deployment: optional(serviceName),
     instance: serviceName,
     to: optional(nodeName),
-    by,
+    by: requester,
   },
-  gives: {},
-  apply: (draft, { deployment, instance: id, to, by: who }) => {
+  output: {},
+  apply: (draft, { deployment, instance: id, to, by: requestedBy }) => {
     changeFleet(draft, fleet => {
-      const one = fleet.instance(id);
-      const wanted = one && wantedOf(fleet, one);
-      const isMeant = deployment === undefined || one?.deployment === deployment;
-      if (one === undefined || wanted === undefined || !isMeant) {
+      const instance = fleet.instance(id);
+      const desired = instance && getDesiredUnit(fleet, instance);
+      const matchesDeployment = deployment === undefined || instance?.deployment === deployment;
+      if (instance === undefined || desired === undefined || !matchesDeployment) {
         throw new Aborted('instanceNotFound');
       }
-      demandWay(fleet, one, to);
-      if (fleet.holderOf(wanted) !== undefined) throw new Aborted('notSettled');
-      const hints = to === undefined ? { leaves: one.node } : { only: to };
-      if (!replace(fleet, wanted, one, `${who} moves it`, hints)) {
-        const { scores } = fleet.judge(wanted, one.replica, hints);
-        throw new Aborted(`nowhereToGo ${reasonsIn(scores)}`);
+      requireMovable(fleet, instance, to);
+      if (fleet.findConflictingInstance(desired) !== undefined) throw new Aborted('notSettled');
+      const hints = to === undefined ? { excludes: instance.node } : { only: to };
+      if (!replaceInstance(fleet, desired, instance, `${requestedBy} moves it`, hints)) {
+        const { scores } = fleet.scoreNodes(desired, instance.replica, hints);
+        throw new Aborted(`nowhereToGo ${formatRejections(scores)}`);
       }
     });
     return {};
   },
-  text: ({ instance, to = '', by: who }) =>
-    `MOVE ${quoted(instance)} ${quoted(to)} BY ${quoted(who)}`,
+  text: ({ instance, to = '', by: requestedBy }) =>
+    `MOVE ${quoteToken(instance)} ${quoteToken(to)} BY ${quoteToken(requestedBy)}`,
 });
 
 /** Cordons, drains or reopens a node. */
-const mark = operation({
+const markNode = operation({
   code: 7,
-  takes: { node: nodeName, as: word('open', 'cordoned', 'draining'), by },
-  gives: {},
+  input: { node: nodeName, as: enumeration('open', 'cordoned', 'draining'), by: requester },
+  output: {},
   apply: (draft, { node: name, as }) => {
     changeFleet(draft, fleet => {
       const node = fleet.node(name);
@@ -85,19 +86,20 @@ const mark = operation({
       const isDraining = as === 'draining';
       fleet.setNode({ ...node, isCordoned: as !== 'open', isDraining });
       // The drain was cancelled, so failed attempts to move instances no longer matter.
-      if (node.isDraining && !isDraining) forgetFailures(fleet, one => one.node === name);
+      if (node.isDraining && !isDraining) resetFailures(fleet, instance => instance.node === name);
     });
     return {};
   },
-  text: ({ node, as, by: who }) => `NODE ${quoted(node)} ${as.toUpperCase()} BY ${quoted(who)}`,
+  text: ({ node, as, by: requestedBy }) =>
+    `NODE ${quoteToken(node)} ${as.toUpperCase()} BY ${quoteToken(requestedBy)}`,
 });
 
 /** The version of a node's latest gossip fact known to the leader, and the status it carried. */
-const heardShape = fields({
+const nodeHeartbeatCodec = fields({
   name: nodeName,
   incarnation: count(),
   sequence: count(),
-  standing: optional(standingShape),
+  standing: optional(nodeStatusCodec),
 });
 
 /**
@@ -107,50 +109,53 @@ const heardShape = fields({
  */
 const renew = operation({
   code: 8,
-  takes: {
-    nodes: list(heardShape, { max: 1000 }),
+  input: {
+    nodes: list(nodeHeartbeatCodec, { max: 1000 }),
     leader: nodeName,
     /**
      * Set if the leader could not receive facts recently. Restarts every live node's grace period.
      */
     isFirst: flag,
   },
-  gives: {},
+  output: {},
   apply: (draft, { nodes, leader, isFirst }) => {
     changeFleet(draft, fleet => {
       fleet.setLeader(leader);
-      for (const heard of nodes) hear(fleet, heard);
+      for (const heartbeat of nodes) recordHeartbeat(fleet, heartbeat);
       const names = new Set(nodes.map(({ name }) => name));
       for (const node of fleet.nodes())
-        age(fleet, node, { isFirst, isMember: names.has(node.name) });
-      balance(fleet);
+        checkNodeLiveness(fleet, node, { isFirst, isMember: names.has(node.name) });
+      rebalance(fleet);
     });
     return {};
   },
   text: ({ nodes }) => {
-    const heard = nodes.map(({ name, standing }) => `${quoted(name)}:${standing?.level ?? 0}`);
-    return `HEARD ${heard.join(' ')}`;
+    const loads = nodes.map(({ name, standing }) => `${quoteToken(name)}:${standing?.level ?? 0}`);
+    return `HEARD ${loads.join(' ')}`;
   },
 });
 
-type Heard = Pick<ServiceNode, 'name' | 'incarnation' | 'sequence' | 'standing'>;
+type NodeHeartbeat = Pick<ServiceNode, 'name' | 'incarnation' | 'sequence' | 'standing'>;
 
-function hear(fleet: Fleet, { name, incarnation, sequence, standing }: Heard): void {
-  const known = fleet.node(name) ?? newNode(name);
+function recordHeartbeat(
+  fleet: Fleet,
+  { name, incarnation, sequence, standing }: NodeHeartbeat,
+): void {
+  const existing = fleet.node(name) ?? newNode(name);
   // A lost node may return with a new disk, and so with a lower incarnation.
-  const isNews =
-    incarnation === known.incarnation
-      ? sequence > known.sequence
-      : incarnation > known.incarnation || known.isLost;
-  if (!isNews) return;
+  const isNewer =
+    incarnation === existing.incarnation
+      ? sequence > existing.sequence
+      : incarnation > existing.incarnation || existing.isLost;
+  if (!isNewer) return;
   // A node without an agent may not be fencing its old instances, so do not renew its lease.
   const isRunning = standing !== undefined;
   const { nowMs: renewedAtMs, wallMs: heardAtMs } = fleet.at;
   const renewed = isRunning ? { renewedAtMs, heardAtMs, isLost: false } : {};
-  fleet.setNode({ ...known, incarnation, sequence, standing, ...renewed });
+  fleet.setNode({ ...existing, incarnation, sequence, standing, ...renewed });
 }
 
-function age(
+function checkNodeLiveness(
   fleet: Fleet,
   node: ServiceNode,
   { isFirst, isMember }: { readonly isFirst: boolean; readonly isMember: boolean },
@@ -160,133 +165,142 @@ function age(
   const { graceMs, settlesAtMs } = fleet.policy;
   const isOverdue = silentMs >= graceMs && nowMs >= settlesAtMs;
   if (isFirst && !node.isLost) fleet.setNode({ ...node, renewedAtMs: nowMs });
-  else if (!node.isLost && isOverdue) loseNode(fleet, node);
-  else if (node.isLost && !isMember && silentMs >= dayMs && !hasAny(fleet, node)) {
-    fleet.forgetNode(node.name);
+  else if (!node.isLost && isOverdue) markNodeLost(fleet, node);
+  else if (node.isLost && !isMember && silentMs >= dayMs && !hasInstances(fleet, node)) {
+    fleet.removeNode(node.name);
   }
 }
 
-const hasAny = (fleet: Fleet, { name }: ServiceNode): boolean =>
+const hasInstances = (fleet: Fleet, { name }: ServiceNode): boolean =>
   fleet.instances().some(({ node }) => node === name);
 
 /** An agent's status report for an instance. Reports with a stale epoch are ignored. */
 const report = operation({
   code: 9,
-  takes: {
+  input: {
     instance: serviceName,
     epoch: count(),
     /**
      * `givenUp`: the agent stopped the instance to shut down or to fence it, so it can restart now.
      */
-    is: word('running', 'healthy', 'unhealthy', 'ended', 'givenUp'),
+    is: enumeration('running', 'healthy', 'unhealthy', 'ended', 'givenUp'),
     /** For `ended`, whether the instance exited successfully. */
     isSuccess: flag,
     addresses,
     message: byteString({ max: messageMaxBytes }),
   },
-  gives: { isCurrent: flag },
-  apply: (draft, told) => {
-    const known = draft.get(servicesSlot).instances.get(told.instance);
+  output: { isCurrent: flag },
+  apply: (draft, input) => {
+    const existing = draft.get(servicesSlot).instances.get(input.instance);
     // A delayed report may arrive after the instance has exited.
-    const isCurrent = known?.epoch === told.epoch && mayRun(known);
+    const isCurrent = existing?.epoch === input.epoch && mayBeRunning(existing);
     if (!isCurrent) return { isCurrent };
     changeFleet(draft, fleet => {
-      if (told.is === 'ended') noteEnd(fleet, known, told);
-      else if (told.is === 'givenUp') leaveNode(fleet, known, `${known.node} gives it up`);
+      if (input.is === 'ended') handleExit(fleet, existing, input);
+      else if (input.is === 'givenUp')
+        evictInstance(fleet, existing, `${existing.node} gives it up`);
       // Health reports do not affect an instance that must stop.
-      else if (['draining', 'stopping', 'overdue'].includes(known.state)) return;
-      else if (told.is === 'healthy') becomeWell(fleet, known, told.addresses);
-      else if (told.is === 'unhealthy') becomeUnwell(fleet, known, told.message);
-      else if (known.state === 'starting') fleet.set({ ...known, state: 'running' });
+      else if (['draining', 'stopping', 'overdue'].includes(existing.state)) return;
+      else if (input.is === 'healthy') markHealthy(fleet, existing, input.addresses);
+      else if (input.is === 'unhealthy') markUnhealthy(fleet, existing, input.message);
+      else if (existing.state === 'starting') fleet.set({ ...existing, state: 'running' });
     });
     return { isCurrent: true };
   },
-  text: ({ instance, epoch, is }) => `REPORT ${quoted(instance)} ${epoch} ${is}`,
+  text: ({ instance, epoch, is }) => `REPORT ${quoteToken(instance)} ${epoch} ${is}`,
 });
 
 /**
  * Registers an agent and returns its epoch. The agent must not start instances placed before that
  * epoch, because the previous agent may already have started them.
  */
-const begin = operation({
+const registerAgent = operation({
   code: 11,
-  takes: { node: nodeName },
-  gives: { epoch: count() },
+  input: { node: nodeName },
+  output: { epoch: count() },
   apply: (draft, { node: name }) => {
     const epoch = draft.nextToken();
     changeFleet(draft, fleet => {
-      const known = fleet.node(name) ?? { ...newNode(name), renewedAtMs: fleet.at.nowMs };
-      fleet.setNode({ ...known, agentEpoch: epoch });
+      const existing = fleet.node(name) ?? { ...newNode(name), renewedAtMs: fleet.at.nowMs };
+      fleet.setNode({ ...existing, agentEpoch: epoch });
     });
     return { epoch };
   },
-  text: ({ node }) => `AGENT ${quoted(node)}`,
+  text: ({ node }) => `AGENT ${quoteToken(node)}`,
 });
 
 /**
  * Deregisters an agent that has stopped all its instances, so they can be rescheduled immediately.
  */
-const leave = operation({
+const deregisterAgent = operation({
   code: 12,
-  takes: { node: nodeName, epoch: count() },
-  gives: { isCurrent: flag },
+  input: { node: nodeName, epoch: count() },
+  output: { isCurrent: flag },
   apply: (draft, { node: name, epoch }) =>
     changeFleet(draft, fleet => {
       const node = fleet.node(name);
       // Ignore a stale epoch, because a newer agent may already be running instances.
       const isCurrent = node?.agentEpoch === epoch;
-      if (isCurrent) loseNode(fleet, node);
+      if (isCurrent) markNodeLost(fleet, node);
       return { isCurrent };
     }),
-  text: ({ node }) => `AGENT ${quoted(node)} LEAVES`,
+  text: ({ node }) => `AGENT ${quoteToken(node)} LEAVES`,
 });
 
 /** Returns a copy with the defined properties of `change` applied. */
-const changed = <Known extends object>(
-  known: Known,
-  change: { readonly [Key in keyof Known]?: Known[Key] | undefined },
-): Known => ({
-  ...known,
+const mergeDefined = <Base extends object>(
+  existing: Base,
+  change: { readonly [Key in keyof Base]?: Base[Key] | undefined },
+): Base => ({
+  ...existing,
   ...Object.fromEntries(Object.entries(change).filter(([, value]) => value !== undefined)),
 });
 
 const configure = operation({
   code: 10,
-  takes: { change: policyChangeShape, by },
-  gives: { policy: policyShape },
+  input: { change: policyChangeCodec, by: requester },
+  output: { policy: policyCodec },
   apply: (draft, { change }) =>
     changeFleet(draft, fleet => {
-      const { weights, balancing, ...spans } = change;
+      const { weights, balancing, ...timeouts } = change;
       const before = fleet.policy;
       const policy = {
-        ...changed(before, spans),
+        ...mergeDefined(before, timeouts),
         settlesAtMs: before.settlesAtMs,
-        weights: changed(before.weights, weights),
-        balancing: changed(before.balancing, balancing),
+        weights: mergeDefined(before.weights, weights),
+        balancing: mergeDefined(before.balancing, balancing),
       };
       // A partitioned node still uses the old timeouts, so wait for them to run out.
       if (policy.graceMs < before.graceMs) {
         policy.settlesAtMs = Math.max(before.settlesAtMs, fleet.at.nowMs + before.graceMs);
       }
       // A node must have stopped its instances before another node may start them.
-      draft.demand(policy.graceMs >= 1.5 * policy.fenceMs + 500, 'graceTooShort');
+      draft.require(policy.graceMs >= 1.5 * policy.fenceMs + 500, 'graceTooShort');
       fleet.setPolicy(policy);
       return { policy };
     }),
-  text: ({ by: who }) => `PLACEMENT BY ${quoted(who)}`,
+  text: ({ by: requestedBy }) => `PLACEMENT BY ${quoteToken(requestedBy)}`,
 });
 
 /** Fires at most `limit` due instance timers. Returns how many fired. */
-export function endDue(draft: Draft, limit: number): number {
+export function fireInstanceTimers(draft: Draft, limit: number): number {
   return changeFleet(draft, fleet => {
     const { nowMs } = fleet.at;
     const due = fleet.instances().filter(({ dueAtMs }) => dueAtMs > 0 && dueAtMs <= nowMs);
     for (const { id } of due.slice(0, limit)) {
-      const one = fleet.instance(id);
-      if (one !== undefined) endState(fleet, one);
+      const instance = fleet.instance(id);
+      if (instance !== undefined) fireInstanceTimer(fleet, instance);
     }
     return Math.min(due.length, limit);
   });
 }
 
-export const tending = { move, mark, renew, report, configure, begin, leave };
+export const nodeOperations = {
+  move,
+  mark: markNode,
+  renew,
+  report,
+  configure,
+  begin: registerAgent,
+  leave: deregisterAgent,
+};

@@ -1,29 +1,29 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields, flag, list, optional, text } from '../../common/codec/codecs.ts';
-import { levelMax } from '../../common/types.ts';
-import { needsShape, nodeName, serviceName } from './unit.ts';
+import { loadLevelMax } from '../../common/types.ts';
+import { nodeName, resourcesCodec, serviceName } from './unit.ts';
 
 /** Maximum number of published ports across all deployments. */
-export const publishedMax = 500;
+export const publishedPortsMax = 500;
 
 /** The address of a node's agent, and the token that other nodes authenticate with. */
-export const doorShape = fields({
+export const agentEndpointCodec = fields({
   address: text({ min: 1, max: 300 }),
   token: text({ min: 1, max: 100 }),
 });
-export type NodeDoor = ValueOf<typeof doorShape>;
+export type AgentEndpoint = ValueOf<typeof agentEndpointCodec>;
 
 /** The status that a node publishes through gossip. */
-export const standingShape = fields({
+export const nodeStatusCodec = fields({
   /** Load level, from 1 to 10. */
-  level: count({ min: 1, max: levelMax }),
+  level: count({ min: 1, max: loadLevelMax }),
   /**
    * CPU utilisation in thousandths of the node's capacity. `memoryMille` is the same for memory.
    */
   cpuMille: count({ max: 1000 }),
   memoryMille: count({ max: 1000 }),
   /** The node's total CPU and memory. */
-  capacity: needsShape,
+  capacity: resourcesCodec,
   /** The reported load includes the instances up to this epoch, but not those placed later. */
   shownEpoch: count(),
   /** The drivers that the node's agent can use. */
@@ -31,14 +31,14 @@ export const standingShape = fields({
   /** For each configured driver, its version or the reason it is unavailable. */
   driverNotes: list(fields({ driver: serviceName, note: text({ max: 100 }) }), { max: 10 }),
   labels: list(fields({ label: serviceName, value: serviceName }), { max: 50 }),
-  door: optional(doorShape),
+  door: optional(agentEndpointCodec),
   /** The published ports that the node has bound. Another server on its host may hold the rest. */
-  listensOn: list(count({ min: 1, max: 65_535 }), { max: publishedMax }),
+  listensOn: list(count({ min: 1, max: 65_535 }), { max: publishedPortsMax }),
 });
-export type NodeStanding = ValueOf<typeof standingShape>;
+export type NodeStatus = ValueOf<typeof nodeStatusCodec>;
 
 /** A server in its role as a node that runs services. */
-export const nodeShape = fields({
+export const nodeCodec = fields({
   name: nodeName,
   /**
    * With `sequence`, the node's latest gossip fact in the log. Both show that the node is alive.
@@ -54,14 +54,14 @@ export const nodeShape = fields({
   /** Whether the node timed out or its agent left. Its instances are considered stopped. */
   isLost: flag,
   /** The node's last reported status. Undefined if it runs no agent. */
-  standing: optional(standingShape),
+  standing: optional(nodeStatusCodec),
   /**
    * A cordoned node receives no new instances. A draining node also has its instances moved away.
    */
   isCordoned: flag,
   isDraining: flag,
 });
-export type ServiceNode = ValueOf<typeof nodeShape>;
+export type ServiceNode = ValueOf<typeof nodeCodec>;
 
 export const newNode = (name: string): ServiceNode => ({
   name,

@@ -1,14 +1,14 @@
-import { cutText } from '../../common/codec/byte-string.ts';
+import { truncateUtf8 } from '../../common/codec/byte-string.ts';
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields, list, optional, text } from '../../common/codec/codecs.ts';
-import { hashOf } from '../../common/codec/murmur3.ts';
-import { type Instance, isLeaving } from './instance.ts';
+import { murmur3 } from '../../common/codec/murmur3.ts';
+import { type Instance, isTerminating } from './instance.ts';
 import type { ServiceNode } from './node.ts';
 import { type Constraint, nodeName, type Unit } from './unit.ts';
 
 export const weight = count({ max: 1000 });
 /** The weights of the placement score. The node with the lowest score wins. */
-export const weightsShape = fields({
+export const weightsCodec = fields({
   /** Penalty per load level (1 to 10). */
   level: weight,
   /** Penalty per recently placed instance that the reported load does not include yet. */
@@ -16,26 +16,26 @@ export const weightsShape = fields({
   /** Penalty per instance of the same unit on the node. */
   same: weight,
 });
-export type Weights = ValueOf<typeof weightsShape>;
+export type Weights = ValueOf<typeof weightsCodec>;
 
 /**
  * A node whose heartbeat lags the newest by more than this may be failing and gets no instances.
  */
 const silentMaxMs = 3000;
-const whyMaxBytes = 200;
+const reasonMaxBytes = 200;
 
 /** A node's placement score, with an explanation. */
-export const scoreShape = fields({
+export const scoreCodec = fields({
   node: nodeName,
   /** Undefined if the node is not eligible. */
   score: optional(count()),
-  why: text({ max: whyMaxBytes }),
+  why: text({ max: reasonMaxBytes }),
 });
-export type NodeScore = ValueOf<typeof scoreShape>;
-export const scores = list(scoreShape);
+export type NodeScore = ValueOf<typeof scoreCodec>;
+export const scores = list(scoreCodec);
 
 /** The resources and instances already assigned to a node. */
-export type Tally = {
+export type NodeUsage = {
   recent: number;
   cpuMille: number;
   memoryMib: number;
@@ -46,17 +46,22 @@ export const unitKey = ({ deployment, unit }: Pick<Instance, 'deployment' | 'uni
   `${deployment}/${unit}`;
 
 /** Adds an instance to its node's usage, or subtracts it. */
-export function tally(counts: Tally, instance: Instance, { standing }: ServiceNode, by: 1 | -1) {
-  counts.cpuMille += by * instance.needs.cpuMille;
-  counts.memoryMib += by * instance.needs.memoryMib;
+export function adjustUsage(
+  usage: NodeUsage,
+  instance: Instance,
+  { standing }: ServiceNode,
+  sign: 1 | -1,
+) {
+  usage.cpuMille += sign * instance.needs.cpuMille;
+  usage.memoryMib += sign * instance.needs.memoryMib;
   // A terminating instance still reserves resources, but no longer counts towards the score.
-  if (isLeaving(instance)) return;
-  if (instance.epoch > (standing?.shownEpoch ?? 0)) counts.recent += by;
+  if (isTerminating(instance)) return;
+  if (instance.epoch > (standing?.shownEpoch ?? 0)) usage.recent += sign;
   const key = unitKey(instance);
-  counts.units.set(key, (counts.units.get(key) ?? 0) + by);
+  usage.units.set(key, (usage.units.get(key) ?? 0) + sign);
 }
 
-export const emptyTally = (): Tally => ({
+export const emptyUsage = (): NodeUsage => ({
   recent: 0,
   cpuMille: 0,
   memoryMib: 0,
@@ -64,14 +69,14 @@ export const emptyTally = (): Tally => ({
 });
 
 /** A replica that needs a node. */
-export type Seeker = {
+export type PlacementRequest = {
   readonly unit: Unit;
   readonly deployment: string;
   readonly replica: number;
   /** Whether the placement hints allow the node. */
-  readonly isMeant: (node: string) => boolean;
+  readonly isCandidate: (node: string) => boolean;
 };
-export type Placing = {
+export type PlacementResult = {
   readonly scores: readonly NodeScore[];
   /** The chosen node, or undefined if none is eligible. */
   readonly best: string | undefined;
@@ -82,53 +87,61 @@ export type Placing = {
  * replicated state, so all servers agree. Ties are broken by a hash of the replica and node names,
  * which spreads instances evenly.
  */
-export function judge(
+export function scoreNodes(
   nodes: readonly ServiceNode[],
-  tallyOf: (node: string) => Tally,
-  seeker: Seeker,
+  getUsage: (node: string) => NodeUsage,
+  request: PlacementRequest,
   weights: Weights,
-): Placing {
-  const heardAtMs = Math.max(...nodes.map(({ renewedAtMs }) => renewedAtMs));
+): PlacementResult {
+  const latestHeartbeatMs = Math.max(...nodes.map(({ renewedAtMs }) => renewedAtMs));
   const all: NodeScore[] = [];
-  let best: { readonly node: string; readonly score: number; readonly lot: number } | undefined;
+  let best:
+    | { readonly node: string; readonly score: number; readonly tieBreaker: number }
+    | undefined;
   for (const node of nodes) {
-    const on = tallyOf(node.name);
-    const isMeant = seeker.isMeant(node.name);
-    const isSilent = node.isLost || heardAtMs - node.renewedAtMs > silentMaxMs;
-    const against = isMeant ? objection(node, on, seeker.unit, isSilent) : 'it is to run elsewhere';
-    if (against !== undefined) {
-      all.push({ node: node.name, score: undefined, why: cutText(against, whyMaxBytes) });
+    const usage = getUsage(node.name);
+    const isCandidate = request.isCandidate(node.name);
+    const isSilent = node.isLost || latestHeartbeatMs - node.renewedAtMs > silentMaxMs;
+    const rejection = isCandidate
+      ? findRejectionReason(node, usage, request.unit, isSilent)
+      : 'it is to run elsewhere';
+    if (rejection !== undefined) {
+      all.push({ node: node.name, score: undefined, why: truncateUtf8(rejection, reasonMaxBytes) });
       continue;
     }
-    const { score, why } = scoreOf(node, on, seeker, weights);
+    const { score, why } = scoreNode(node, usage, request, weights);
     all.push({ node: node.name, score, why });
-    const [lot] = hashOf(`${seeker.deployment}/${seeker.unit.name}/${seeker.replica}/${node.name}`);
+    const [tieBreaker] = murmur3(
+      `${request.deployment}/${request.unit.name}/${request.replica}/${node.name}`,
+    );
     const isBetter =
-      best === undefined || score < best.score || (score === best.score && lot < best.lot);
-    if (isBetter) best = { node: node.name, score, lot };
+      best === undefined ||
+      score < best.score ||
+      (score === best.score && tieBreaker < best.tieBreaker);
+    if (isBetter) best = { node: node.name, score, tieBreaker };
   }
   return { scores: all, best: best?.node };
 }
 
-function scoreOf(
+function scoreNode(
   { standing }: ServiceNode,
-  on: Tally,
-  { deployment, unit }: Seeker,
+  usage: NodeUsage,
+  { deployment, unit }: PlacementRequest,
   weights: Weights,
 ): { readonly score: number; readonly why: string } {
   const level = standing?.level ?? 0;
-  const same = on.units.get(unitKey({ deployment, unit: unit.name })) ?? 0;
-  const score = weights.level * level + weights.recent * on.recent + weights.same * same;
-  return { score, why: `load ${level}, ${on.recent} new, ${same} of the same` };
+  const same = usage.units.get(unitKey({ deployment, unit: unit.name })) ?? 0;
+  const score = weights.level * level + weights.recent * usage.recent + weights.same * same;
+  return { score, why: `load ${level}, ${usage.recent} new, ${same} of the same` };
 }
 
 /**
  * Returns why the unit cannot run on the node, or undefined if it can. The text is replicated state
  * and must not be reworded.
  */
-function objection(
+function findRejectionReason(
   node: ServiceNode,
-  on: Tally,
+  usage: NodeUsage,
   unit: Unit,
   isSilent: boolean,
 ): string | undefined {
@@ -138,26 +151,29 @@ function objection(
   if (node.isDraining) return 'it drains';
   if (node.isCordoned) return 'it is cordoned';
   if (!standing.drivers.includes(unit.driver)) return `it has no driver ${unit.driver}`;
-  const unmet = unit.constraints.find(constraint => !fulfils(node, constraint));
-  if (unmet !== undefined) return `it is not ${constraintText(unmet)}`;
+  const unmet = unit.constraints.find(constraint => !satisfiesConstraint(node, constraint));
+  if (unmet !== undefined) return `it is not ${formatConstraint(unmet)}`;
   const { capacity } = standing;
-  if (unit.needs.cpuMille > capacity.cpuMille - on.cpuMille && unit.needs.cpuMille > 0) {
+  if (unit.needs.cpuMille > capacity.cpuMille - usage.cpuMille && unit.needs.cpuMille > 0) {
     return `of its ${capacity.cpuMille / 1000} CPUs too much is taken`;
   }
-  if (unit.needs.memoryMib > capacity.memoryMib - on.memoryMib && unit.needs.memoryMib > 0) {
+  if (unit.needs.memoryMib > capacity.memoryMib - usage.memoryMib && unit.needs.memoryMib > 0) {
     return `of its ${capacity.memoryMib} MiB too much is taken`;
   }
   return undefined;
 }
 
-const ownLabels: readonly string[] = ['node.id', 'node.name', 'node.hostname'];
+const nodeNameLabels: readonly string[] = ['node.id', 'node.name', 'node.hostname'];
 
-function fulfils({ name, standing }: ServiceNode, { label, value, isEqual }: Constraint): boolean {
-  const found = ownLabels.includes(label)
+function satisfiesConstraint(
+  { name, standing }: ServiceNode,
+  { label, value, isEqual }: Constraint,
+): boolean {
+  const found = nodeNameLabels.includes(label)
     ? name
-    : standing?.labels.find(one => one.label === label)?.value;
+    : standing?.labels.find(entry => entry.label === label)?.value;
   return (found === value) === isEqual;
 }
 
-const constraintText = ({ label, value, isEqual }: Constraint): string =>
+const formatConstraint = ({ label, value, isEqual }: Constraint): string =>
   `${label} ${isEqual ? '==' : '!='} ${value}`;

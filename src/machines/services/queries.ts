@@ -2,19 +2,19 @@ import type { ValueOf } from '../../common/codec/codec.ts';
 import { byteString, count, fields, flag, list, optional } from '../../common/codec/codecs.ts';
 import { query } from '../contract/machine.ts';
 import { plan } from './dry-run.ts';
-import { instanceShape, mayRun } from './instance.ts';
-import { nodeShape, standingShape } from './node.ts';
+import { instanceCodec, mayBeRunning } from './instance.ts';
+import { nodeCodec, nodeStatusCodec } from './node.ts';
 import { routes } from './published-ports.ts';
-import { decisionShape, deploymentShape, policyShape, type ServicesState } from './state.ts';
+import { decisionCodec, deploymentCodec, policyCodec, type ServicesState } from './state.ts';
 import { nodeName, serviceName } from './unit.ts';
 
 const pageMax = 1000;
 
 /** Lists deployments in name order, starting at `start`, without their instances. */
-const page = query({
-  takes: { start: optional(serviceName), limit: count({ min: 1, max: pageMax }) },
-  gives: { deployments: list(deploymentShape), next: optional(serviceName) },
-  answer: ({ deployments }: ServicesState, { start, limit }) => {
+const listDeployments = query({
+  input: { start: optional(serviceName), limit: count({ min: 1, max: pageMax }) },
+  output: { deployments: list(deploymentCodec), next: optional(serviceName) },
+  execute: ({ deployments }: ServicesState, { start, limit }) => {
     const found = [];
     for (const [name, deployment] of deployments.entries(start)) {
       if (found.length === limit) return { deployments: found, next: name };
@@ -25,59 +25,65 @@ const page = query({
 });
 
 const get = query({
-  takes: { name: serviceName },
-  gives: { found: optional(deploymentShape), instances: list(instanceShape) },
-  answer: ({ deployments, instances }: ServicesState, { name }) => ({
+  input: { name: serviceName },
+  output: { found: optional(deploymentCodec), instances: list(instanceCodec) },
+  execute: ({ deployments, instances }: ServicesState, { name }) => ({
     found: deployments.get(name),
-    instances: all(instances).filter(({ deployment }) => deployment === name),
+    instances: listValues(instances).filter(({ deployment }) => deployment === name),
   }),
 });
 
 /** Lists all instances, or those on one node. */
-const instancesOf = query({
-  takes: { node: optional(nodeName) },
-  gives: { instances: list(instanceShape) },
-  answer: ({ instances }: ServicesState, { node }) => ({
-    instances: all(instances).filter(one => node === undefined || one.node === node),
+const listInstances = query({
+  input: { node: optional(nodeName) },
+  output: { instances: list(instanceCodec) },
+  execute: ({ instances }: ServicesState, { node }) => ({
+    instances: listValues(instances).filter(entry => node === undefined || entry.node === node),
   }),
 });
 
 const nodes = query({
-  takes: {},
-  gives: { nodes: list(nodeShape), policy: policyShape },
-  answer: ({ nodes: known, policy }: ServicesState) => ({ nodes: all(known), policy }),
+  input: {},
+  output: { nodes: list(nodeCodec), policy: policyCodec },
+  execute: ({ nodes: existing, policy }: ServicesState) => ({
+    nodes: listValues(existing),
+    policy,
+  }),
 });
 
 /** Lists recent placement decisions, newest first, optionally for one deployment or instance. */
 const decisions = query({
-  takes: {
+  input: {
     deployment: optional(serviceName),
     instance: optional(serviceName),
     limit: count({ min: 1, max: pageMax }),
   },
-  gives: { decisions: list(decisionShape) },
-  answer: ({ decisions: known }: ServicesState, { deployment, instance, limit }) => ({
-    decisions: all(known)
-      .filter(one => deployment === undefined || one.deployment === deployment)
-      .filter(one => instance === undefined || one.instance === instance)
+  output: { decisions: list(decisionCodec) },
+  execute: ({ decisions: existing }: ServicesState, { deployment, instance, limit }) => ({
+    decisions: listValues(existing)
+      .filter(entry => deployment === undefined || entry.deployment === deployment)
+      .filter(entry => instance === undefined || entry.instance === instance)
       .slice(-limit)
       .reverse(),
   }),
 });
 
-const dutyShape = fields({
-  instance: instanceShape,
+const assignmentCodec = fields({
+  instance: instanceCodec,
   /** Undefined if the instance's unit has changed or been removed. */
   driver: optional(serviceName),
   /** The input for the driver. Set only if the agent should start the instance. */
   run: optional(fields({ content: byteString(), mayOverlap: flag })),
 });
-export type Duty = ValueOf<typeof dutyShape>;
+export type Assignment = ValueOf<typeof assignmentCodec>;
 
 /** Returns the instances that a node's agent must run or stop. */
-export function dutiesOf({ instances, deployments }: ServicesState, node: string): Duty[] {
-  return all(instances)
-    .filter(one => one.node === node && mayRun(one))
+export function listAssignments(
+  { instances, deployments }: ServicesState,
+  node: string,
+): Assignment[] {
+  return listValues(instances)
+    .filter(entry => entry.node === node && mayBeRunning(entry))
     .map(instance => {
       const { plan } = deployments.get(instance.deployment) ?? {};
       const found = plan?.units.find(
@@ -95,10 +101,10 @@ export function dutiesOf({ instances, deployments }: ServicesState, node: string
  * An agent reports its node's status, and receives its assignments and a lease for running them.
  * The host serves this query, because it knows when the facts recorded in the log were created.
  */
-const duties = query({
-  takes: { node: nodeName, standing: standingShape },
-  gives: {
-    duties: list(dutyShape),
+const assignments = query({
+  input: { node: nodeName, standing: nodeStatusCodec },
+  output: {
+    duties: list(assignmentCodec),
     /** Lease duration. The agent must measure it from when it sent the request. */
     leaseMs: count(),
     changes: count(),
@@ -109,13 +115,21 @@ const duties = query({
  * Makes the leader collect load reports from a majority and commit them, so that the next placement
  * uses fresh data. The host responds once they are in the log.
  */
-const ballot = query({ takes: {}, gives: {} });
+const refreshLoads = query({ input: {}, output: {} });
 
-const all = <Value extends object>(map: {
+const listValues = <Value extends object>(map: {
   entries(): Iterable<readonly [string, Value]>;
 }): Value[] => Array.from(map.entries(), ([, value]) => value);
 
-export const reading = {
-  ...{ list: page, get, instances: instancesOf, nodes, decisions, plan, duties },
-  ...{ routes, ballot },
+export const serviceQueries = {
+  ...{
+    list: listDeployments,
+    get,
+    instances: listInstances,
+    nodes,
+    decisions,
+    plan,
+    duties: assignments,
+  },
+  ...{ routes, ballot: refreshLoads },
 };

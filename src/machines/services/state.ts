@@ -1,42 +1,42 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { byteString, count, fields, list, optional, text } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
-import { levelMax } from '../../common/types.ts';
+import { loadLevelMax } from '../../common/types.ts';
 import type { Slot } from '../contract/draft.ts';
 import type { Instance } from './instance.ts';
 import type { ServiceNode } from './node.ts';
-import { scores, weight, weightsShape } from './placement.ts';
-import { nodeName, serviceName, unitShape, unitsMax } from './unit.ts';
+import { scores, weight, weightsCodec } from './placement.ts';
+import { nodeName, serviceName, unitCodec, unitsMax } from './unit.ts';
 
 const dayMs = 24 * 60 * 60 * 1000;
 export const sourceMaxBytes = 1024 * 1024;
-export const whyMaxBytes = 500;
+export const reasonMaxBytes = 500;
 
 /** A deployment's desired units, and the source file that defined them. */
-export const planShape = fields({
+export const planCodec = fields({
   units: list(
     // A new version causes the unit's instances to be replaced.
-    fields({ version: count(), unit: unitShape }),
+    fields({ version: count(), unit: unitCodec }),
     { max: unitsMax },
   ),
   source: byteString({ max: sourceMaxBytes }),
 });
-export type Plan = ValueOf<typeof planShape>;
+export type Plan = ValueOf<typeof planCodec>;
 
-export const deploymentShape = fields({
+export const deploymentCodec = fields({
   name: serviceName,
-  plan: planShape,
+  plan: planCodec,
   /** The previous plan, for rollback. */
-  before: optional(planShape),
+  before: optional(planCodec),
   /** The requester of the last change. */
   by: text({ max: 100 }),
   /** Wall-clock time of the last change. */
   changedAtMs: count(),
 });
-export type Deployment = ValueOf<typeof deploymentShape>;
+export type Deployment = ValueOf<typeof deploymentCodec>;
 
 /** A placement decision and the node scores behind it. */
-export const decisionShape = fields({
+export const decisionCodec = fields({
   number: count(),
   /** Wall-clock time of the decision. */
   atMs: count(),
@@ -49,51 +49,51 @@ export const decisionShape = fields({
   from: optional(nodeName),
   /** The chosen node, or undefined if none was eligible. */
   to: optional(nodeName),
-  why: text({ max: whyMaxBytes }),
+  why: text({ max: reasonMaxBytes }),
   scores,
 });
-export type Decision = ValueOf<typeof decisionShape>;
+export type Decision = ValueOf<typeof decisionCodec>;
 
-const levels = count({ max: levelMax });
-const longMs = count({ max: dayMs });
+const levels = count({ max: loadLevelMax });
+const delayCodec = count({ max: dayMs });
 /** Settings for automatic load rebalancing. */
-const balancingShape = fields({
+const balancingCodec = fields({
   /** The difference in load levels that triggers a move. 0 disables rebalancing. */
   levels,
   /** How long the imbalance must persist before a move. */
-  afterMs: longMs,
+  afterMs: delayCodec,
   /** Cooldown after a move, because reported loads take time to reflect it. */
-  quietMs: longMs,
+  quietMs: delayCodec,
 });
 
 /** The start of the current imbalance and the last move, in log time. */
-export const balanceShape = fields({
+export const balanceCodec = fields({
   unevenSinceMs: optional(count()),
   last: optional(fields({ from: nodeName, to: nodeName, atMs: count() })),
 });
-export type Balance = ValueOf<typeof balanceShape>;
+export type Balance = ValueOf<typeof balanceCodec>;
 
-const spanMs = count({ min: 100, max: dayMs });
+const timeoutCodec = count({ min: 100, max: dayMs });
 
 /** The leader of a term, as recorded by that leader. */
-export const leaderShape = fields({ term: count(), node: nodeName });
-type TermLeader = ValueOf<typeof leaderShape>;
+export const leaderCodec = fields({ term: count(), node: nodeName });
+type TermLeader = ValueOf<typeof leaderCodec>;
 
-export const policyShape = fields({
+export const policyCodec = fields({
   /** A node stops its instances once its latest fact in the log is older than this. */
-  fenceMs: spanMs,
+  fenceMs: timeoutCodec,
   /** A node's instances are rescheduled only after it has been silent for this long. */
-  graceMs: spanMs,
+  graceMs: timeoutCodec,
   /** Log time until which nodes may still rely on the previous, longer timeouts. */
   settlesAtMs: count(),
-  weights: weightsShape,
-  balancing: balancingShape,
+  weights: weightsCodec,
+  balancing: balancingCodec,
 });
-export type Policy = ValueOf<typeof policyShape>;
+export type Policy = ValueOf<typeof policyCodec>;
 /** A partial policy update. Omitted fields keep their values. */
-export const policyChangeShape = fields({
-  fenceMs: optional(spanMs),
-  graceMs: optional(spanMs),
+export const policyChangeCodec = fields({
+  fenceMs: optional(timeoutCodec),
+  graceMs: optional(timeoutCodec),
   weights: fields({
     level: optional(weight),
     recent: optional(weight),
@@ -101,11 +101,11 @@ export const policyChangeShape = fields({
   }),
   balancing: fields({
     levels: optional(levels),
-    afterMs: optional(longMs),
-    quietMs: optional(longMs),
+    afterMs: optional(delayCodec),
+    quietMs: optional(delayCodec),
   }),
 });
-type PolicyChange = ValueOf<typeof policyChangeShape>;
+type PolicyChange = ValueOf<typeof policyChangeCodec>;
 /** A policy update that changes nothing. */
 export const noPolicyChange: PolicyChange = {
   ...{ fenceMs: undefined, graceMs: undefined },
@@ -113,7 +113,7 @@ export const noPolicyChange: PolicyChange = {
   balancing: { levels: undefined, afterMs: undefined, quietMs: undefined },
 };
 
-export const usualPolicy: Policy = {
+export const defaultPolicy: Policy = {
   // Long enough to outlast an election or a server restart.
   fenceMs: 5000,
   graceMs: 8000,
@@ -122,7 +122,7 @@ export const usualPolicy: Policy = {
   balancing: { levels: 3, afterMs: 10_000, quietMs: 60_000 },
 };
 
-export const even: Balance = { unevenSinceMs: undefined, last: undefined };
+export const initialBalance: Balance = { unevenSinceMs: undefined, last: undefined };
 
 export type ServicesState = {
   readonly deployments: PersistentMap<Deployment>;
@@ -152,20 +152,20 @@ export const servicesSlot: Slot<ServicesState, 'services'> = {
     decisions: PersistentMap.empty(),
     decided: 0,
     leaders: PersistentMap.empty(),
-    policy: usualPolicy,
-    balance: even,
+    policy: defaultPolicy,
+    balance: initialBalance,
     changes: 0,
     nextDueMs: undefined,
   }),
 };
 
-export const decisionsKept = 10_000;
-export const leadersKept = 1000;
+export const decisionHistoryMax = 10_000;
+export const leaderHistoryMax = 1000;
 /** Encodes a number as a string that sorts in numeric order. */
 export const numberKey = (number: number): string => number.toString(16).padStart(14, '0');
 
 /** Returns the log time of the earliest instance timer, if any. */
-export function firstDue(instances: readonly Instance[]): number | undefined {
+export function earliestDueMs(instances: readonly Instance[]): number | undefined {
   let firstMs = Number.POSITIVE_INFINITY;
   for (const { dueAtMs } of instances) {
     if (dueAtMs > 0) firstMs = Math.min(firstMs, dueAtMs);

@@ -1,5 +1,13 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
-import { byteString, count, fields, flag, list, text, word } from '../../common/codec/codecs.ts';
+import {
+  byteString,
+  count,
+  enumeration,
+  fields,
+  flag,
+  list,
+  text,
+} from '../../common/codec/codecs.ts';
 
 export const nameMaxBytes = 100;
 export const serviceName = text({ min: 1, max: nameMaxBytes });
@@ -11,14 +19,14 @@ export const constraintsMax = 50;
 const dayMs = 24 * 60 * 60 * 1000;
 
 /** A label that a node must or must not have. `node.id` and `node.name` match the node's name. */
-export const constraintShape = fields({ label: serviceName, value: serviceName, isEqual: flag });
-export type Constraint = ValueOf<typeof constraintShape>;
+export const constraintCodec = fields({ label: serviceName, value: serviceName, isEqual: flag });
+export type Constraint = ValueOf<typeof constraintCodec>;
 
 /** CPU (in thousandths of a core) and memory to reserve. 0 means no reservation. */
-export const needsShape = fields({ cpuMille: count(), memoryMib: count() });
+export const resourcesCodec = fields({ cpuMille: count(), memoryMib: count() });
 
 /** A port that every server listens on and proxies to the service's instances. */
-export const publishedShape = fields({
+export const publishedPortCodec = fields({
   /** The address that the servers bind to. */
   host: serviceName,
   port: count({ min: 1, max: 65_535 }),
@@ -26,10 +34,10 @@ export const publishedShape = fields({
   /** The service's own port. */
   target: count({ min: 1, max: 65_535 }),
 });
-export type Published = ValueOf<typeof publishedShape>;
+export type PublishedPort = ValueOf<typeof publishedPortCodec>;
 
 /** One or more services that are always scheduled together on one node, like a Kubernetes pod. */
-export const unitShape = fields({
+export const unitCodec = fields({
   /** Unique within the deployment. */
   name: serviceName,
   /** The names of the services in the unit. */
@@ -39,13 +47,13 @@ export const unitShape = fields({
   /** Driver-specific configuration, opaque to the state machine. */
   content: byteString({ max: contentMaxBytes }),
   replicas: count({ max: replicasMax }),
-  publishes: list(publishedShape, { max: 1000 }),
-  needs: needsShape,
-  constraints: list(constraintShape, { max: constraintsMax }),
+  publishes: list(publishedPortCodec, { max: 1000 }),
+  needs: resourcesCodec,
+  constraints: list(constraintCodec, { max: constraintsMax }),
   /** The restart policy for an instance that exits. */
-  restart: word('always', 'onFailure', 'never'),
+  restart: enumeration('always', 'onFailure', 'never'),
   /** Replacement order: wait for the new instance to be healthy, or stop the old one first. */
-  order: word('startFirst', 'stopFirst'),
+  order: enumeration('startFirst', 'stopFirst'),
   /** An instance fails unless it becomes healthy within this time. */
   startMaxMs: count({ min: 1, max: dayMs }),
   /** How long existing connections may continue on a replaced instance. */
@@ -53,10 +61,10 @@ export const unitShape = fields({
   /** Disables fencing: the instance keeps running on a partitioned node, so it may run twice. */
   mayOverlap: flag,
 });
-export type Unit = ValueOf<typeof unitShape>;
+export type Unit = ValueOf<typeof unitCodec>;
 
 /** Time allowed for all servers to update their routes for a published port. */
-const switchMs = 1000;
+const routePropagationMs = 1000;
 /** Returns how long an instance keeps running after it stops receiving new connections. */
-export const drainMsOf = ({ drainMs, publishes }: Unit): number =>
-  publishes.length === 0 ? drainMs : Math.max(drainMs, switchMs);
+export const getDrainMs = ({ drainMs, publishes }: Unit): number =>
+  publishes.length === 0 ? drainMs : Math.max(drainMs, routePropagationMs);

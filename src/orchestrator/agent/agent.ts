@@ -1,11 +1,11 @@
-import { textOf } from '../../common/codec/byte-string.ts';
-import type { QueryAnswer } from '../../machines/runtime/registry.ts';
+import { decodeUtf8 } from '../../common/codec/byte-string.ts';
+import type { QueryResult } from '../../machines/runtime/registry.ts';
 import type { InstanceState } from '../../machines/services/instance.ts';
 import type { Driver } from '../spec/driver.ts';
-import { isKnownAs, Task } from './task.ts';
+import { isReported, Task } from './task.ts';
 
-type Duties = QueryAnswer<'services.duties'>;
-type Duty = Duties['duties'][number];
+type Assignments = QueryResult<'services.duties'>;
+type Assignment = Assignments['duties'][number];
 
 export type Report = {
   readonly instance: string;
@@ -17,15 +17,15 @@ export type Report = {
 };
 
 /** The agent's only interface to the cluster. */
-export type AgentDoor = {
+export type AgentBackend = {
   /**
    * Returns the instances assigned to this node, or undefined if the local server does not respond.
    * The result must reflect every earlier read and write through this backend, because a server
    * that has just restarted may have very stale state.
    */
-  duties(): Promise<Duties | undefined>;
+  getAssignments(): Promise<Assignments | undefined>;
   /** Registers the agent. Returns an epoch greater than that of every instance placed so far. */
-  begin(): Promise<number>;
+  register(): Promise<number>;
   /**
    * Reports an instance's state. Settles once the report is committed or the attempt has failed.
    */
@@ -35,7 +35,7 @@ export type AgentDoor = {
 };
 
 /** State that an agent persists for its successor on the same node. */
-export type AgentMemory = {
+export type AgentState = {
   /** The machine's boot ID. The monotonic clock restarts with each boot. */
   readonly boot: string;
   /** Monotonic time until which services may run. */
@@ -45,7 +45,7 @@ export type AgentMemory = {
 };
 
 export type AgentOptions = AgentStateStore & {
-  readonly door: AgentDoor;
+  readonly backend: AgentBackend;
   /** Drivers by name. */
   readonly drivers: ReadonlyMap<string, Driver>;
   /** Returns monotonic time in milliseconds. */
@@ -58,22 +58,22 @@ export type AgentStateStore = {
   /** The machine's current boot ID. */
   readonly boot: string;
   /** State saved by the previous agent, if there was one. */
-  readonly memory: AgentMemory | undefined;
+  readonly memory: AgentState | undefined;
   /** Persists state for the next agent. */
-  readonly keepMemory: (memory: AgentMemory) => void;
+  readonly keepMemory: (memory: AgentState) => void;
 };
 
-const beatMs = 500;
+const pollIntervalMs = 500;
 /** Time until a newly started instance is reflected in the machine's load. */
 const loadDelayMs = 2000;
 /** Caps each shutdown phase, even if a service has a longer stop grace period. */
 const closeMaxMs = 15_000;
 const closePollMs = 50;
-const beginMaxMs = 5000;
-const lastWordMs = 1000;
+const registerTimeoutMs = 5000;
+const finalReportTimeoutMs = 1000;
 /** With less lease time left than this, a start might finish after the lease has expired. */
 const leaseMinMs = 500;
-const toEnd: readonly InstanceState[] = ['stopping', 'overdue'];
+const stoppingStates: readonly InstanceState[] = ['stopping', 'overdue'];
 
 /**
  * Continuously reconciles the instances running on a node with the replicated desired state: starts
@@ -87,187 +87,191 @@ export class Agent {
   readonly #options: AgentOptions;
   readonly #tasks = new Map<string, Task>();
   /** Drivers that have not yet listed their running instances, so none can be reported missing. */
-  readonly #silent: Set<Driver>;
+  readonly #pendingDrivers: Set<Driver>;
   /** Keys of the reports in flight. */
-  readonly #telling = new Set<string>();
+  readonly #reportsInFlight = new Set<string>();
   /**
    * Instances placed at or before this epoch are never started. The previous agent may already have
    * run them, and its report that they ended may still be in flight.
    */
-  #floorEpoch = Number.POSITIVE_INFINITY;
-  #duties: readonly Duty[] = [];
-  #memory: AgentMemory;
-  #isBeating = false;
+  #registeredEpoch = Number.POSITIVE_INFINITY;
+  #assignments: readonly Assignment[] = [];
+  #state: AgentState;
+  #isPolling = false;
   #isClosing = false;
   #isStopped = false;
-  #callOffs: (() => void)[] = [];
+  #cancelTimers: (() => void)[] = [];
 
   constructor(options: AgentOptions) {
     this.#options = options;
     const { boot, memory, now } = options;
     // Monotonic time restarts at boot: a lease saved at ten days of uptime would last ten more
     // days.
-    const isOfThisBoot = memory?.boot === boot;
-    this.#memory = isOfThisBoot ? memory : { boot, leaseEndsAtMs: now(), overlapping: [] };
-    this.#silent = new Set(options.drivers.values());
+    const isSameBoot = memory?.boot === boot;
+    this.#state = isSameBoot ? memory : { boot, leaseEndsAtMs: now(), overlapping: [] };
+    this.#pendingDrivers = new Set(options.drivers.values());
   }
 
   /** The highest epoch whose instance is already reflected in the machine's load. */
   get shownEpoch(): number {
-    const shownAtMs = this.#options.now() - loadDelayMs;
-    const shown = [...this.#tasks.values()].filter(({ beganAtMs }) => beganAtMs <= shownAtMs);
-    return Math.max(0, ...shown.map(({ epoch }) => epoch));
+    const cutoffMs = this.#options.now() - loadDelayMs;
+    const warmTasks = [...this.#tasks.values()].filter(({ beganAtMs }) => beganAtMs <= cutoffMs);
+    return Math.max(0, ...warmTasks.map(({ epoch }) => epoch));
   }
 
   /** IDs of the instances that are starting or running. */
   get instances(): string[] {
-    return [...this.#tasks.values()].filter(({ isAlive }) => isAlive).map(one => one.instance);
+    return [...this.#tasks.values()].filter(({ isAlive }) => isAlive).map(task => task.instance);
   }
 
   /** The addresses on which this node's instances listen. */
   get addresses(): string[] {
-    return [...this.#tasks.values()].flatMap(task => task.addresses.map(one => one.address));
+    return [...this.#tasks.values()].flatMap(task =>
+      task.addresses.map(endpoint => endpoint.address),
+    );
   }
 
   /** True once the lease has expired. Nothing may be started until it is renewed. */
-  get isOverdue(): boolean {
-    return this.#options.now() >= this.#memory.leaseEndsAtMs;
+  get isLeaseExpired(): boolean {
+    return this.#options.now() >= this.#state.leaseEndsAtMs;
   }
 
   async start(): Promise<void> {
     this.#watchLease();
     // Query the drivers concurrently: the lease keeps running down while a slow driver responds.
-    for (const driver of this.#silent) this.#adoptFrom(driver).catch(() => undefined);
-    this.#begin();
-    await this.#goOn();
+    for (const driver of this.#pendingDrivers) this.#adoptFrom(driver).catch(() => undefined);
+    this.#register();
+    await this.#pollLoop();
   }
 
   async #adoptFrom(driver: Driver): Promise<void> {
     try {
-      for (const found of await driver.found()) {
-        const mayOverlap = this.#memory.overlapping.includes(keyOf(found.instance, found.epoch));
-        const task = this.#add(found, mayOverlap);
-        task.adopt(found);
+      for (const running of await driver.listRunning()) {
+        const mayOverlap = this.#state.overlapping.includes(
+          taskKey(running.instance, running.epoch),
+        );
+        const task = this.#add(running, mayOverlap);
+        task.adopt(running);
         if (this.#isClosing) task.giveUp('stop');
       }
-      this.#silent.delete(driver);
-      this.#endOverdue();
+      this.#pendingDrivers.delete(driver);
+      this.#killIfLeaseExpired();
     } catch {
-      this.#after(beatMs, () => this.#adoptFrom(driver).catch(() => undefined));
+      this.#schedule(pollIntervalMs, () => this.#adoptFrom(driver).catch(() => undefined));
     }
   }
 
-  #begin(): void {
-    this.#options.door.begin().then(
+  #register(): void {
+    this.#options.backend.register().then(
       epoch => {
-        this.#floorEpoch = epoch;
+        this.#registeredEpoch = epoch;
       },
-      () => this.#after(beatMs, () => this.#begin()),
+      () => this.#schedule(pollIntervalMs, () => this.#register()),
     );
   }
 
   /** True once every driver has listed its running instances. */
-  get hasFoundAll(): boolean {
-    return this.#silent.size === 0;
+  get hasAdoptedAll(): boolean {
+    return this.#pendingDrivers.size === 0;
   }
 
-  #hasFoundAllOf(name: string | undefined): boolean {
+  #hasListedInstances(name: string | undefined): boolean {
     const driver = name === undefined ? undefined : this.#options.drivers.get(name);
-    return driver === undefined ? this.hasFoundAll : !this.#silent.has(driver);
+    return driver === undefined ? this.hasAdoptedAll : !this.#pendingDrivers.has(driver);
   }
 
-  get #hasBegun(): boolean {
-    return this.#floorEpoch !== Number.POSITIVE_INFINITY;
+  get #isRegistered(): boolean {
+    return this.#registeredEpoch !== Number.POSITIVE_INFINITY;
   }
 
   /**
    * True while the agent accepts new placements. It gives up instances placed before it registered.
    */
   get isOpen(): boolean {
-    return this.#hasBegun && !this.#isClosing;
+    return this.#isRegistered && !this.#isClosing;
   }
 
   /** True if an instance is running, or might be running under a driver that has not responded. */
   get isBusy(): boolean {
-    return !this.hasFoundAll || this.instances.length > 0;
+    return !this.hasAdoptedAll || this.instances.length > 0;
   }
 
   /** Stops all instances and notifies the cluster, so they can be placed elsewhere immediately. */
   async close(wait: (ms: number) => Promise<unknown>): Promise<void> {
     this.#isClosing = true;
     // This query carries the agent's closing status, which stops further placements on this node.
-    this.#options.door.duties().catch(() => undefined);
+    this.#options.backend.getAssignments().catch(() => undefined);
     for (const task of this.#tasks.values()) task.giveUp('stop');
-    const within = async (ms: number, isDone: () => boolean): Promise<void> => {
-      const endsAtMs = this.#options.now() + ms;
-      while (!isDone() && this.#options.now() < endsAtMs) await wait(closePollMs);
+    const waitUntil = async (ms: number, isDone: () => boolean): Promise<void> => {
+      const deadlineMs = this.#options.now() + ms;
+      while (!isDone() && this.#options.now() < deadlineMs) await wait(closePollMs);
     };
     // Also wait for slow drivers that have not yet listed their instances.
-    await within(closeMaxMs, () => !this.isBusy);
+    await waitUntil(closeMaxMs, () => !this.isBusy);
     // Kill the rest: no agent will be here to stop them when their replacements start.
     for (const task of this.#tasks.values()) if (task.isAlive) task.kill();
-    await within(closeMaxMs, () => this.instances.length === 0);
+    await waitUntil(closeMaxMs, () => this.instances.length === 0);
     // An agent started only to clean up after its predecessor may not have registered yet.
-    await within(beginMaxMs, () => this.#hasBegun);
-    let isTold = this.isBusy || !this.#hasBegun;
-    const leave = async (): Promise<void> => this.#options.door.leave(this.#floorEpoch);
-    if (!isTold) {
-      const told = (): void => {
-        isTold = true;
+    await waitUntil(registerTimeoutMs, () => this.#isRegistered);
+    let isLeaveSettled = this.isBusy || !this.#isRegistered;
+    const leave = async (): Promise<void> => this.#options.backend.leave(this.#registeredEpoch);
+    if (!isLeaveSettled) {
+      const onSettled = (): void => {
+        isLeaveSettled = true;
       };
-      leave().then(told, told);
+      leave().then(onSettled, onSettled);
     }
     // Wait only briefly, because the entire cluster may be shutting down.
-    await within(lastWordMs, () => isTold && this.#telling.size === 0);
+    await waitUntil(finalReportTimeoutMs, () => isLeaveSettled && this.#reportsInFlight.size === 0);
     this.stop();
   }
 
   /** Stops the agent but leaves its instances running for the next agent to adopt. */
   stop(): void {
     this.#isStopped = true;
-    for (const callOff of this.#callOffs) callOff();
+    for (const cancel of this.#cancelTimers) cancel();
   }
 
   /** Polls for assignments immediately instead of waiting for the next interval. */
   wake(): void {
-    if (!this.#isStopped) this.#beat().catch(() => undefined);
+    if (!this.#isStopped) this.#poll().catch(() => undefined);
   }
 
-  async #goOn(): Promise<void> {
+  async #pollLoop(): Promise<void> {
     if (this.#isStopped) return;
-    await this.#beat().catch(() => undefined);
+    await this.#poll().catch(() => undefined);
     for (const task of this.#tasks.values()) task.check().catch(() => undefined);
-    this.#after(beatMs, () => this.#goOn().catch(() => undefined));
+    this.#schedule(pollIntervalMs, () => this.#pollLoop().catch(() => undefined));
   }
 
-  #after(delayMs: number, run: () => void): void {
-    const callOff = this.#options.after(delayMs, () => {
-      this.#callOffs = this.#callOffs.filter(one => one !== callOff);
+  #schedule(delayMs: number, run: () => void): void {
+    const cancel = this.#options.after(delayMs, () => {
+      this.#cancelTimers = this.#cancelTimers.filter(other => other !== cancel);
       if (!this.#isStopped) run();
     });
-    this.#callOffs.push(callOff);
+    this.#cancelTimers.push(cancel);
   }
 
-  async #beat(): Promise<void> {
+  async #poll(): Promise<void> {
     // Allow one poll at a time, so responses cannot arrive out of order.
-    if (this.#isBeating) return;
-    this.#isBeating = true;
-    const askedAtMs = this.#options.now();
+    if (this.#isPolling) return;
+    this.#isPolling = true;
+    const sentAtMs = this.#options.now();
     // A list requested before registration may be stale and would stop instances needlessly.
-    const hasBegun = this.#hasBegun;
-    const told = await this.#options.door.duties().catch(() => undefined);
-    this.#isBeating = false;
-    if (told === undefined || this.#isStopped || !hasBegun) return;
-    const endsAtMs = askedAtMs + told.leaseMs;
-    if (endsAtMs > this.#memory.leaseEndsAtMs) this.#remember({ leaseEndsAtMs: endsAtMs });
-    this.#duties = told.duties;
-    this.#match();
+    const isRegistered = this.#isRegistered;
+    const response = await this.#options.backend.getAssignments().catch(() => undefined);
+    this.#isPolling = false;
+    if (response === undefined || this.#isStopped || !isRegistered) return;
+    const deadlineMs = sentAtMs + response.leaseMs;
+    if (deadlineMs > this.#state.leaseEndsAtMs) this.#saveState({ leaseEndsAtMs: deadlineMs });
+    this.#assignments = response.duties;
+    this.#reconcile();
   }
 
-  #remember(changed: Partial<AgentMemory>): void {
-    this.#memory = { ...this.#memory, ...changed };
+  #saveState(changed: Partial<AgentState>): void {
+    this.#state = { ...this.#state, ...changed };
     try {
-      this.#options.keepMemory(this.#memory);
+      this.#options.keepMemory(this.#state);
     } catch {
       // A failed save (a full disk, for example) is safe: the next agent sees an earlier lease
       // expiry, so it kills instances too early but never too late.
@@ -276,38 +280,38 @@ export class Agent {
 
   /** Kills the instances when the lease expires. */
   #watchLease(): void {
-    const leftMs = this.#memory.leaseEndsAtMs - this.#options.now();
-    this.#endOverdue();
-    this.#after(leftMs > 0 ? leftMs : beatMs, () => this.#watchLease());
+    const remainingMs = this.#state.leaseEndsAtMs - this.#options.now();
+    this.#killIfLeaseExpired();
+    this.#schedule(remainingMs > 0 ? remainingMs : pollIntervalMs, () => this.#watchLease());
   }
 
-  #endOverdue(): void {
-    if (!this.isOverdue) return;
+  #killIfLeaseExpired(): void {
+    if (!this.isLeaseExpired) return;
     for (const task of this.#tasks.values()) if (!task.mayOverlap) task.giveUp('kill');
   }
 
-  #match(): void {
-    const wanted = new Set<string>();
-    for (const duty of this.#duties) {
-      wanted.add(keyOf(duty.instance.id, duty.instance.epoch));
-      this.#do(duty);
+  #reconcile(): void {
+    const assigned = new Set<string>();
+    for (const assignment of this.#assignments) {
+      assigned.add(taskKey(assignment.instance.id, assignment.instance.epoch));
+      this.#reconcileInstance(assignment);
     }
     for (const [key, task] of this.#tasks) {
-      if (wanted.has(key)) continue;
+      if (assigned.has(key)) continue;
       if (task.isAlive) task.stop();
       else this.#tasks.delete(key);
     }
   }
 
-  #do(duty: Duty): void {
-    const { id, epoch, state } = duty.instance;
-    const task = this.#tasks.get(keyOf(id, epoch));
+  #reconcileInstance(assignment: Assignment): void {
+    const { id, epoch, state } = assignment.instance;
+    const task = this.#tasks.get(taskKey(id, epoch));
     if (task === undefined) {
-      const isNew = state === 'starting' && epoch > this.#floorEpoch && !this.#isClosing;
-      if (isNew && duty.run !== undefined) this.#start(duty, duty.run);
+      const isNew = state === 'starting' && epoch > this.#registeredEpoch && !this.#isClosing;
+      if (isNew && assignment.run !== undefined) this.#start(assignment, assignment.run);
       // The instance is not running here: it exited while no agent was watching, or never started.
-      else if (this.#hasFoundAllOf(duty.driver))
-        this.#tell(duty, {
+      else if (this.#hasListedInstances(assignment.driver))
+        this.#report(assignment, {
           state: 'ended',
           isSuccess: false,
           isGivenUp: state === 'starting',
@@ -316,48 +320,48 @@ export class Agent {
         });
       return;
     }
-    if (toEnd.includes(state)) task.stop();
-    if (!isKnownAs(task.state, state)) this.#tell(duty, task);
+    if (stoppingStates.includes(state)) task.stop();
+    if (!isReported(task.state, state)) this.#report(assignment, task);
   }
 
   #start(
-    { instance, driver: name = '' }: Duty,
-    { content, mayOverlap }: NonNullable<Duty['run']>,
+    { instance, driver: name = '' }: Assignment,
+    { content, mayOverlap }: NonNullable<Assignment['run']>,
   ): void {
     const { id, epoch, deployment, unit, replica } = instance;
     const driver = this.#options.drivers.get(name);
-    const isBusy = [...this.#tasks.values()].some(one => one.instance === id && one.isAlive);
-    const isSilent = driver !== undefined && this.#silent.has(driver);
-    const leftMs = this.#memory.leaseEndsAtMs - this.#options.now();
-    if (isBusy || isSilent || leftMs < leaseMinMs) return;
-    if (mayOverlap) this.#remember({ overlapping: [...this.#overlapping, keyOf(id, epoch)] });
+    const isBusy = [...this.#tasks.values()].some(other => other.instance === id && other.isAlive);
+    const isDriverPending = driver !== undefined && this.#pendingDrivers.has(driver);
+    const remainingMs = this.#state.leaseEndsAtMs - this.#options.now();
+    if (isBusy || isDriverPending || remainingMs < leaseMinMs) return;
+    if (mayOverlap) this.#saveState({ overlapping: [...this.#overlapping, taskKey(id, epoch)] });
     const task = this.#add({ instance: id, epoch }, mayOverlap);
-    const work = { instance: id, epoch, deployment, unit, replica, content: textOf(content) };
+    const work = { instance: id, epoch, deployment, unit, replica, content: decodeUtf8(content) };
     task.start(driver, work).catch(() => undefined);
   }
 
   /** Keys of the live tasks that may outlast the lease. */
   get #overlapping(): readonly string[] {
-    return [...this.#tasks].flatMap(([key, one]) => (one.mayOverlap && one.isAlive ? key : []));
+    return [...this.#tasks].flatMap(([key, task]) => (task.mayOverlap && task.isAlive ? key : []));
   }
 
   #add(start: { readonly instance: string; readonly epoch: number }, mayOverlap: boolean): Task {
     const beganAtMs = this.#options.now();
-    const task = new Task(start, { mayOverlap, beganAtMs }, one => this.#changed(one));
-    this.#tasks.set(keyOf(task.instance, task.epoch), task);
+    const task = new Task(start, { mayOverlap, beganAtMs }, changed => this.#onTaskChange(changed));
+    this.#tasks.set(taskKey(task.instance, task.epoch), task);
     return task;
   }
 
   /** Reports a state change immediately. The next poll resends the report if it is lost. */
-  #changed(task: Task): void {
-    const duty = this.#duties.find(
+  #onTaskChange(task: Task): void {
+    const assignment = this.#assignments.find(
       ({ instance: { id, epoch } }) => id === task.instance && epoch === task.epoch,
     );
-    if (duty !== undefined && !this.#isStopped) this.#tell(duty, task);
+    if (assignment !== undefined && !this.#isStopped) this.#report(assignment, task);
   }
 
-  #tell(
-    { instance: { id, epoch } }: Duty,
+  #report(
+    { instance: { id, epoch } }: Assignment,
     {
       state,
       isSuccess,
@@ -366,15 +370,15 @@ export class Agent {
       message,
     }: Pick<Task, 'state' | 'isSuccess' | 'isGivenUp' | 'addresses' | 'message'>,
   ): void {
-    const key = `${keyOf(id, epoch)} ${state}`;
-    if (state === 'starting' || this.#telling.has(key)) return;
-    this.#telling.add(key);
+    const key = `${taskKey(id, epoch)} ${state}`;
+    if (state === 'starting' || this.#reportsInFlight.has(key)) return;
+    this.#reportsInFlight.add(key);
     const is = state === 'ended' && isGivenUp ? 'givenUp' : state;
-    this.#options.door
+    this.#options.backend
       .report({ instance: id, epoch, is, isSuccess, addresses, message })
       .catch(() => undefined)
-      .finally(() => this.#telling.delete(key));
+      .finally(() => this.#reportsInFlight.delete(key));
   }
 }
 
-const keyOf = (instance: string, epoch: number): string => `${instance} ${epoch}`;
+const taskKey = (instance: string, epoch: number): string => `${instance} ${epoch}`;

@@ -1,10 +1,10 @@
 import type { InstanceState } from '../../machines/services/instance.ts';
-import type { Driver, End, Running, Start, Work } from '../spec/driver.ts';
+import type { Driver, ExitResult, InstanceSpec, RunId, RunningInstance } from '../spec/driver.ts';
 
 export type TaskState = 'starting' | 'running' | 'healthy' | 'unhealthy' | 'ended';
 
 /** One run of an instance on this node, from the start request until it exits. */
-export class Task implements Start {
+export class Task implements RunId {
   readonly instance: string;
   readonly epoch: number;
   /** Whether the task keeps running after the node's lease expires (`x-fence: keep`). */
@@ -16,24 +16,24 @@ export class Task implements Start {
   isGivenUp = false;
   #isKilled = false;
   message = '';
-  readonly #changed: (task: Task) => void;
-  #running: Running | undefined;
+  readonly #onChange: (task: Task) => void;
+  #running: RunningInstance | undefined;
   /** Aborted when the task is asked to stop, which may happen while it is still starting. */
-  readonly #unwanted = new AbortController();
+  readonly #abortController = new AbortController();
 
   constructor(
-    { instance, epoch }: Start,
+    { instance, epoch }: RunId,
     { mayOverlap, beganAtMs }: Pick<Task, 'mayOverlap' | 'beganAtMs'>,
-    changed: (task: Task) => void,
+    onChange: (task: Task) => void,
   ) {
     this.instance = instance;
     this.epoch = epoch;
     this.beganAtMs = beganAtMs;
     this.mayOverlap = mayOverlap;
-    this.#changed = changed;
+    this.#onChange = onChange;
   }
 
-  get addresses(): Running['addresses'] {
+  get addresses(): RunningInstance['addresses'] {
     return this.#running?.addresses ?? [];
   }
 
@@ -41,20 +41,20 @@ export class Task implements Start {
     return this.state !== 'ended';
   }
 
-  async start(driver: Driver | undefined, work: Work): Promise<void> {
+  async start(driver: Driver | undefined, work: InstanceSpec): Promise<void> {
     try {
       if (driver === undefined) throw new Error('the driver is no longer available on this server');
-      this.adopt(await driver.start(work, this.#unwanted.signal));
+      this.adopt(await driver.start(work, this.#abortController.signal));
     } catch (error) {
       this.#end({ isSuccess: false, message: (error as Error).message });
     }
   }
 
   /** Tracks a running instance, whether this agent or an earlier one started it. */
-  adopt(running: Running): void {
+  adopt(running: RunningInstance): void {
     this.#running = running;
-    if (this.#unwanted.signal.aborted) running.kill();
-    else this.#become('running');
+    if (this.#abortController.signal.aborted) running.kill();
+    else this.#setState('running');
     running.ended.then(
       end => this.#end(end),
       (error: Error) => this.#end({ isSuccess: false, message: error.message }),
@@ -63,7 +63,7 @@ export class Task implements Start {
 
   /** Sends the stop signal at most once, since a second signal could cut the grace period short. */
   stop(): void {
-    if (!this.#unwanted.signal.aborted) this.#running?.stop();
+    if (!this.#abortController.signal.aborted) this.#running?.stop();
     this.#abort();
   }
 
@@ -76,13 +76,13 @@ export class Task implements Start {
   }
 
   /** Ends the task and marks it as given up, so that another node may run the instance. */
-  giveUp(how: 'stop' | 'kill'): void {
+  giveUp(method: 'stop' | 'kill'): void {
     this.isGivenUp ||= this.isAlive;
-    this[how]();
+    this[method]();
   }
 
   #abort(): void {
-    this.#unwanted.abort(new Error('instance stopped before starting'));
+    this.#abortController.abort(new Error('instance stopped before starting'));
   }
 
   /** Runs the health check and updates the task's state. */
@@ -90,30 +90,30 @@ export class Task implements Start {
     if (this.#running === undefined) return;
     const problem = await this.#running.check().catch((error: Error) => error.message);
     // A task that is stopping is expected to fail its health check.
-    if (problem === undefined || !this.isAlive || this.#unwanted.signal.aborted) return;
+    if (problem === undefined || !this.isAlive || this.#abortController.signal.aborted) return;
     this.message = problem;
-    this.#become(problem === '' ? 'healthy' : 'unhealthy');
+    this.#setState(problem === '' ? 'healthy' : 'unhealthy');
   }
 
-  #end({ isSuccess, message }: End): void {
+  #end({ isSuccess, message }: ExitResult): void {
     this.isSuccess = isSuccess;
     this.message = message;
-    this.#become('ended');
+    this.#setState('ended');
   }
 
-  #become(state: TaskState): void {
+  #setState(state: TaskState): void {
     if (this.state === state || this.state === 'ended') return;
     this.state = state;
-    this.#changed(this);
+    this.#onChange(this);
   }
 }
 
-const ending: readonly InstanceState[] = ['draining', 'stopping', 'overdue'];
+const terminatingStates: readonly InstanceState[] = ['draining', 'stopping', 'overdue'];
 
 /** Returns true if the replicated state already reflects the task's state, so no report is due. */
-export const isKnownAs = (state: TaskState, known: InstanceState): boolean =>
+export const isReported = (state: TaskState, replicated: InstanceState): boolean =>
   state === 'starting' ||
-  state === known ||
-  (state === 'running' && known !== 'starting') ||
+  state === replicated ||
+  (state === 'running' && replicated !== 'starting') ||
   // The health of a terminating instance is irrelevant; only its exit is reported.
-  (state !== 'ended' && ending.includes(known));
+  (state !== 'ended' && terminatingStates.includes(replicated));

@@ -2,12 +2,12 @@
 export class BadDeployment extends Error {
   override readonly name = 'BadDeployment';
   /** Whether the file cannot be parsed, exceeds a size limit, or fails validation. */
-  readonly is: 'unreadable' | 'tooLarge' | 'wrong';
+  readonly kind: 'unreadable' | 'tooLarge' | 'wrong';
   readonly hint: string;
 
-  constructor(is: BadDeployment['is'], message: string, hint: string) {
+  constructor(kind: BadDeployment['kind'], message: string, hint: string) {
     super(message);
-    this.is = is;
+    this.kind = kind;
     this.hint = hint;
   }
 }

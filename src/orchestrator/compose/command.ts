@@ -7,10 +7,10 @@ const partPattern = /\\(.)|"((?:[^"\\]|\\.)*)"|'([^']*)'/gs;
  * Splits a command line using shell quoting rules. Returns undefined for an unclosed quote.
  * The `shlex` package is not a substitute: it keeps the backslash of `\$` inside double quotes.
  */
-function wordsIn(line: string): readonly string[] | undefined {
+function splitCommand(line: string): readonly string[] | undefined {
   if (line.replaceAll(wordPattern, '').trim() !== '') return undefined;
-  return (line.match(wordPattern) ?? []).map(word =>
-    word.replaceAll(
+  return (line.match(wordPattern) ?? []).map(argument =>
+    argument.replaceAll(
       partPattern,
       (_, plain?: string, double?: string, single?: string) =>
         plain ?? single ?? double?.replaceAll(/\\(["\\$`])/g, '$1') ?? '',
@@ -19,14 +19,16 @@ function wordsIn(line: string): readonly string[] | undefined {
 }
 
 const error = 'expected the program and its arguments, such as ["node", "server.js"]';
-const word = z.string({ error: 'expected a string' }).refine(text => !text.includes('\0'), {
+const argument = z.string({ error: 'expected a string' }).refine(text => !text.includes('\0'), {
   error: 'expected a string without NUL characters',
 });
 
 /** A program and its arguments, as a list or a single string. They are never passed to a shell. */
-export const commandWords = z
+export const commandSchema = z
   .preprocess(
-    value => (typeof value === 'string' ? (wordsIn(value) ?? value) : value),
-    z.array(word, { error: `${error}, or a string in which every quote is closed` }).max(10_000),
+    value => (typeof value === 'string' ? (splitCommand(value) ?? value) : value),
+    z
+      .array(argument, { error: `${error}, or a string in which every quote is closed` })
+      .max(10_000),
   )
-  .refine(words => words[0] !== undefined && words[0] !== '', { error });
+  .refine(args => args[0] !== undefined && args[0] !== '', { error });

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { whole } from '../../common/errors/validation-message.ts';
+import { boundedInteger } from '../../common/errors/validation-message.ts';
 import {
   type Constraint,
   constraintsMax,
@@ -19,18 +19,18 @@ const constraint = z
   .max(2 * nameMaxBytes, { error: constraintError })
   .regex(constraintPattern, { error: constraintError })
   .transform((text): Constraint => {
-    const [, label = '', sign, value = ''] = constraintPattern.exec(text) ?? [];
+    const [, label = '', operator, value = ''] = constraintPattern.exec(text) ?? [];
     return {
       label: label.replace(/^node\.labels\./, ''),
       value: value.trim(),
-      isEqual: sign === '==',
+      isEqual: operator === '==',
     };
   })
   .refine(({ label, value }) => [label, value].every(isName), { error: constraintError });
 
-export const replicas = whole('an integer', 0, replicasMax);
+export const replicas = boundedInteger('an integer', 0, replicasMax);
 
-const steps = 'instances are always replaced one at a time';
+const oneAtATime = 'instances are always replaced one at a time';
 const onFailure = 'with `start-first`, the old instance stays when the new one fails';
 const backoff = 'the restart delay doubles from 1 s up to one minute';
 
@@ -75,8 +75,8 @@ export const deployKeys = keys({
           .optional(),
         'defaults to `stop-first` with volumes, writable bind mounts and one-off services',
       ),
-      parallelism: ignored(steps),
-      delay: ignored(steps),
+      parallelism: ignored(oneAtATime),
+      delay: ignored(oneAtATime),
       failure_action: ignored(onFailure),
       monitor: ignored('the old instance stays until the new one is healthy'),
       max_failure_ratio: ignored(onFailure),
@@ -96,7 +96,7 @@ export const deployKeys = keys({
       window: ignored(backoff),
     }).optional(),
   ),
-  rollback_config: ignored(steps),
+  rollback_config: ignored(oneAtATime),
   labels: ignored('deploy labels are not used'),
   endpoint_mode: ignored('every server proxies published ports'),
 });

@@ -2,15 +2,15 @@ import { z } from 'zod';
 import { unitsMax } from '../../machines/services/unit.ts';
 import { absolutePath, composeName } from '../spec/field-rules.ts';
 import { ignored, keys, refused, supported } from './keys.ts';
-import { listed, named } from './names.ts';
+import { namedMap, namedMapOrList } from './names.ts';
 import { serviceKeys } from './service-keys.ts';
 
-const ownMaking = "the container engine's defaults apply";
+const engineDefaults = "the container engine's defaults apply";
 const volumeKeys = keys({
   driver: supported(z.literal('local', { error: 'expected "local"' }).optional(), 'only `local`'),
   driver_opts: refused('host isolation'),
   external: refused('self-contained'),
-  labels: ignored(ownMaking),
+  labels: ignored(engineDefaults),
   name: ignored('volume names are generated per deployment'),
 });
 
@@ -23,10 +23,10 @@ const networkKeys = keys({
   external: refused('self-contained'),
   internal: ignored('services have the same network access as their server'),
   attachable: ignored('only services in this file can join the network'),
-  enable_ipv4: ignored(ownMaking),
-  enable_ipv6: ignored(ownMaking),
-  ipam: ignored(ownMaking),
-  labels: ignored(ownMaking),
+  enable_ipv4: ignored(engineDefaults),
+  enable_ipv6: ignored(engineDefaults),
+  ipam: ignored(engineDefaults),
+  labels: ignored(engineDefaults),
   name: ignored('network names are generated per deployment'),
 });
 
@@ -49,7 +49,7 @@ export const documentKeys = keys({
     'the driver: `Docker`, `Process`, `Kubernetes` or `Mock` (runs nothing)',
   ),
   services: supported(
-    named(serviceKeys, 'expected an object of services')
+    namedMap(serviceKeys, 'expected an object of services')
       .refine(services => Object.keys(services).length > 0, {
         error: 'expected at least one service',
       })
@@ -57,10 +57,10 @@ export const documentKeys = keys({
         error: `expected at most ${unitsMax} services`,
       }),
   ),
-  volumes: supported(listed('volumes', volumeKeys).default({})),
-  networks: supported(listed('networks', networkKeys).default({})),
-  secrets: supported(listed('secrets', fileKeys).default({})),
-  configs: supported(listed('configs', fileKeys).default({})),
+  volumes: supported(namedMapOrList('volumes', volumeKeys).default({})),
+  networks: supported(namedMapOrList('networks', networkKeys).default({})),
+  secrets: supported(namedMapOrList('secrets', fileKeys).default({})),
+  configs: supported(namedMapOrList('configs', fileKeys).default({})),
   'x-split': supported(
     z.literal('service', { error: 'expected "service"' }).optional(),
     '`service`: places each service independently',

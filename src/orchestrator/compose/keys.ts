@@ -5,13 +5,14 @@ import { z } from 'zod';
  * validation and the reference documentation are derived from these annotations.
  */
 
-export type KeyFate = {
-  readonly is: 'supported' | 'ignored' | 'refused';
+export type KeySupport = {
+  readonly status: 'supported' | 'ignored' | 'refused';
   /** Explanation shown in the reference documentation. */
-  readonly says: string;
+  readonly note: string;
 };
-const fates = z.registry<KeyFate>();
-export const fateOf = (shape: z.ZodType): KeyFate | undefined => fates.get(shape);
+const supportRegistry = z.registry<KeySupport>();
+export const getKeySupport = (schema: z.ZodType): KeySupport | undefined =>
+  supportRegistry.get(schema);
 
 /** Reasons why a key is always refused, regardless of the server configuration. */
 const rules = {
@@ -21,29 +22,32 @@ const rules = {
 } as const;
 
 /** Marks a key as supported, with an optional note for the documentation. */
-export function supported<Shape extends z.ZodType>(shape: Shape, says = 'as in compose'): Shape {
+export function supported<Schema extends z.ZodType>(
+  schema: Schema,
+  note = 'as in compose',
+): Schema {
   // Clone the schema, because several keys with different notes may share it.
-  const own = shape.clone();
-  fates.add(own, { is: 'supported', says });
-  return own;
+  const copy = schema.clone();
+  supportRegistry.add(copy, { status: 'supported', note });
+  return copy;
 }
 
 /** Replaces the value of an ignored key in the parsed document, to be reported as a warning. */
 export class IgnoredKey {
-  readonly why: string;
+  readonly reason: string;
 
-  constructor(why: string) {
-    this.why = why;
+  constructor(reason: string) {
+    this.reason = reason;
   }
 }
 
 /** Marks a key as accepted but without effect. */
-export const ignored = (why: string) =>
+export const ignored = (reason: string) =>
   z
     .unknown()
-    .transform(() => new IgnoredKey(why))
+    .transform(() => new IgnoredKey(reason))
     .optional()
-    .register(fates, { is: 'ignored', says: why });
+    .register(supportRegistry, { status: 'ignored', note: reason });
 
 const isOff = (value: unknown): boolean =>
   value === undefined || value === false || (Array.isArray(value) && value.length === 0);
@@ -57,7 +61,7 @@ export const refused = (rule: keyof typeof rules, isHarmless = isOff) =>
       if (!isHarmless(value)) context.addIssue({ code: 'custom', message });
     })
     .optional()
-    .register(fates, { is: 'refused', says: `${rule}: ${rules[rule]}` });
+    .register(supportRegistry, { status: 'refused', note: `${rule}: ${rules[rule]}` });
 
 export const isObject = (value: unknown): value is Readonly<Record<string, unknown>> =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
@@ -65,11 +69,14 @@ export const isObject = (value: unknown): value is Readonly<Record<string, unkno
 /** Builds a strict object schema that drops null values and unknown `x-` extension keys. */
 export const keys = <Shape extends z.core.$ZodLooseShape>(shape: Shape) =>
   z.preprocess(
-    value => (isObject(value) ? withoutForeign(value, shape) : value),
+    value => (isObject(value) ? dropNullAndExtensionKeys(value, shape) : value),
     z.strictObject(shape),
   );
 
-const withoutForeign = (value: Readonly<Record<string, unknown>>, shape: object): object =>
+const dropNullAndExtensionKeys = (
+  value: Readonly<Record<string, unknown>>,
+  shape: object,
+): object =>
   Object.fromEntries(
     Object.entries(value).filter(
       ([name, inner]) => inner !== null && (Object.hasOwn(shape, name) || !name.startsWith('x-')),
@@ -77,10 +84,10 @@ const withoutForeign = (value: Readonly<Record<string, unknown>>, shape: object)
   );
 
 /** Returns a warning for each ignored key in a parsed document. */
-export function warningsIn(value: unknown, path = ''): readonly string[] {
-  if (value instanceof IgnoredKey) return [`"${path}" is ignored: ${value.why}`];
+export function collectWarnings(value: unknown, path = ''): readonly string[] {
+  if (value instanceof IgnoredKey) return [`"${path}" is ignored: ${value.reason}`];
   if (typeof value !== 'object' || value === null) return [];
   return Object.entries(value).flatMap(([name, inner]) =>
-    warningsIn(inner, path === '' ? name : `${path}.${name}`),
+    collectWarnings(inner, path === '' ? name : `${path}.${name}`),
   );
 }

@@ -11,44 +11,44 @@ const value = z
 /** Builds a schema that accepts `{NAME: value}` or `["NAME=value"]`. */
 export const variables = (error: string) =>
   z.preprocess(
-    written => (Array.isArray(written) ? pairsOf(written) : written),
+    input => (Array.isArray(input) ? parsePairs(input) : input),
     z.record(z.string().regex(/^[^=\0]+$/, { error: textError }), value, { error }),
   );
 
-function pairsOf(lines: readonly unknown[]): unknown {
+function parsePairs(lines: readonly unknown[]): unknown {
   if (!lines.every(line => typeof line === 'string')) return lines;
   return Object.fromEntries(
     lines.map(line => {
-      const place = line.indexOf('=');
-      return place < 0 ? [line, undefined] : [line.slice(0, place), line.slice(place + 1)];
+      const index = line.indexOf('=');
+      return index < 0 ? [line, undefined] : [line.slice(0, index), line.slice(index + 1)];
     }),
   );
 }
 
 /** Builds a schema that accepts a string or a list of strings. */
-export const texts = (error: string) =>
+export const stringOrList = (error: string) =>
   z.preprocess(
-    written => (typeof written === 'string' ? [written] : written),
+    input => (typeof input === 'string' ? [input] : input),
     z.array(z.string({ error }), { error }).max(100),
   );
 
 /** Builds a schema for a list whose items may use Compose's short or long syntax. */
-export const longForms = <Shape extends z.ZodType>(
+export const shortOrLongList = <Schema extends z.ZodType>(
   error: string,
-  longOf: (short: string) => object | undefined,
-  shape: Shape,
+  expand: (short: string) => object | undefined,
+  schema: Schema,
 ) =>
   z
     .array(
       z
         .preprocess(
-          written => {
-            const isShort = typeof written === 'string' || typeof written === 'number';
-            return isShort ? longOf(String(written)) : written;
+          input => {
+            const isShort = typeof input === 'string' || typeof input === 'number';
+            return isShort ? expand(String(input)) : input;
           },
           z.custom<unknown>(isObject, { error }),
         )
-        .pipe(shape),
+        .pipe(schema),
       { error: `expected a list in which each item is ${error.replace(/^expected /, '')}` },
     )
     .max(1000);

@@ -2,8 +2,8 @@ import { z } from 'zod';
 import { composeName } from '../spec/field-rules.ts';
 
 /** Builds a schema for a map whose keys must be valid Compose names. */
-export const named = <Shape extends z.ZodType>(shape: Shape, error: string) =>
-  z.record(z.string(), shape, { error }).superRefine((members, context) => {
+export const namedMap = <Schema extends z.ZodType>(schema: Schema, error: string) =>
+  z.record(z.string(), schema, { error }).superRefine((members, context) => {
     for (const name of Object.keys(members)) {
       const message = composeName.safeParse(name).error?.issues[0]?.message;
       if (message !== undefined) context.addIssue({ code: 'custom', path: [name], message });
@@ -11,14 +11,14 @@ export const named = <Shape extends z.ZodType>(shape: Shape, error: string) =>
   });
 
 /** Like `namedMap`, but also accepts a plain list of names. */
-export const listed = <Shape extends z.ZodType>(what: string, shape: Shape) =>
+export const namedMapOrList = <Schema extends z.ZodType>(noun: string, schema: Schema) =>
   z.preprocess(
     value =>
       Array.isArray(value) && value.every(name => typeof name === 'string')
         ? Object.fromEntries(value.map(name => [name, {}]))
         : value,
-    named(
-      z.preprocess(value => value ?? {}, shape),
-      `expected ${what}, as a list of names or an object`,
+    namedMap(
+      z.preprocess(value => value ?? {}, schema),
+      `expected ${noun}, as a list of names or an object`,
     ),
   );

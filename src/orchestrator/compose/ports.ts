@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { parseHost } from '../../common/addresses.ts';
 import { ignored, keys, supported } from './keys.ts';
-import { longForms } from './lists.ts';
+import { shortOrLongList } from './lists.ts';
 
 const portMax = 65_535;
 const rangeMax = 1000;
@@ -21,7 +21,7 @@ const range = z
     error: `expected at most ${rangeMax} ports`,
   })
   .transform(({ first, last }) =>
-    Array.from({ length: last - first + 1 }, (_, place) => first + place),
+    Array.from({ length: last - first + 1 }, (_, index) => first + index),
   );
 
 const protocol = z.literal('tcp', { error: 'expected "tcp": other protocols are not proxied' });
@@ -29,23 +29,23 @@ const shortPattern =
   /^(?:(?:(?<host>\[[^\]]+\]|[^:]*|\w*:\w*:[\w:.]*):)?(?<published>[\d-]*):)?(?<target>[\d-]+)$/;
 
 /** Expands the short syntax `127.0.0.1:8080:80/tcp`, in which only the target port is required. */
-function longPort(short: string): object | undefined {
-  const [ports = '', by] = short.split('/');
+function expandPort(short: string): object | undefined {
+  const [ports = '', protocolName] = short.split('/');
   const { host, published, target } = shortPattern.exec(ports)?.groups ?? {};
   if (target === undefined) return undefined;
   return {
     target,
     ...(published === undefined || published === '' ? {} : { published }),
     ...(host === undefined || host === '' ? {} : { host_ip: parseHost(host) ?? host }),
-    ...(by === undefined ? {} : { protocol: by }),
+    ...(protocolName === undefined ? {} : { protocol: protocolName }),
   };
 }
 
 const publishedError = 'expected a port such as "8080:80"';
 /** Schema of `ports`, which maps ports on the servers to ports of the service. */
-export const publishedPorts = longForms(
+export const publishedPorts = shortOrLongList(
   publishedError,
-  longPort,
+  expandPort,
   keys({
     target: supported(range, 'the port of the service'),
     published: supported(range.optional(), 'if omitted, only other services can reach the port'),

@@ -1,46 +1,51 @@
-import { decidingNames } from '../spec/field-rules.ts';
+import { unsafeVariablePattern } from '../spec/field-rules.ts';
 import type { ComposeDocument } from './document-keys.ts';
 import type { NamedService } from './groups.ts';
-import type { Refuse } from './references.ts';
+import type { Reject } from './references.ts';
 
-const ofContainers = [
+const containerOnlyKeys = [
   ...(['image', 'volumes', 'networks', 'tmpfs', 'secrets', 'configs'] as const),
   ...(['user', 'read_only', 'init'] as const),
 ];
 
 /** Validates services of type `Process`, rejecting settings that need a container. */
-export function checkProcesses({ services }: ComposeDocument, refuse: Refuse): void {
-  for (const one of Object.entries(services)) checkProcess(one, refuse);
+export function checkProcesses({ services }: ComposeDocument, reject: Reject): void {
+  for (const entry of Object.entries(services)) checkProcess(entry, reject);
 }
 
-function checkProcess([name, service]: NamedService, refuse: Refuse): void {
-  const at = (...path: readonly string[]) => ['services', name, ...path];
-  const foreign = ofContainers.find(key => isSaid(service[key]));
-  if (foreign !== undefined) {
-    const what =
+function checkProcess([name, service]: NamedService, reject: Reject): void {
+  const pathTo = (...path: readonly string[]) => ['services', name, ...path];
+  const containerKey = containerOnlyKeys.find(key => isSet(service[key]));
+  if (containerKey !== undefined) {
+    const message =
       'is only for containers: a process has no image, mounts, networks or user of its own';
-    refuse(at(foreign), what);
+    reject(pathTo(containerKey), message);
   }
   if (service.command === undefined && service.entrypoint === undefined) {
-    refuse(at('command'), 'is missing, expected the program and its arguments');
+    reject(pathTo('command'), 'is missing, expected the program and its arguments');
   }
-  const variable = Object.keys(service.environment).find(one => decidingNames.test(one));
+  const variable = Object.keys(service.environment).find(entry =>
+    unsafeVariablePattern.test(entry),
+  );
   if (variable !== undefined) {
-    refuse(at('environment', variable), 'is not allowed, because it can change which code runs');
+    reject(
+      pathTo('environment', variable),
+      'is not allowed, because it can change which code runs',
+    );
   }
   const folder = service.working_dir ?? '.';
   if (folder.startsWith('/') || folder.split('/').includes('..')) {
-    refuse(
-      at('working_dir'),
+    reject(
+      pathTo('working_dir'),
       'is outside the directory of the instance: expected a relative path such as "data"',
     );
   }
   if (service.healthcheck?.test?.[0] === 'CMD-SHELL') {
-    refuse(at('healthcheck', 'test'), 'needs a shell: expected ["CMD", "program", "argument"]');
+    reject(pathTo('healthcheck', 'test'), 'needs a shell: expected ["CMD", "program", "argument"]');
   }
 }
 
-const isSaid = (value: unknown): boolean =>
+const isSet = (value: unknown): boolean =>
   typeof value === 'object' && value !== null
     ? Object.keys(value).length > 0
     : value !== undefined && value !== false;

@@ -1,8 +1,8 @@
-import { canonicalHost, hostName, parseHost } from '../../common/addresses.ts';
-import type { Published } from '../../machines/services/unit.ts';
+import { canonicalHost, parseHost, resolveLocalhost } from '../../common/addresses.ts';
+import type { PublishedPort } from '../../machines/services/unit.ts';
 import type { ComposeDocument } from './document-keys.ts';
 import type { NamedService } from './groups.ts';
-import type { Refuse } from './references.ts';
+import type { Reject } from './references.ts';
 
 /** Restrictions on the ports and addresses that services may publish. */
 export type PortRules = {
@@ -16,31 +16,31 @@ export type PortRules = {
 const firstPort = 1024;
 const loopback = '127.0.0.1';
 
-export const publishedBy = ([name, { ports }]: NamedService): readonly Published[] =>
+export const listPublishedPorts = ([name, { ports }]: NamedService): readonly PublishedPort[] =>
   ports.flatMap(({ host_ip: host, published = [], target }) =>
-    published.map((port, place) => ({
-      host: hostName(parseHost(host) ?? host),
-      ...{ port, service: name, target: target[place] ?? port },
+    published.map((port, index) => ({
+      host: resolveLocalhost(parseHost(host) ?? host),
+      ...{ port, service: name, target: target[index] ?? port },
     })),
   );
 
 /** Rejects published ports that are privileged, reserved, duplicated or on a disallowed address. */
-export function checkPorts({ services }: ComposeDocument, rules: PortRules, refuse: Refuse): void {
-  const users = new Map<number, string>();
-  for (const one of Object.entries(services)) {
-    const path = ['services', one[0], 'ports'];
-    for (const published of publishedBy(one)) {
-      const user = users.get(published.port);
-      const taken = user === undefined ? undefined : `, which ${user} already publishes`;
-      const problem = taken ?? problemOf(published, rules);
-      if (problem !== undefined) refuse(path, `publishes ${published.port}${problem}`);
-      users.set(published.port, one[0]);
+export function checkPorts({ services }: ComposeDocument, rules: PortRules, reject: Reject): void {
+  const owners = new Map<number, string>();
+  for (const entry of Object.entries(services)) {
+    const path = ['services', entry[0], 'ports'];
+    for (const published of listPublishedPorts(entry)) {
+      const owner = owners.get(published.port);
+      const conflict = owner === undefined ? undefined : `, which ${owner} already publishes`;
+      const problem = conflict ?? findViolation(published, rules);
+      if (problem !== undefined) reject(path, `publishes ${published.port}${problem}`);
+      owners.set(published.port, entry[0]);
     }
   }
 }
 
-function problemOf(
-  { host, port }: Published,
+function findViolation(
+  { host, port }: PublishedPort,
   { takenPorts, addresses }: PortRules,
 ): string | undefined {
   if (port < firstPort)

@@ -1,18 +1,18 @@
-import { type ByteString, byteStringOf } from '../../common/codec/byte-string.ts';
-import { checkedBy } from '../../common/errors/validation-message.ts';
+import { type ByteString, toByteString } from '../../common/codec/byte-string.ts';
+import { validateValue } from '../../common/errors/validation-message.ts';
 import { sourceMaxBytes } from '../../machines/services/state.ts';
 import type { Unit } from '../../machines/services/unit.ts';
-import { type Allowance, checkAllowed } from './allowed.ts';
+import { type AllowList, checkAllowed } from './allowed.ts';
 import { BadDeployment } from './bad-deployment.ts';
-import { readDocument, type TextOfDeployment } from './document.ts';
+import { type ParsedDocument, readDocument } from './document.ts';
 import { type ComposeDocument, documentKeys } from './document-keys.ts';
-import { warningsIn } from './keys.ts';
+import { collectWarnings } from './keys.ts';
 import { checkProcesses } from './processes.ts';
 import { checkPorts, type PortRules } from './published.ts';
-import { checkReferences, type Refuse } from './references.ts';
-import { tooLarge, unitsOf } from './units.ts';
+import { checkReferences, type Reject } from './references.ts';
+import { tooLarge, toUnits } from './units.ts';
 
-export type ReadDeployment = {
+export type ParsedDeployment = {
   /** The file's top-level `name`, if it has one. */
   readonly name: string | undefined;
   readonly source: ByteString;
@@ -26,32 +26,35 @@ const warningsMax = 100;
 
 export type DeploymentRules = PortRules & {
   /** If undefined, the allow list is checked only by the servers. */
-  readonly allow: Allowance | undefined;
+  readonly allow: AllowList | undefined;
 };
 
 /** Parses and validates a compose file in YAML or JSON. Throws a BadDeployment if it is invalid. */
-export function readDeployment(source: Uint8Array, rules: DeploymentRules): ReadDeployment {
+export function readDeployment(source: Uint8Array, rules: DeploymentRules): ParsedDeployment {
   if (source.length > sourceMaxBytes) throw tooLarge('the document', sourceMaxBytes);
-  const text = readDocument(textOf(source));
-  const document = shaped(text);
-  const refuse: Refuse = (path, problem) => {
-    const what = `"${path.join('.')}" ${problem}`;
-    throw new BadDeployment('wrong', `${text.placeOf(path)}${what}`, hint);
+  const parsed = readDocument(decodeUtf8(source));
+  const document = validate(parsed);
+  const reject: Reject = (path, problem) => {
+    const message = `"${path.join('.')}" ${problem}`;
+    throw new BadDeployment('wrong', `${parsed.locate(path)}${message}`, hint);
   };
-  checkReferences(document, refuse);
-  checkPorts(document, rules, refuse);
-  if (document.ServiceType === 'Process') checkProcesses(document, refuse);
-  else if (document.ServiceType !== 'Mock') checkImages(document, refuse);
-  if (rules.allow !== undefined) checkAllowed(document, rules.allow, refuse);
+  checkReferences(document, reject);
+  checkPorts(document, rules, reject);
+  if (document.ServiceType === 'Process') checkProcesses(document, reject);
+  else if (document.ServiceType !== 'Mock') checkImages(document, reject);
+  if (rules.allow !== undefined) checkAllowed(document, rules.allow, reject);
   return {
     name: document.name,
-    source: byteStringOf(source),
-    units: unitsOf(document, refuse),
-    warnings: [...warningsIn(document), ...unheededIn(document)].slice(0, warningsMax),
+    source: toByteString(source),
+    units: toUnits(document, reject),
+    warnings: [...collectWarnings(document), ...collectSplitWarnings(document)].slice(
+      0,
+      warningsMax,
+    ),
   };
 }
 
-function textOf(source: Uint8Array): string {
+function decodeUtf8(source: Uint8Array): string {
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(source);
   } catch {
@@ -59,22 +62,22 @@ function textOf(source: Uint8Array): string {
   }
 }
 
-function shaped({ value, placeOf }: TextOfDeployment): ComposeDocument {
-  const checked = checkedBy(documentKeys, value, {
-    placeOf: path => (path === '' ? 'the document' : `"${path}"`),
+function validate({ value, locate }: ParsedDocument): ComposeDocument {
+  const checked = validateValue(documentKeys, value, {
+    describePath: path => (path === '' ? 'the document' : `"${path}"`),
     noun: 'key',
   });
   if (checked.type === 'right') return checked.value;
-  throw new BadDeployment('wrong', `${placeOf(checked.path)}${checked.problem}`, hint);
+  throw new BadDeployment('wrong', `${locate(checked.path)}${checked.problem}`, hint);
 }
 
-function checkImages({ services }: ComposeDocument, refuse: Refuse): void {
+function checkImages({ services }: ComposeDocument, reject: Reject): void {
   const missing = Object.entries(services).find(([, { image }]) => image === undefined);
-  if (missing) refuse(['services', missing[0], 'image'], 'is missing, expected an image');
+  if (missing) reject(['services', missing[0], 'image'], 'is missing, expected an image');
 }
 
 /** Warns that `x-split` disables `depends_on`, since a service cannot wait for another server. */
-const unheededIn = (document: ComposeDocument): readonly string[] =>
+const collectSplitWarnings = (document: ComposeDocument): readonly string[] =>
   document['x-split'] === undefined
     ? []
     : Object.entries(document.services).flatMap(([name, service]) =>
@@ -84,9 +87,9 @@ const unheededIn = (document: ComposeDocument): readonly string[] =>
       );
 
 /** Returns true if the bytes parse as a document. Most truncated YAML documents also do. */
-export function isWholeDocument(source: Uint8Array): boolean {
+export function isParsableDocument(source: Uint8Array): boolean {
   try {
-    readDocument(textOf(source));
+    readDocument(decodeUtf8(source));
     return true;
   } catch (error) {
     if (error instanceof BadDeployment) return false;

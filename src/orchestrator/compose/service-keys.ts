@@ -1,19 +1,19 @@
 import { constants } from 'node:os';
 import { z } from 'zod';
-import { whole } from '../../common/errors/validation-message.ts';
+import { boundedInteger } from '../../common/errors/validation-message.ts';
 import { absolutePath } from '../spec/field-rules.ts';
-import { commandWords } from './command.ts';
+import { commandSchema } from './command.ts';
 import { deployKeys, replicas } from './deploy-keys.ts';
 import { healthcheck } from './health.ts';
 import { ignored, keys, refused, supported } from './keys.ts';
-import { texts, variables } from './lists.ts';
-import { listed } from './names.ts';
+import { stringOrList, variables } from './lists.ts';
+import { namedMapOrList } from './names.ts';
 import { exposedPorts, publishedPorts } from './ports.ts';
 import { cpus, duration, memory } from './quantities.ts';
-import { mounts, usedFiles } from './volumes.ts';
+import { fileReferences, mounts } from './volumes.ts';
 
 const flag = z.boolean({ error: 'expected true or false' });
-const line = z
+const nonEmptyString = z
   .string({ error: 'expected a string' })
   .min(1, { error: 'expected a non-empty string' });
 const signalError = 'expected a signal such as "SIGTERM"';
@@ -26,10 +26,10 @@ const signal = z
 const withoutCount = (restart: unknown): unknown =>
   typeof restart === 'string' ? restart.replace(/^(on-failure):\d+$/, '$1') : restart;
 
-const ownName = 'instance names are generated';
-const ownNetwork = "the container engine's network defaults apply";
+const generatedName = 'instance names are generated';
+const networkDefaults = "the container engine's network defaults apply";
 const noTerminal = 'services have no terminal';
-const engineChoice = "the container engine's defaults apply";
+const engineDefaults = "the container engine's defaults apply";
 const memoryLimit = 'memory is limited only by `memory`';
 const cpuLimit = 'only `cpus` and `memory` limits are supported';
 
@@ -48,31 +48,31 @@ const dependency = keys({
   restart: ignored('dependent services always restart together'),
 });
 
-const membership = keys({
+const networkAttachment = keys({
   aliases: ignored('services find each other by their names'),
-  ipv4_address: ignored(ownNetwork),
-  ipv6_address: ignored(ownNetwork),
-  link_local_ips: ignored(ownNetwork),
-  mac_address: ignored(ownNetwork),
-  interface_name: ignored(ownNetwork),
+  ipv4_address: ignored(networkDefaults),
+  ipv6_address: ignored(networkDefaults),
+  link_local_ips: ignored(networkDefaults),
+  mac_address: ignored(networkDefaults),
+  interface_name: ignored(networkDefaults),
   driver_opts: refused('host isolation'),
-  gw_priority: ignored(ownNetwork),
-  priority: ignored(ownNetwork),
+  gw_priority: ignored(networkDefaults),
+  priority: ignored(networkDefaults),
 });
 
 /** Keys that define what a service runs and how. */
-const running = {
-  image: supported(line.optional(), 'must be on the allow list'),
-  command: supported(commandWords.optional(), 'a list, or a string that is split without a shell'),
-  entrypoint: supported(commandWords.optional(), 'as `command`'),
+const runtimeKeys = {
+  image: supported(nonEmptyString.optional(), 'must be on the allow list'),
+  command: supported(commandSchema.optional(), 'a list, or a string that is split without a shell'),
+  entrypoint: supported(commandSchema.optional(), 'as `command`'),
   environment: supported(
     variables('expected {"NAME": "value"} or ["NAME=value"]').default({}),
     'a list or an object',
   ),
-  working_dir: supported(line.optional(), 'for a process, relative to its own directory'),
+  working_dir: supported(nonEmptyString.optional(), 'for a process, relative to its own directory'),
   user: supported(
     z
-      .union([line, whole('a user ID', 0, 2 ** 32 - 1)])
+      .union([nonEmptyString, boundedInteger('a user ID', 0, 2 ** 32 - 1)])
       .transform(String)
       .optional(),
   ),
@@ -95,7 +95,7 @@ const running = {
   ),
   stop_grace_period: supported(duration.default(10_000)),
   stop_signal: supported(signal.default('SIGTERM')),
-  depends_on: supported(listed('services', dependency).default({}), 'a list or an object'),
+  depends_on: supported(namedMapOrList('services', dependency).default({}), 'a list or an object'),
   deploy: supported(deployKeys.optional()),
   scale: supported(replicas.optional(), 'as `deploy.replicas`'),
   cpus: supported(cpus.optional(), 'as `deploy.resources.limits.cpus`'),
@@ -111,16 +111,19 @@ const running = {
 };
 
 /** Keys for a service's networking and storage. */
-const reaching = {
+const networkAndStorageKeys = {
   ports: supported(publishedPorts.default([]), 'short and long form, ranges; 1024 or higher'),
   expose: supported(exposedPorts.default([]), 'numbers and ranges'),
-  networks: supported(listed('networks', membership).default({}), 'a list or an object'),
+  networks: supported(
+    namedMapOrList('networks', networkAttachment).default({}),
+    'a list or an object',
+  ),
   volumes: supported(
     mounts.default([]),
     'short and long form: named volumes and allowed host paths',
   ),
   tmpfs: supported(
-    texts('expected a path, or a list of paths')
+    stringOrList('expected a path, or a list of paths')
       .pipe(
         z.array(
           z
@@ -133,22 +136,30 @@ const reaching = {
     'mount options are ignored',
   ),
   read_only: supported(flag.default(false)),
-  secrets: supported(usedFiles.default([]), 'short and long form'),
-  configs: supported(usedFiles.default([]), 'short and long form'),
+  secrets: supported(fileReferences.default([]), 'short and long form'),
+  configs: supported(fileReferences.default([]), 'short and long form'),
 };
 
-const withoutEffect = {
-  ...{ container_name: ignored(ownName), hostname: ignored(ownName), domainname: ignored(ownName) },
+const ignoredKeys = {
+  ...{
+    container_name: ignored(generatedName),
+    hostname: ignored(generatedName),
+    domainname: ignored(generatedName),
+  },
   ...{
     annotations: ignored('use `labels`'),
     attach: ignored('use `service logs` to see the output'),
   },
-  ...{ logging: ignored('the server stores the logs'), platform: ignored(engineChoice) },
-  ...{ pull_policy: ignored(engineChoice), runtime: ignored(engineChoice) },
-  ...{ isolation: ignored(engineChoice), storage_opt: ignored(engineChoice) },
+  ...{ logging: ignored('the server stores the logs'), platform: ignored(engineDefaults) },
+  ...{ pull_policy: ignored(engineDefaults), runtime: ignored(engineDefaults) },
+  ...{ isolation: ignored(engineDefaults), storage_opt: ignored(engineDefaults) },
   ...{ stdin_open: ignored(noTerminal), tty: ignored(noTerminal) },
-  ...{ dns: ignored(ownNetwork), dns_opt: ignored(ownNetwork), dns_search: ignored(ownNetwork) },
-  ...{ extra_hosts: ignored(ownNetwork), mac_address: ignored(ownNetwork) },
+  ...{
+    dns: ignored(networkDefaults),
+    dns_opt: ignored(networkDefaults),
+    dns_search: ignored(networkDefaults),
+  },
+  ...{ extra_hosts: ignored(networkDefaults), mac_address: ignored(networkDefaults) },
   links: ignored('services on a network find each other by name'),
   cap_drop: ignored('all capabilities are always dropped'),
   ...{ mem_reservation: ignored(memoryLimit), mem_swappiness: ignored(memoryLimit) },
@@ -163,15 +174,15 @@ const withoutEffect = {
 };
 
 /** Accepts only `no-new-privileges`, which is always set anyway. */
-const hasNoNewRights = (value: unknown): boolean =>
-  [value ?? []].flat().every(one => /^no-new-privileges(?::true)?$/.test(String(one)));
+const isNoNewPrivileges = (value: unknown): boolean =>
+  [value ?? []].flat().every(option => /^no-new-privileges(?::true)?$/.test(String(option)));
 
-const forbidden = {
+const refusedKeys = {
   ...{ privileged: refused('no privileges'), cap_add: refused('no privileges') },
   ...{ devices: refused('no privileges'), device_cgroup_rules: refused('no privileges') },
   ...{ gpus: refused('no privileges'), group_add: refused('no privileges') },
   ...{
-    security_opt: refused('no privileges', hasNoNewRights),
+    security_opt: refused('no privileges', isNoNewPrivileges),
     sysctls: refused('no privileges'),
   },
   ...{ oom_kill_disable: refused('no privileges'), oom_score_adj: refused('no privileges') },
@@ -188,5 +199,10 @@ const forbidden = {
   ...{ post_start: refused('self-contained'), pre_stop: refused('self-contained') },
 };
 
-export const serviceKeys = keys({ ...running, ...reaching, ...withoutEffect, ...forbidden });
-export type WrittenService = z.output<typeof serviceKeys>;
+export const serviceKeys = keys({
+  ...runtimeKeys,
+  ...networkAndStorageKeys,
+  ...ignoredKeys,
+  ...refusedKeys,
+});
+export type ComposeService = z.output<typeof serviceKeys>;

@@ -1,6 +1,6 @@
-import { utf8BytesOf } from '../../common/codec/byte-string.ts';
+import { encodeUtf8 } from '../../common/codec/byte-string.ts';
 import { addressesMax } from '../../machines/services/instance.ts';
-import { publishedMax } from '../../machines/services/node.ts';
+import { publishedPortsMax } from '../../machines/services/node.ts';
 import {
   type Constraint,
   constraintsMax,
@@ -9,11 +9,11 @@ import {
 } from '../../machines/services/unit.ts';
 import { BadDeployment } from './bad-deployment.ts';
 import type { ComposeDocument } from './document-keys.ts';
-import { groupsOf, type NamedService } from './groups.ts';
-import { publishedBy } from './published.ts';
-import { keepsData, type Refuse } from './references.ts';
-import type { WrittenService } from './service-keys.ts';
-import { limitsOf, workOf } from './unit-spec.ts';
+import { groupServices, type NamedService } from './groups.ts';
+import { listPublishedPorts } from './published.ts';
+import { isStateful, type Reject } from './references.ts';
+import type { ComposeService } from './service-keys.ts';
+import { getLimits, toUnitSpec } from './unit-spec.ts';
 
 /* Converts a compose file into units: groups of services that are placed and run together. */
 
@@ -22,7 +22,7 @@ type Group = readonly NamedService[];
 const drivers = {
   ...{ Docker: 'docker', Process: 'process', Kubernetes: 'kubernetes', Mock: 'mock' },
 } as const;
-const restartOf = {
+const restartPolicies = {
   always: 'always',
   'unless-stopped': 'always',
   any: 'always',
@@ -32,43 +32,43 @@ const restartOf = {
 } as const;
 const orders = { 'start-first': 'startFirst', 'stop-first': 'stopFirst' } as const;
 
-const usualStartMs = 60_000;
+const defaultStartMs = 60_000;
 /** Start timeout for a unit that waits for an init service, whose duration is unknown. */
 const longStartMs = 60 * 60 * 1000;
-const usualDrainMs = 2000;
+const defaultDrainMs = 2000;
 
-export const unitsOf = (document: ComposeDocument, refuse: Refuse): readonly Unit[] =>
-  groupsOf(document).map(group => unitOf(group, document, refuse));
+export const toUnits = (document: ComposeDocument, reject: Reject): readonly Unit[] =>
+  groupServices(document).map(group => toUnit(group, document, reject));
 
-function unitOf(group: Group, document: ComposeDocument, refuse: Refuse): Unit {
+function toUnit(group: Group, document: ComposeDocument, reject: Reject): Unit {
   const [[name] = ['']] = group;
-  const work = workOf(group, document);
-  const content = utf8BytesOf(JSON.stringify(work));
+  const spec = toUnitSpec(group, document);
+  const content = encodeUtf8(JSON.stringify(spec));
   if (content.length > contentMaxBytes) throw tooLarge(`the service ${name}`, contentMaxBytes);
-  const limits = group.map(([, service]) => limitsOf(service));
+  const limits = group.map(([, service]) => getLimits(service));
   const unit = {
     name,
-    services: group.map(([one]) => one),
+    services: group.map(([serviceName]) => serviceName),
     driver: drivers[document.ServiceType],
     content,
-    publishes: group.flatMap(publishedBy),
+    publishes: group.flatMap(listPublishedPorts),
     needs: {
       cpuMille: limits.reduce((sum, { cpuMille }) => sum + cpuMille, 0),
       memoryMib: limits.reduce((sum, { memoryMib }) => sum + memoryMib, 0),
     },
-    constraints: constraintsOf(group),
-    startMaxMs: startMaxMsOf(group),
-    ...agreementOf(group, refuse),
+    constraints: mergeConstraints(group),
+    startMaxMs: computeStartTimeoutMs(group),
+    ...resolveSharedSettings(group, reject),
   };
-  const portCount = work.services.reduce((sum, { ports = [] }) => sum + ports.length, 0);
+  const portCount = spec.services.reduce((sum, { ports = [] }) => sum + ports.length, 0);
   const counts = [
     ['ports', portCount, addressesMax],
-    ['published ports', unit.publishes.length, publishedMax],
+    ['published ports', unit.publishes.length, publishedPortsMax],
     ['constraints', unit.constraints.length, constraintsMax],
   ] as const;
   // The codecs for units and agent reports cannot encode more than these limits.
-  for (const [what, count, max] of counts) {
-    if (count > max) refuse(['services', name], `has ${count} ${what}: expected at most ${max}`);
+  for (const [subject, count, max] of counts) {
+    if (count > max) reject(['services', name], `has ${count} ${subject}: expected at most ${max}`);
   }
   return unit;
 }
@@ -76,71 +76,79 @@ function unitOf(group: Group, document: ComposeDocument, refuse: Refuse): Unit {
 /**
  * Resolves the settings that all services of a unit must share, since they run and stop together.
  */
-function agreementOf(
+function resolveSharedSettings(
   group: Group,
-  refuse: Refuse,
+  reject: Reject,
 ): Pick<Unit, 'replicas' | 'restart' | 'order' | 'drainMs' | 'mayOverlap'> {
-  const said = <Value>(key: string, read: (service: WrittenService) => Value | undefined) =>
-    agreedBy(group, key, read, refuse);
+  const explicit = <Value>(key: string, read: (service: ComposeService) => Value | undefined) =>
+    requireSameValue(group, key, read, reject);
   /** A service that omits the key gets the default; it does not inherit another service's value. */
-  const had = <Value>(
+  const withDefault = <Value>(
     key: string,
-    usual: Value,
-    read: (service: WrittenService) => Value | undefined,
-    among = group,
-  ): Value => agreedBy(among, key, service => read(service) ?? usual, refuse) ?? usual;
-  const restart: Unit['restart'] = had('restart', 'always', restartSaid, lastingOf(group));
+    fallback: Value,
+    read: (service: ComposeService) => Value | undefined,
+    services = group,
+  ): Value =>
+    requireSameValue(services, key, service => read(service) ?? fallback, reject) ?? fallback;
+  const restart: Unit['restart'] = withDefault(
+    'restart',
+    'always',
+    getRestartPolicy,
+    withoutInitServices(group),
+  );
   return {
-    replicas: had('replicas', 1, ({ deploy, scale }) => deploy?.replicas ?? scale),
+    replicas: withDefault('replicas', 1, ({ deploy, scale }) => deploy?.replicas ?? scale),
     restart,
     // A one-off service must not overlap with its replacement.
-    order: said('order', orderOf) ?? (restart === 'always' ? 'startFirst' : 'stopFirst'),
-    drainMs: said('x-drain', service => service['x-drain']) ?? usualDrainMs,
-    mayOverlap: had('x-fence', false, service => service['x-fence'] === 'keep'),
+    order: explicit('order', getUpdateOrder) ?? (restart === 'always' ? 'startFirst' : 'stopFirst'),
+    drainMs: explicit('x-drain', service => service['x-drain']) ?? defaultDrainMs,
+    mayOverlap: withDefault('x-fence', false, service => service['x-fence'] === 'keep'),
   };
 }
 
-export const tooLarge = (what: string, maxBytes: number): BadDeployment =>
+export const tooLarge = (subject: string, maxBytes: number): BadDeployment =>
   new BadDeployment(
     'tooLarge',
-    `${what} is larger than ${maxBytes / 1024} KiB`,
+    `${subject} is larger than ${maxBytes / 1024} KiB`,
     'Have the service read large data from a file or from the key-value store.',
   );
 
 /** Returns the value shared by all services that set `key`. Rejects conflicting values. */
-function agreedBy<Value>(
+function requireSameValue<Value>(
   group: Group,
   key: string,
-  read: (service: WrittenService) => Value | undefined,
-  refuse: Refuse,
+  read: (service: ComposeService) => Value | undefined,
+  reject: Reject,
 ): Value | undefined {
-  const said = group.filter(([, service]) => read(service) !== undefined);
-  const [first] = said;
+  const explicit = group.filter(([, service]) => read(service) !== undefined);
+  const [first] = explicit;
   const value = first && read(first[1]);
-  const other = said.find(([, service]) => read(service) !== value);
+  const other = explicit.find(([, service]) => read(service) !== value);
   if (first !== undefined && other !== undefined) {
-    const why = `has a different "${key}" than ${first[0]}, which is placed with it`;
-    refuse(['services', other[0]], `${why}: use the same value, or set x-split: service`);
+    const reason = `has a different "${key}" than ${first[0]}, which is placed with it`;
+    reject(['services', other[0]], `${reason}: use the same value, or set x-split: service`);
   }
   return value;
 }
 
-const restartSaid = ({ restart, deploy }: WrittenService) => {
-  const said = deploy?.restart_policy?.condition ?? restart;
-  return said && restartOf[said];
+const getRestartPolicy = ({ restart, deploy }: ComposeService) => {
+  const explicit = deploy?.restart_policy?.condition ?? restart;
+  return explicit && restartPolicies[explicit];
 };
 
 /** Returns the update order that the service requires, or undefined if either order will do. */
-function orderOf(service: WrittenService): Unit['order'] | undefined {
-  const said = service.deploy?.update_config?.order;
-  if (said !== undefined) return orders[said];
-  return keepsData(service) ? 'stopFirst' : undefined;
+function getUpdateOrder(service: ComposeService): Unit['order'] | undefined {
+  const explicit = service.deploy?.update_config?.order;
+  if (explicit !== undefined) return orders[explicit];
+  return isStateful(service) ? 'stopFirst' : undefined;
 }
 
 /** Returns the group's placement constraints without duplicates. */
-function constraintsOf(group: Group): readonly Constraint[] {
-  const all = group.flatMap(([, { deploy }]) => deploy?.placement?.constraints ?? []);
-  return [...new Map(all.map(one => [JSON.stringify(one), one])).values()];
+function mergeConstraints(group: Group): readonly Constraint[] {
+  const constraints = group.flatMap(([, { deploy }]) => deploy?.placement?.constraints ?? []);
+  return [
+    ...new Map(constraints.map(constraint => [JSON.stringify(constraint), constraint])).values(),
+  ];
 }
 
 const isAwaited = (group: Group, name: string): boolean =>
@@ -149,14 +157,15 @@ const isAwaited = (group: Group, name: string): boolean =>
   );
 
 /** Excludes init services, which run to completion before their dependents start. */
-const lastingOf = (group: Group): Group => group.filter(([name]) => !isAwaited(group, name));
+const withoutInitServices = (group: Group): Group =>
+  group.filter(([name]) => !isAwaited(group, name));
 
 /** Computes a start timeout that allows for all health checks running in sequence. */
-function startMaxMsOf(group: Group): number {
+function computeStartTimeoutMs(group: Group): number {
   const checksMs = group.reduce((sum, [, { healthcheck: check }]) => {
     const { start_period: startMs = 0, interval = 0, timeout = 0, retries = 0 } = check ?? {};
     return sum + startMs + retries * (interval + timeout);
   }, 0);
-  const isLong = lastingOf(group).length < group.length;
-  return Math.min(longStartMs, isLong ? longStartMs : usualStartMs + checksMs);
+  const hasInitService = withoutInitServices(group).length < group.length;
+  return Math.min(longStartMs, hasInitService ? longStartMs : defaultStartMs + checksMs);
 }

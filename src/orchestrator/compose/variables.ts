@@ -12,17 +12,18 @@ const pattern =
  * `${NAME:-default}` becomes its default. Any other variable is an error, because the server's
  * environment is not the user's.
  */
-export const filledIn = (text: string, place: () => string): string =>
+export const interpolate = (text: string, locate: () => string): string =>
   text.includes('$')
-    ? text.replaceAll(pattern, (whole, dollar, plain, braced, otherwise, open) => {
-        const value: string | undefined = dollar ?? otherwise;
+    ? text.replaceAll(pattern, (match, dollar, plain, braced, fallback, open) => {
+        const value: string | undefined = dollar ?? fallback;
         if (value !== undefined) return value;
-        if (open !== undefined) throw new BadDeployment('wrong', place() + unclear, unclearHint);
-        const message = `${place()}the variable ${plain ?? braced} has no value`;
-        const hint = `Replace ${whole} with its value. Use $$ for a literal dollar sign.`;
+        if (open !== undefined)
+          throw new BadDeployment('wrong', locate() + syntaxMessage, syntaxHint);
+        const message = `${locate()}the variable ${plain ?? braced} has no value`;
+        const hint = `Replace ${match} with its value. Use $$ for a literal dollar sign.`;
         throw new BadDeployment('wrong', `${message}; inline the value, or escape $ as $$`, hint);
       })
     : text;
 
-const unclear = `expected a variable such as \${NAME:-default}, without nesting; escape $ as $$`;
-const unclearHint = 'Replace the variable with its value. Use $$ for a literal dollar sign.';
+const syntaxMessage = `expected a variable such as \${NAME:-default}, without nesting; escape $ as $$`;
+const syntaxHint = 'Replace the variable with its value. Use $$ for a literal dollar sign.';

@@ -1,12 +1,12 @@
 import { z } from 'zod';
-import { absolutePath, holdsEngine } from '../spec/field-rules.ts';
+import { absolutePath, exposesEngineSocket } from '../spec/field-rules.ts';
 import { ignored, keys, supported } from './keys.ts';
-import { longForms } from './lists.ts';
+import { shortOrLongList } from './lists.ts';
 
 const shortPattern = /^(?<source>[^:]+):(?<target>[^:]+)(?::(?<flags>[^:]*))?$/;
 
 /** Expands the short syntax `data:/var/lib/data:ro`. A path as the source makes a bind mount. */
-function longMount(short: string): object | undefined {
+function expandMount(short: string): object | undefined {
   const { source = '', target, flags = '' } = shortPattern.exec(short)?.groups ?? {};
   if (target === undefined) return undefined;
   const type = /^[./~]/.test(source) ? 'bind' : 'volume';
@@ -14,9 +14,9 @@ function longMount(short: string): object | undefined {
 }
 
 const error = 'expected a volume or host path and a mount point, such as "data:/var/lib/data"';
-export const mounts = longForms(
+export const mounts = shortOrLongList(
   error,
-  longMount,
+  expandMount,
   keys({
     type: supported(
       z.enum(['volume', 'bind', 'tmpfs'], { error: 'expected "volume", "bind" or "tmpfs"' }),
@@ -29,22 +29,22 @@ export const mounts = longForms(
     bind: ignored('bind options are not supported'),
     tmpfs: ignored('each tmpfs is limited to 64 MiB'),
   }).superRefine(({ type, source }, context) => {
-    const refuse = (message: string): void => context.addIssue({ code: 'custom', message });
+    const reject = (message: string): void => context.addIssue({ code: 'custom', message });
     if (type === 'tmpfs') return;
-    if (source === undefined) return refuse('expected a source');
+    if (source === undefined) return reject('expected a source');
     if (type === 'volume') return;
     const problem = absolutePath.safeParse(source).error?.issues[0]?.message;
-    if (problem !== undefined) refuse(`${problem}: the path is resolved on the servers`);
-    else if (holdsEngine(source)) {
-      refuse('which violates the rule "no engine socket": the socket gives control of the host');
+    if (problem !== undefined) reject(`${problem}: the path is resolved on the servers`);
+    else if (exposesEngineSocket(source)) {
+      reject('which violates the rule "no engine socket": the socket gives control of the host');
     }
   }),
 );
 
-const ownRights = 'the file keeps its owner and permissions from the host';
+const hostPermissions = 'the file keeps its owner and permissions from the host';
 const fileError = 'expected a path without ".."';
 /** Schema of a service's `secrets` or `configs`, which refer to top-level definitions by name. */
-export const usedFiles = longForms(
+export const fileReferences = shortOrLongList(
   'expected the name of a top-level secret or config',
   source => ({ source }),
   keys({
@@ -55,8 +55,8 @@ export const usedFiles = longForms(
         .regex(/^(?!.*\.\.)[^\0]+$/, { error: fileError })
         .optional(),
     ),
-    mode: ignored(ownRights),
-    uid: ignored(ownRights),
-    gid: ignored(ownRights),
+    mode: ignored(hostPermissions),
+    uid: ignored(hostPermissions),
+    gid: ignored(hostPermissions),
   }),
 );

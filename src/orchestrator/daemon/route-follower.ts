@@ -1,85 +1,86 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import type { Read, ReadDemand } from '../../client/read/query.ts';
+import type { Read, ReadOptions } from '../../client/read/query.ts';
 import type { PublishedPorts } from '../proxy/published-ports.ts';
 
-const lookEveryMs = 500;
+const pollIntervalMs = 500;
 /** Retry delay for when the local server has not yet applied an announced change. */
-const behindMs = 10;
-const ownTimeoutMs = 500;
-const anyTimeoutMs = 2000;
+const lagRetryMs = 10;
+const localTimeoutMs = 500;
+const fallbackTimeoutMs = 2000;
 /** How long to bypass the local server after a failed query. */
-const avoidMs = 5000;
+const localBackoffMs = 5000;
 
 /** Keeps the targets of the published ports in sync with the replicated routing table. */
 export class RouteFollower {
   readonly #client: ClusterClient;
   readonly #node: string;
   readonly #ports: PublishedPorts;
-  #isLooking = false;
+  #isPolling = false;
   /** The highest change counter passed to `wake`. */
-  #told = 0;
-  #followed = -1;
+  #announcedChanges = 0;
+  #appliedChanges = -1;
   #seenIndex = 0;
-  #asksOwnFromMs = 0;
+  #retryLocalAtMs = 0;
   readonly #timer: NodeJS.Timeout;
 
   constructor(client: ClusterClient, node: string, ports: PublishedPorts) {
     this.#client = client;
     this.#node = node;
     this.#ports = ports;
-    this.#timer = setInterval(() => this.#look(), lookEveryMs);
+    this.#timer = setInterval(() => this.#poll(), pollIntervalMs);
   }
 
   /** Refreshes the routes until they reflect the given change counter. */
   wake(changes: number): void {
-    this.#told = Math.max(this.#told, changes);
-    this.#look();
+    this.#announcedChanges = Math.max(this.#announcedChanges, changes);
+    this.#poll();
   }
 
   close(): void {
     clearInterval(this.#timer);
   }
 
-  #look(): void {
-    if (this.#isLooking) return;
-    this.#isLooking = true;
-    this.#follow()
+  #poll(): void {
+    if (this.#isPolling) return;
+    this.#isPolling = true;
+    this.#refresh()
       .catch(() => undefined)
       .finally(() => {
-        this.#isLooking = false;
-        if (this.#followed < this.#told) setTimeout(() => this.#look(), behindMs);
+        this.#isPolling = false;
+        if (this.#appliedChanges < this.#announcedChanges)
+          setTimeout(() => this.#poll(), lagRetryMs);
       });
   }
 
-  async #follow(): Promise<void> {
-    const { answer, view } = await this.#ask();
+  async #refresh(): Promise<void> {
+    const { answer, view } = await this.#queryRoutes();
     this.#seenIndex = Math.max(this.#seenIndex, view.appliedIndex);
-    this.#followed = answer.changes;
-    const doors = new Map(answer.doors.map(({ node, door }) => [node, door]));
-    const passages = answer.routes.map(({ published: { host, port }, targets }) => ({
+    this.#appliedChanges = answer.changes;
+    const agents = new Map(answer.doors.map(({ node, door: agent }) => [node, agent]));
+    const routes = answer.routes.map(({ published: { host, port }, targets }) => ({
       place: { host, port },
       targets: targets.flatMap(({ node, address }) => {
         if (node === this.#node) return { address, door: undefined };
-        const door = doors.get(node);
+        const agent = agents.get(node);
         // Skip a node without an agent endpoint: dialled locally, its address would reach an
         // unrelated process.
-        return door === undefined ? [] : { address, door };
+        return agent === undefined ? [] : { address, door: agent };
       }),
     }));
-    this.#ports.follow(passages);
+    this.#ports.setRoutes(routes);
   }
 
   /** Queries the local server, or any other if it is down, so that the proxy keeps working. */
-  async #ask(): Promise<Read<'services.routes'>> {
-    const demand: ReadDemand = { consistency: 'local', minIndex: this.#seenIndex };
-    if (performance.now() >= this.#asksOwnFromMs) {
+  async #queryRoutes(): Promise<Read<'services.routes'>> {
+    const options: ReadOptions = { consistency: 'local', minIndex: this.#seenIndex };
+    if (performance.now() >= this.#retryLocalAtMs) {
       try {
-        const own = { ...demand, server: this.#node };
-        return await this.#client.query('services.routes', {}, own, ownTimeoutMs);
+        const localOptions = { ...options, server: this.#node };
+        return await this.#client.query('services.routes', {}, localOptions, localTimeoutMs);
       } catch {
-        this.#asksOwnFromMs = performance.now() + avoidMs;
+        this.#retryLocalAtMs = performance.now() + localBackoffMs;
       }
     }
-    return this.#client.query('services.routes', {}, demand, anyTimeoutMs);
+    return this.#client.query('services.routes', {}, options, fallbackTimeoutMs);
   }
 }

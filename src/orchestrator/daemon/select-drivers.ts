@@ -1,8 +1,8 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import { cutText } from '../../common/codec/byte-string.ts';
+import { truncateUtf8 } from '../../common/codec/byte-string.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
-import type { NodeStanding } from '../../machines/services/node.ts';
-import type { Home } from '../drivers/container/container-labels.ts';
+import type { NodeStatus } from '../../machines/services/node.ts';
+import type { ResourceOwner } from '../drivers/container/container-labels.ts';
 import { DockerDriver } from '../drivers/container/docker-driver.ts';
 import { KubernetesDriver } from '../drivers/container/kubernetes-driver.ts';
 import { MockDriver } from '../drivers/mock-driver.ts';
@@ -11,34 +11,34 @@ import type { Driver } from '../spec/driver.ts';
 
 type DriverName = NonNullable<Workloads['drivers']>[number];
 
-const lookEveryMs = 10_000;
-const askTimeoutMs = 5000;
+const probeIntervalMs = 10_000;
+const queryTimeoutMs = 5000;
 const noteMaxBytes = 100;
 
 /**
  * Creates the drivers. The process and Docker drivers exist even when disabled, because instances
  * they started earlier may still be running.
  */
-export function driversOf(
-  { drivers: wanted, allow }: Workloads,
-  home: Home,
-  isThere: (deployment: string) => Promise<boolean>,
+export function createDrivers(
+  { drivers: enabled, allow }: Workloads,
+  owner: ResourceOwner,
+  deploymentExists: (deployment: string) => Promise<boolean>,
 ): ReadonlyMap<DriverName, Driver> {
-  const { folder, node } = home;
+  const { folder, node } = owner;
   const { commands, images } = allow;
   const drivers = new Map<DriverName, Driver>([
     ['process', new ProcessDriver({ folder, node, commands })],
-    ['docker', new DockerDriver({ home, allow, hasDeployment: isThere })],
+    ['docker', new DockerDriver({ home: owner, allow, hasDeployment: deploymentExists })],
   ]);
-  if (wanted?.includes('kubernetes') === true) {
-    drivers.set('kubernetes', new KubernetesDriver({ home, images }));
+  if (enabled?.includes('kubernetes') === true) {
+    drivers.set('kubernetes', new KubernetesDriver({ home: owner, images }));
   }
-  if (wanted?.includes('mock') === true) drivers.set('mock', new MockDriver());
+  if (enabled?.includes('mock') === true) drivers.set('mock', new MockDriver());
   return drivers;
 }
 
 /** Returns the configured drivers, or by default those that have entries on the allow list. */
-export function wantedDrivers({ drivers, allow }: Workloads): readonly DriverName[] {
+export function getEnabledDrivers({ drivers, allow }: Workloads): readonly DriverName[] {
   if (drivers !== undefined) return drivers;
   const containers = allow.images.length === 0 ? [] : (['docker'] as const);
   // If nothing is allowed, enable the process driver so that its status explains what is missing.
@@ -47,22 +47,22 @@ export function wantedDrivers({ drivers, allow }: Workloads): readonly DriverNam
 }
 
 export async function hasDeployment(client: ClusterClient, name: string): Promise<boolean> {
-  const byLease = { consistency: 'lease' } as const;
-  const { answer } = await client.query('services.get', { name }, byLease, askTimeoutMs);
+  const leaseRead = { consistency: 'lease' } as const;
+  const { answer } = await client.query('services.get', { name }, leaseRead, queryTimeoutMs);
   return answer.found !== undefined;
 }
 
 /** Tracks which drivers are available, since a container engine may start after the server. */
-export class UsableDrivers {
+export class DriverMonitor {
   readonly #drivers: readonly (readonly [string, Driver])[];
   readonly #problems = new Map<string, string | undefined>();
   readonly #notes = new Map<string, string>();
   readonly #timer: NodeJS.Timeout;
 
-  constructor(drivers: ReadonlyMap<DriverName, Driver>, wanted: readonly DriverName[]) {
-    this.#drivers = [...drivers].filter(([name]) => wanted.includes(name));
-    this.#timer = setInterval(() => this.#look(), lookEveryMs).unref();
-    this.#look();
+  constructor(drivers: ReadonlyMap<DriverName, Driver>, enabled: readonly DriverName[]) {
+    this.#drivers = [...drivers].filter(([name]) => enabled.includes(name));
+    this.#timer = setInterval(() => this.#probeAll(), probeIntervalMs).unref();
+    this.#probeAll();
   }
 
   get names(): string[] {
@@ -72,7 +72,7 @@ export class UsableDrivers {
   }
 
   /** Each driver's version, or the reason it is unavailable. */
-  get notes(): NodeStanding['driverNotes'] {
+  get notes(): NodeStatus['driverNotes'] {
     return Array.from(this.#notes, ([driver, note]) => ({ driver, note }));
   }
 
@@ -81,14 +81,14 @@ export class UsableDrivers {
   }
 
   /** Probes the drivers concurrently, so a slow one does not delay the others. */
-  #look(): void {
-    for (const [name, driver] of this.#drivers) this.#lookAt(name, driver).catch(() => undefined);
+  #probeAll(): void {
+    for (const [name, driver] of this.#drivers) this.#probe(name, driver).catch(() => undefined);
   }
 
-  async #lookAt(name: string, driver: Driver): Promise<void> {
-    const problem = await driver.problem();
+  async #probe(name: string, driver: Driver): Promise<void> {
+    const problem = await driver.checkAvailability();
     if (this.#problems.has(name) && this.#problems.get(name) === problem) return;
-    this.#notes.set(name, cutText(problem ?? (await driver.version()), noteMaxBytes));
+    this.#notes.set(name, truncateUtf8(problem ?? (await driver.version()), noteMaxBytes));
     this.#problems.set(name, problem);
     if (problem !== undefined) process.stderr.write(`driver ${name} is unavailable: ${problem}\n`);
   }

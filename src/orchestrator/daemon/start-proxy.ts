@@ -1,39 +1,39 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import { canonicalHost, hostName } from '../../common/addresses.ts';
+import { canonicalHost, resolveLocalhost } from '../../common/addresses.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
-import type { NodeStanding } from '../../machines/services/node.ts';
+import type { NodeStatus } from '../../machines/services/node.ts';
 import { AgentServer, type AgentServerOptions } from '../proxy/agent-server.ts';
 import { PublishedPorts } from '../proxy/published-ports.ts';
 import { RouteFollower } from './route-follower.ts';
 
-type Reach = {
-  standing(): Pick<NodeStanding, 'door' | 'listensOn'>;
+type ServiceProxy = {
+  status(): Pick<NodeStatus, 'door' | 'listensOn'>;
   /** Refreshes the routes until they reflect the given change counter. */
   wake(changes: number): void;
   close(): void;
 };
 
 /** Starts the node's service proxy, which serves published ports, tunnels and service logs. */
-export async function startReach(
+export async function startProxy(
   node: string,
   { nodes, workloads }: LoadedConfiguration,
   { client, ...options }: { readonly client: ClusterClient } & Omit<AgentServerOptions, 'host'>,
-): Promise<Reach> {
+): Promise<ServiceProxy> {
   const addresses = ['127.0.0.1', ...(workloads?.allow.addresses ?? [])].map(canonicalHost);
   // Never bind a server's port, even if it is free: that server may be restarting.
-  const ownPorts = new Set(Object.values(nodes).map(({ port }) => port));
+  const serverPorts = new Set(Object.values(nodes).map(({ port }) => port));
   const ports = new PublishedPorts(
-    ({ host, port }) => addresses.includes(canonicalHost(host)) && !ownPorts.has(port),
+    ({ host, port }) => addresses.includes(canonicalHost(host)) && !serverPorts.has(port),
   );
   const follower = new RouteFollower(client, node, ports);
-  const { host: named = 'localhost' } = nodes[node] ?? {};
-  const host = hostName(named);
+  const { host: configuredHost = 'localhost' } = nodes[node] ?? {};
+  const host = resolveLocalhost(configuredHost);
   const server = await AgentServer.start({ ...options, host }).catch((error: Error) => {
     process.stderr.write(`other nodes cannot reach the services of ${node}: ${error.message}\n`);
     return undefined;
   });
   return {
-    standing: () => ({ door: server?.door, listensOn: ports.listensOn }),
+    status: () => ({ door: server?.endpoint, listensOn: ports.listensOn }),
     wake: changes => follower.wake(changes),
     close: () => {
       follower.close();

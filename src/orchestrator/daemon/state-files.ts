@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { tryLock } from '../../common/platform/flock.ts';
-import type { AgentMemory, AgentStateStore } from '../agent/agent.ts';
+import type { AgentState, AgentStateStore } from '../agent/agent.ts';
 import { overwrite } from '../drivers/overwrite.ts';
-import { startOf } from '../drivers/process/process-record.ts';
+import { readStartTime } from '../drivers/process/process-record.ts';
 import { bootId } from '../drivers/process/process-table.ts';
 
 /* Files in which an agent persists state for its successor. */
@@ -23,11 +23,11 @@ export async function takeOver(folder: string): Promise<void> {
   // Check that the file is writable first. If this agent killed its predecessor and then failed, no
   // agent would remain to stop the running services.
   write({ pid, startedAt });
-  const isAlive = (): boolean => startedAt !== undefined && startOf(pid) === startedAt;
+  const isAlive = (): boolean => startedAt !== undefined && readStartTime(pid) === startedAt;
   if (isAlive()) process.kill(pid, 'SIGKILL');
   while (isAlive()) await wait(10);
   await lockUntilExit(folder);
-  write({ pid: process.pid, startedAt: startOf(process.pid) });
+  write({ pid: process.pid, startedAt: readStartTime(process.pid) });
 }
 
 /** An agent in another PID namespace can be neither seen nor killed, but its lock is visible. */
@@ -43,11 +43,11 @@ async function lockUntilExit(folder: string): Promise<void> {
   }
 }
 
-export function memoryIn(folder: string): AgentStateStore {
+export function loadAgentState(folder: string): AgentStateStore {
   const path = join(folder, 'memory.json');
   return {
     boot: bootId(),
-    memory: readJson(path) as AgentMemory | undefined,
+    memory: readJson(path) as AgentState | undefined,
     keepMemory: memory => overwrite(path, JSON.stringify(memory)),
   };
 }

@@ -1,15 +1,15 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Driver, End, Running, Start, Work } from '../spec/driver.ts';
-import { unitWorkShape } from '../spec/unit-spec.ts';
+import type { Driver, ExitResult, InstanceSpec, RunId, RunningInstance } from '../spec/driver.ts';
+import { unitSpecSchema } from '../spec/unit-spec.ts';
 
-const soon = { startMs: 0, endsAfterMs: 0, fails: '' };
+const noFaults = { startMs: 0, endsAfterMs: 0, fails: '' };
 
 /**
  * Pretends to run services, for tests and demos. Faults are configured in the first service's
  * environment: `MOCK_START_MS`, `MOCK_ENDS_AFTER_MS` and `MOCK_FAILS` (`start` or `health`).
  */
 export class MockDriver implements Driver {
-  async problem(): Promise<undefined> {
+  async checkAvailability(): Promise<undefined> {
     return undefined;
   }
 
@@ -18,16 +18,16 @@ export class MockDriver implements Driver {
   }
 
   /** Mock instances exist only in memory, so there is never anything to adopt. */
-  async found(): Promise<readonly (Start & Running)[]> {
+  async listRunning(): Promise<readonly (RunId & RunningInstance)[]> {
     return [];
   }
 
-  async start({ content }: Work, isUnwanted: AbortSignal): Promise<Running> {
-    const { startMs, endsAfterMs, fails } = faultsIn(content);
-    await wait(startMs, undefined, { signal: isUnwanted });
+  async start({ content }: InstanceSpec, signal: AbortSignal): Promise<RunningInstance> {
+    const { startMs, endsAfterMs, fails } = parseFaults(content);
+    await wait(startMs, undefined, { signal });
     if (fails === 'start') throw new Error('simulated start failure');
-    let end = (_: End): void => undefined;
-    const ended = new Promise<End>(resolve => {
+    let end = (_: ExitResult): void => undefined;
+    const ended = new Promise<ExitResult>(resolve => {
       end = resolve;
     });
     const stop = (): void => end({ isSuccess: true, message: 'stopped on request' });
@@ -40,16 +40,16 @@ export class MockDriver implements Driver {
   }
 }
 
-function faultsIn(content: string): typeof soon {
-  const [service] = unitWorkShape.parse(JSON.parse(content)).services;
+function parseFaults(content: string): typeof noFaults {
+  const [service] = unitSpecSchema.parse(JSON.parse(content)).services;
   const {
     MOCK_START_MS: startMs,
     MOCK_ENDS_AFTER_MS: endsAfterMs,
     MOCK_FAILS: fails,
   } = service?.environment ?? {};
   return {
-    startMs: Number(startMs ?? soon.startMs),
-    endsAfterMs: Number(endsAfterMs ?? soon.endsAfterMs),
-    fails: fails ?? soon.fails,
+    startMs: Number(startMs ?? noFaults.startMs),
+    endsAfterMs: Number(endsAfterMs ?? noFaults.endsAfterMs),
+    fails: fails ?? noFaults.fails,
   };
 }

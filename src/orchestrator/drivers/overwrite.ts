@@ -1,7 +1,7 @@
 import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs';
 
 /** One page, so that later contents need no new disk space and are written in one step. */
-const roomBytes = 4096;
+const paddedBytes = 4096;
 
 /**
  * Overwrites a small file in place, padding it with spaces. Truncating first would lose the file if
@@ -12,7 +12,7 @@ export function overwrite(path: string, text: string): void {
   const file = openSync(path, constants.O_RDWR | constants.O_CREAT, 0o600);
   try {
     const { size } = fstatSync(file);
-    const bytes = Buffer.alloc(Math.max(roomBytes, size, Buffer.byteLength(text)), ' ');
+    const bytes = Buffer.alloc(Math.max(paddedBytes, size, Buffer.byteLength(text)), ' ');
     // Extend the file first, so the old contents survive if the disk is full.
     writeAt(file, bytes.subarray(size), size);
     bytes.write(text);

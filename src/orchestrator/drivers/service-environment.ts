@@ -1,18 +1,18 @@
-import type { Work } from '../spec/driver.ts';
-import type { ServiceWork } from '../spec/unit-spec.ts';
+import type { InstanceSpec } from '../spec/driver.ts';
+import type { ServiceSpec } from '../spec/unit-spec.ts';
 
 /** Builds a service's environment for any driver. `ports` are the ports it must listen on. */
-export function environmentFor(
-  { instance, epoch }: Work,
-  { name, environment, ports: known }: ServiceWork,
+export function buildServiceEnvironment(
+  { instance, epoch }: InstanceSpec,
+  { name, environment, ports: declaredPorts }: ServiceSpec,
   { node, ports }: { readonly node: string; readonly ports: readonly number[] },
 ): Readonly<Record<string, string>> {
   const [first] = ports;
-  const listening = known.map((port, place) => [`PORT_${port}`, String(ports[place])]);
+  const portVariables = declaredPorts.map((port, index) => [`PORT_${port}`, String(ports[index])]);
   return {
     ...environment,
     ...(first === undefined ? {} : { PORT: String(first) }),
-    ...Object.fromEntries(listening),
+    ...Object.fromEntries(portVariables),
     SERVICE_NAME: name,
     SERVICE_INSTANCE: instance,
     // The epoch increases with every run, so other systems can use it as a fencing token.

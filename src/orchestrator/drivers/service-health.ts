@@ -1,70 +1,78 @@
-import type { ServiceWork } from '../spec/unit-spec.ts';
-import { takesConnection } from './tcp-check.ts';
+import type { ServiceSpec } from '../spec/unit-spec.ts';
+import { probeTcp } from './tcp-check.ts';
 
-type HealthRule = Pick<NonNullable<ServiceWork['health']>, 'intervalMs' | 'retries' | 'startMs'> & {
+type HealthPolicy = Pick<
+  NonNullable<ServiceSpec['health']>,
+  'intervalMs' | 'retries' | 'startMs'
+> & {
   /** A shorter probe interval used until the first success, because dependents are waiting. */
-  readonly eagerMs?: number;
+  readonly startIntervalMs?: number;
 };
 
-const eagerUsuallyMs = 500;
+const defaultStartIntervalMs = 500;
 /** Applies to services that define no health check. */
-const usualRule: HealthRule = { intervalMs: 2000, retries: 2, startMs: 0, eagerMs: 100 };
-const soundAfterMs = 1000;
+const defaultPolicy: HealthPolicy = {
+  intervalMs: 2000,
+  retries: 2,
+  startMs: 0,
+  startIntervalMs: 100,
+};
+const minUptimeMs = 1000;
 
 /**
  * Tracks a service's health from periodic probes. The service becomes unhealthy once probes have
  * kept failing for as long as the configured retries take.
  */
 export class ServiceHealth {
-  readonly #rule: HealthRule;
-  readonly #look: () => Promise<string | undefined>;
+  readonly #policy: HealthPolicy;
+  readonly #probe: () => Promise<string | undefined>;
   readonly #now: () => number;
-  readonly #beganAtMs: number;
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
-  #isLooking = false;
-  #wasWell = false;
+  readonly #startedAtMs: number;
+  #probedAtMs = Number.NEGATIVE_INFINITY;
+  #isProbing = false;
+  #wasHealthy = false;
   #failedSinceMs: number | undefined;
-  #verdict: string | undefined;
+  #result: string | undefined;
 
   /** `probe` resolves with '' if healthy, undefined if unknown, or else the failure reason. */
-  constructor(rule: HealthRule, look: () => Promise<string | undefined>, now: () => number) {
-    this.#rule = rule;
-    this.#look = look;
+  constructor(policy: HealthPolicy, probe: () => Promise<string | undefined>, now: () => number) {
+    this.#policy = policy;
+    this.#probe = probe;
     this.#now = now;
-    this.#beganAtMs = now();
+    this.#startedAtMs = now();
   }
 
   /**
    * Probes if one is due. Returns '' if healthy, undefined if unknown, or else the failure reason.
    */
   async check(): Promise<string | undefined> {
-    const { intervalMs, eagerMs = eagerUsuallyMs } = this.#rule;
-    const everyMs = this.#wasWell ? intervalMs : Math.min(intervalMs, eagerMs);
-    if (this.#isLooking || this.#now() - this.#lookedAtMs < everyMs) return this.#verdict;
-    this.#isLooking = true;
-    this.#lookedAtMs = this.#now();
+    const { intervalMs, startIntervalMs = defaultStartIntervalMs } = this.#policy;
+    const currentIntervalMs = this.#wasHealthy ? intervalMs : Math.min(intervalMs, startIntervalMs);
+    if (this.#isProbing || this.#now() - this.#probedAtMs < currentIntervalMs) return this.#result;
+    this.#isProbing = true;
+    this.#probedAtMs = this.#now();
     try {
-      const problem = await this.#look();
-      if (problem !== undefined) this.#learn(problem);
+      const problem = await this.#probe();
+      if (problem !== undefined) this.#record(problem);
     } finally {
-      this.#isLooking = false;
+      this.#isProbing = false;
     }
-    return this.#verdict;
+    return this.#result;
   }
 
-  #learn(problem: string): void {
-    const { intervalMs, retries, startMs } = this.#rule;
+  #record(problem: string): void {
+    const { intervalMs, retries, startMs } = this.#policy;
     if (problem === '') {
-      this.#wasWell = true;
+      this.#wasHealthy = true;
       this.#failedSinceMs = undefined;
-      this.#verdict = '';
+      this.#result = '';
       return;
     }
-    this.#failedSinceMs ??= this.#lookedAtMs;
-    const isLasting = this.#wasWell
-      ? this.#lookedAtMs - this.#failedSinceMs >= (retries - 1) * intervalMs
-      : this.#now() - this.#beganAtMs >= startMs + retries * intervalMs;
-    if (isLasting) this.#verdict = problem;
+    this.#failedSinceMs ??= this.#probedAtMs;
+    const isPersistent = this.#wasHealthy
+      ? this.#probedAtMs - this.#failedSinceMs >= (retries - 1) * intervalMs
+      : this.#now() - this.#startedAtMs >= startMs + retries * intervalMs;
+    if (isPersistent) this.#result = problem;
   }
 }
 
@@ -72,14 +80,14 @@ export class ServiceHealth {
  * Creates the default health check. A service is healthy if it accepts a TCP connection that stays
  * open for `holdMs` or, if it has no address, once it has run for one second.
  */
-export function usualHealth(
+export function createDefaultHealth(
   address: string | undefined,
-  lastsMs: number,
+  holdMs: number,
   now: () => number,
 ): ServiceHealth {
-  const beganAtMs = now();
-  const hasLasted = async (): Promise<string> =>
-    now() - beganAtMs >= soundAfterMs ? '' : 'the service has only just started';
-  const isReached = address && (() => takesConnection(address, lastsMs));
-  return new ServiceHealth(usualRule, isReached || hasLasted, now);
+  const startedAtMs = now();
+  const uptimeProbe = async (): Promise<string> =>
+    now() - startedAtMs >= minUptimeMs ? '' : 'the service has only just started';
+  const tcpProbe = address && (() => probeTcp(address, holdMs));
+  return new ServiceHealth(defaultPolicy, tcpProbe || uptimeProbe, now);
 }

@@ -1,23 +1,23 @@
-import type { ServiceWork } from '../spec/unit-spec.ts';
+import type { ServiceSpec } from '../spec/unit-spec.ts';
 
 /* Dependency ordering for the services of one unit. */
 
-type Waiting = Pick<ServiceWork, 'name' | 'after'>;
+type Dependent = Pick<ServiceSpec, 'name' | 'after'>;
 
 /** Sorts services after their dependencies, otherwise keeping the given order. */
-export function startOrder<Service extends Waiting>(
+export function startOrder<Service extends Dependent>(
   services: readonly Service[],
 ): readonly Service[] {
   const ordered = new Set<Service>();
-  const visit = (service: Service, way: readonly string[]): void => {
+  const visit = (service: Service, path: readonly string[]): void => {
     const { name, after } = service;
-    if (way.includes(name)) {
-      throw new Error(`the services ${[...way, name].join(', ')} form a dependency cycle`);
+    if (path.includes(name)) {
+      throw new Error(`the services ${[...path, name].join(', ')} form a dependency cycle`);
     }
-    for (const { service: wanted } of after) {
-      const other = services.find(one => one.name === wanted);
-      if (other === undefined) throw new Error(`${name} depends on unknown service ${wanted}`);
-      if (!ordered.has(other)) visit(other, [...way, name]);
+    for (const { service: dependency } of after) {
+      const other = services.find(entry => entry.name === dependency);
+      if (other === undefined) throw new Error(`${name} depends on unknown service ${dependency}`);
+      if (!ordered.has(other)) visit(other, [...path, name]);
     }
     ordered.add(service);
   };
@@ -30,5 +30,7 @@ export function startOrder<Service extends Waiting>(
  * only if it fails. Any other service ends the unit even with exit code 0, or its absence would go
  * unnoticed.
  */
-export const isPreparation = (services: readonly Waiting[], name: string): boolean =>
-  services.some(({ after }) => after.some(one => one.service === name && one.is === 'completed'));
+export const isInitService = (services: readonly Dependent[], name: string): boolean =>
+  services.some(({ after }) =>
+    after.some(entry => entry.service === name && entry.is === 'completed'),
+  );

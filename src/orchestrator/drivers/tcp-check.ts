@@ -8,30 +8,30 @@ const connectMaxMs = 1000;
  * How long a connection to a container must stay open. Some engines proxy ports: they accept every
  * connection and close it if the container is not listening.
  */
-export const connectionLastsMs = 100;
+export const connectionHoldMs = 100;
 
 /** Resolves with '' if a connection opens and stays open for `holdMs`, or else with the reason. */
-export async function takesConnection(address: string, lastsMs: number): Promise<string> {
+export async function probeTcp(address: string, holdMs: number): Promise<string> {
   const socket = connect({ ...parseAddress(address), timeout: connectMaxMs });
-  const refuse = async (event: string, message: string): Promise<never> => {
+  const rejectOn = async (event: string, message: string): Promise<never> => {
     await once(socket, event);
     throw new Error(message);
   };
-  const closed = refuse('close', 'the connection was closed immediately');
+  const closed = rejectOn('close', 'the connection was closed immediately');
   closed.catch(() => undefined);
   try {
-    await Promise.race([once(socket, 'connect'), refuse('timeout', 'the connection timed out')]);
-    if (lastsMs > 0) await Promise.race([wait(lastsMs), once(socket, 'data'), closed]);
+    await Promise.race([once(socket, 'connect'), rejectOn('timeout', 'the connection timed out')]);
+    if (holdMs > 0) await Promise.race([wait(holdMs), once(socket, 'data'), closed]);
     return '';
   } catch (error) {
     return `${address}: ${(error as Error).message}`;
   } finally {
-    hangUp(socket);
+    closeGracefully(socket);
   }
 }
 
 /** Closes gracefully. Closing with unread data sends a reset, which crashes some servers. */
-function hangUp(socket: Socket): void {
+function closeGracefully(socket: Socket): void {
   socket.on('error', () => undefined);
   socket.setTimeout(connectMaxMs, () => socket.destroy());
   socket.resume().end();

@@ -1,33 +1,36 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Driver, Running } from '../spec/driver.ts';
+import type { Driver, RunningInstance } from '../spec/driver.ts';
 
 /**
  * Wraps a driver so that operators can inspect each instance's spec in `unit.json`. The file exists
  * in the instance's directory from before the start until the instance exits.
  */
-export function keepingUnits(driver: Driver, folder: string): Driver {
-  const pathOf = (instance: string): string => join(folder, instance, 'unit.json');
-  const forget = (instance: string): void => rmSync(pathOf(instance), { force: true });
-  const followed = <Found extends Running>(instance: string, running: Found): Found => {
-    const end = (): void => forget(instance);
+export function withUnitFiles(driver: Driver, folder: string): Driver {
+  const unitPath = (instance: string): string => join(folder, instance, 'unit.json');
+  const removeFile = (instance: string): void => rmSync(unitPath(instance), { force: true });
+  const removeOnExit = <Handle extends RunningInstance>(
+    instance: string,
+    running: Handle,
+  ): Handle => {
+    const end = (): void => removeFile(instance);
     running.ended.then(end, end);
     return running;
   };
   return {
-    problem: () => driver.problem(),
+    checkAvailability: () => driver.checkAvailability(),
     version: () => driver.version(),
-    async found() {
-      return (await driver.found()).map(one => followed(one.instance, one));
+    async listRunning() {
+      return (await driver.listRunning()).map(running => removeOnExit(running.instance, running));
     },
-    async start(work, isUnwanted) {
-      const { instance, content } = work;
+    async start(spec, signal) {
+      const { instance, content } = spec;
       mkdirSync(join(folder, instance), { recursive: true, mode: 0o700 });
-      writeFileSync(pathOf(instance), content, { mode: 0o600 });
+      writeFileSync(unitPath(instance), content, { mode: 0o600 });
       try {
-        return followed(instance, await driver.start(work, isUnwanted));
+        return removeOnExit(instance, await driver.start(spec, signal));
       } catch (error) {
-        forget(instance);
+        removeFile(instance);
         throw error;
       }
     },

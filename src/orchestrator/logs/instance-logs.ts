@@ -2,39 +2,39 @@ import { existsSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync 
 import { basename, join } from 'node:path';
 import { z } from 'zod';
 import { mebibyte } from '../../common/types.ts';
-import type { Driver, Work } from '../spec/driver.ts';
-import { unitWorkShape } from '../spec/unit-spec.ts';
+import type { Driver, InstanceSpec } from '../spec/driver.ts';
+import { unitSpecSchema } from '../spec/unit-spec.ts';
 import { discard, discardedPrefix, removeLater } from './discard.ts';
-import { formerFilesOf, outputOf } from './log-files.ts';
+import { instanceLogPath, rotatedPaths } from './log-files.ts';
 
 /* Maps log files to deployments and services, even after the cluster has removed the instance. */
 
-const keptMs = 7 * 24 * 60 * 60 * 1000;
+const retentionMs = 7 * 24 * 60 * 60 * 1000;
 /** Limit on the total log size of ended instances. The oldest logs are deleted first. */
-const keptMaxBytes = 1024 * mebibyte;
+const retentionMaxBytes = 1024 * mebibyte;
 
-const recordShape = z.object({
+const recordSchema = z.object({
   instance: z.string(),
   deployment: z.string(),
   services: z.array(z.string()),
 });
-type OutputRecord = z.output<typeof recordShape>;
+type LogOwner = z.output<typeof recordSchema>;
 const recordPattern = /\.output\.json$/;
 
 /** Selects the instances whose logs to read. */
-export type OutputChoice = {
+export type LogSelector = {
   readonly deployment: string;
   readonly service?: string | undefined;
   readonly instance?: string | undefined;
 };
 
-export class InstanceOutputs {
+export class InstanceLogs {
   readonly #folder: string;
-  readonly #records: Map<string, OutputRecord>;
+  readonly #records: Map<string, LogOwner>;
 
   constructor(folder: string) {
     this.#folder = folder;
-    this.#records = new Map(recordsIn(folder).map(record => [record.instance, record]));
+    this.#records = new Map(readRecords(folder).map(record => [record.instance, record]));
     // Finish any deletions that the previous agent left incomplete.
     for (const name of existsSync(folder) ? readdirSync(folder) : []) {
       if (name.startsWith(discardedPrefix)) removeLater(join(folder, name));
@@ -42,29 +42,29 @@ export class InstanceOutputs {
   }
 
   /** Wraps a driver so that every instance it starts is recorded. */
-  noting(driver: Driver): Driver {
+  wrapDriver(driver: Driver): Driver {
     return {
-      problem: () => driver.problem(),
+      checkAvailability: () => driver.checkAvailability(),
       version: () => driver.version(),
-      found: () => driver.found(),
-      start: async (work, isUnwanted) => {
-        this.#note(work);
-        return driver.start(work, isUnwanted);
+      listRunning: () => driver.listRunning(),
+      start: async (spec, signal) => {
+        this.#record(spec);
+        return driver.start(spec, signal);
       },
     };
   }
 
   /** Returns the matching instances that have logs on this node. */
-  find({ deployment, service, instance }: OutputChoice): string[] {
+  find({ deployment, service, instance }: LogSelector): string[] {
     return [...this.#records.values()]
-      .filter(one => one.deployment === deployment)
-      .filter(one => service === undefined || one.services.includes(service))
-      .filter(one => instance === undefined || one.instance === instance)
-      .map(one => one.instance);
+      .filter(entry => entry.deployment === deployment)
+      .filter(entry => service === undefined || entry.services.includes(service))
+      .filter(entry => instance === undefined || entry.instance === instance)
+      .map(entry => entry.instance);
   }
 
-  pathOf(instance: string): string {
-    return outputOf(this.#folder, instance);
+  logPath(instance: string): string {
+    return instanceLogPath(this.#folder, instance);
   }
 
   /**
@@ -73,27 +73,27 @@ export class InstanceOutputs {
    *
    * @param active instances that still exist in the cluster and may be restarted here.
    */
-  sweep(known: ReadonlySet<string>): void {
+  sweep(active: ReadonlySet<string>): void {
     const ended = [...this.#records.keys()]
-      .filter(instance => !known.has(instance))
-      .map(instance => ({ instance, ...this.#sizeOf(instance) }))
+      .filter(instance => !active.has(instance))
+      .map(instance => ({ instance, ...this.#stat(instance) }))
       .sort((a, b) => b.writtenAtMs - a.writtenAtMs);
     let sizeBytes = 0;
-    for (const one of ended) {
-      sizeBytes += one.sizeBytes;
-      const isOld = Date.now() - one.writtenAtMs > keptMs;
-      if (isOld || sizeBytes > keptMaxBytes) this.#remove(one.instance);
-      else this.#tidy(one.instance);
+    for (const entry of ended) {
+      sizeBytes += entry.sizeBytes;
+      const isOld = Date.now() - entry.writtenAtMs > retentionMs;
+      if (isOld || sizeBytes > retentionMaxBytes) this.#remove(entry.instance);
+      else this.#keepOnlyLogs(entry.instance);
     }
   }
 
   /** Deletes everything in the instance's directory except its log files. */
-  #tidy(instance: string): void {
+  #keepOnlyLogs(instance: string): void {
     const home = join(this.#folder, instance);
-    const output = this.pathOf(instance);
-    const kept = [output, ...formerFilesOf(output)].map(path => basename(path));
+    const output = this.logPath(instance);
+    const logNames = [output, ...rotatedPaths(output)].map(path => basename(path));
     const names = existsSync(home) ? readdirSync(home) : [];
-    for (const name of names) if (!kept.includes(name)) this.#discard(join(home, name));
+    for (const name of names) if (!logNames.includes(name)) this.#discard(join(home, name));
   }
 
   #discard(path: string): void {
@@ -107,17 +107,17 @@ export class InstanceOutputs {
 
   #remove(instance: string): void {
     this.#discard(join(this.#folder, instance));
-    rmSync(this.#recordOf(instance), { force: true });
+    rmSync(this.#recordPath(instance), { force: true });
     this.#records.delete(instance);
   }
 
-  #recordOf(instance: string): string {
+  #recordPath(instance: string): string {
     return join(this.#folder, `${instance}.output.json`);
   }
 
-  #sizeOf(instance: string): { readonly sizeBytes: number; readonly writtenAtMs: number } {
-    const path = this.pathOf(instance);
-    const files = [this.#recordOf(instance), path, ...formerFilesOf(path)];
+  #stat(instance: string): { readonly sizeBytes: number; readonly writtenAtMs: number } {
+    const path = this.logPath(instance);
+    const files = [this.#recordPath(instance), path, ...rotatedPaths(path)];
     const stats = files.flatMap(file => statSync(file, { throwIfNoEntry: false }) ?? []);
     return {
       sizeBytes: stats.reduce((sum, { size }) => sum + size, 0),
@@ -125,23 +125,23 @@ export class InstanceOutputs {
     };
   }
 
-  #note({ instance, deployment, content }: Work): void {
-    const services = unitWorkShape.parse(JSON.parse(content)).services.map(({ name }) => name);
+  #record({ instance, deployment, content }: InstanceSpec): void {
+    const services = unitSpecSchema.parse(JSON.parse(content)).services.map(({ name }) => name);
     // Instance IDs are eventually reused, so delete the logs of another deployment's instance.
-    const known = this.#records.get(instance);
-    if (known !== undefined && known.deployment !== deployment) this.#remove(instance);
-    const record: OutputRecord = { instance, deployment, services };
-    writeFileSync(this.#recordOf(instance), JSON.stringify(record), { mode: 0o600 });
+    const previous = this.#records.get(instance);
+    if (previous !== undefined && previous.deployment !== deployment) this.#remove(instance);
+    const record: LogOwner = { instance, deployment, services };
+    writeFileSync(this.#recordPath(instance), JSON.stringify(record), { mode: 0o600 });
     this.#records.set(instance, record);
   }
 }
 
-function recordsIn(folder: string): OutputRecord[] {
+function readRecords(folder: string): LogOwner[] {
   if (!existsSync(folder)) return [];
   const names = readdirSync(folder).filter(name => recordPattern.test(name));
   return names.flatMap(name => {
     try {
-      const record = recordShape.parse(JSON.parse(readFileSync(join(folder, name), 'utf8')));
+      const record = recordSchema.parse(JSON.parse(readFileSync(join(folder, name), 'utf8')));
       // Services can write here too, and `instance` decides which directory is deleted later, so it
       // must match the file name.
       return name === `${record.instance}.output.json` ? [record] : [];

@@ -18,7 +18,7 @@ import { mebibyte } from '../../common/types.ts';
 const fileMaxBytes = 2 * mebibyte;
 /** A log grows past this between rotations only if the service floods it. */
 const copyMaxBytes = 4 * mebibyte;
-const filesKept = 5;
+const filesMax = 5;
 const tailBytes = 8 * 1024;
 const tailLines = 20;
 
@@ -31,14 +31,14 @@ export function rotate(path: string): void {
     const { size = 0 } = statSync(path, { throwIfNoEntry: false }) ?? {};
     if (size < fileMaxBytes) return;
     // If the disk has no space for a copy, let the log grow, but truncate a flood regardless.
-    if (keepsEnd(path) || size > copyMaxBytes) truncateSync(path);
+    if (tryArchiveTail(path) || size > copyMaxBytes) truncateSync(path);
   } catch {
     // The file was removed externally.
   }
 }
 
 /** Copies the log's tail to `.1`. Returns false, leaving older files as they are, if that fails. */
-function keepsEnd(path: string): boolean {
+function tryArchiveTail(path: string): boolean {
   const copy = `${path}.new`;
   try {
     writeFileSync(copy, readEnd(path, copyMaxBytes), { mode: 0o600 });
@@ -46,19 +46,19 @@ function keepsEnd(path: string): boolean {
     rmSync(copy, { force: true });
     return false;
   }
-  for (let place = filesKept - 1; place > 1; place -= 1) {
-    if (existsSync(`${path}.${place - 1}`)) renameSync(`${path}.${place - 1}`, `${path}.${place}`);
+  for (let index = filesMax - 1; index > 1; index -= 1) {
+    if (existsSync(`${path}.${index - 1}`)) renameSync(`${path}.${index - 1}`, `${path}.${index}`);
   }
   renameSync(copy, `${path}.1`);
   return true;
 }
 
 /** Returns the path of an instance's current log file. */
-export const outputOf = (folder: string, instance: string): string =>
+export const instanceLogPath = (folder: string, instance: string): string =>
   join(folder, instance, 'output.log');
 /** Returns the paths of the rotated log files, newest first. */
-export const formerFilesOf = (path: string): string[] =>
-  Array.from({ length: filesKept - 1 }, (_, place) => `${path}.${place + 1}`);
+export const rotatedPaths = (path: string): string[] =>
+  Array.from({ length: filesMax - 1 }, (_, index) => `${path}.${index + 1}`);
 
 /** Returns the last lines of a log, for use in exit messages. */
 export const lastLines = (path: string): string =>
@@ -77,14 +77,14 @@ export const readEnd = (path: string, maxBytes: number): Buffer =>
 
 export function readFrom(
   path: string,
-  positionIn: (file: { readonly size: number }) => number,
+  getPosition: (file: { readonly size: number }) => number,
   maxBytes: number,
 ): Buffer {
   if (!existsSync(path)) return Buffer.alloc(0);
   const file = openSync(path, 'r');
   try {
     const { size } = fstatSync(file);
-    const position = Math.max(0, positionIn({ size }));
+    const position = Math.max(0, getPosition({ size }));
     const bytes = Buffer.alloc(Math.max(0, Math.min(maxBytes, size - position)));
     return bytes.subarray(0, readSync(file, bytes, 0, bytes.length, position));
   } finally {

@@ -1,71 +1,71 @@
 import { statSync } from 'node:fs';
 import { mebibyte } from '../../common/types.ts';
-import { formerFilesOf, readEnd, readFrom } from './log-files.ts';
+import { readEnd, readFrom, rotatedPaths } from './log-files.ts';
 
-const stepMaxBytes = mebibyte;
+const readMaxBytes = mebibyte;
 const fileMaxBytes = 4 * mebibyte;
 /** Longer lines are split. */
 const lineMaxBytes = 64 * 1024;
 const newline = 10;
 
 /** Reads an instance's log line by line, following it across rotations. */
-export class OutputReader {
+export class LogReader {
   readonly #path: string;
   #position = 0;
   /** Inode of the newest rotated file. A change means that the current file was truncated. */
-  #former: number | undefined;
+  #rotatedInode: number | undefined;
   /** Bytes of a line whose newline has not been read yet. */
-  #rest: Buffer = Buffer.alloc(0);
+  #partialLine: Buffer = Buffer.alloc(0);
 
   constructor(path: string) {
     this.#path = path;
-    this.#former = inodeOf(this.#formerPath);
+    this.#rotatedInode = getInode(this.#rotatedPath);
   }
 
-  get #formerPath(): string {
+  get #rotatedPath(): string {
     return `${this.#path}.1`;
   }
 
   /** Returns the last `count` lines, including rotated files. `readNew` continues after them. */
-  last(count: number): string[] {
+  tail(count: number): string[] {
     const { size = 0 } = statSync(this.#path, { throwIfNoEntry: false }) ?? {};
     const start = Math.max(0, size - fileMaxBytes);
     const end = readFrom(this.#path, () => start, size - start);
     this.#position = start + end.length;
-    let lines = this.#linesOf(end);
-    for (const path of formerFilesOf(this.#path)) {
+    let lines = this.#splitLines(end);
+    for (const path of rotatedPaths(this.#path)) {
       if (lines.length >= count) break;
-      const former = readEnd(path, fileMaxBytes).toString();
-      if (former !== '') lines = [...former.replace(/\n$/, '').split('\n'), ...lines];
+      const rotated = readEnd(path, fileMaxBytes).toString();
+      if (rotated !== '') lines = [...rotated.replace(/\n$/, '').split('\n'), ...lines];
     }
     return count === 0 ? [] : lines.slice(-count);
   }
 
   /** Returns the lines written since the previous read. */
-  more(): string[] {
-    const former = inodeOf(this.#formerPath);
+  readNew(): string[] {
+    const rotated = getInode(this.#rotatedPath);
     let missed: string[] = [];
-    if (former !== this.#former) {
-      missed = this.#linesOf(readFrom(this.#formerPath, () => this.#position, fileMaxBytes));
-      this.#former = former;
+    if (rotated !== this.#rotatedInode) {
+      missed = this.#splitLines(readFrom(this.#rotatedPath, () => this.#position, fileMaxBytes));
+      this.#rotatedInode = rotated;
       this.#position = 0;
     }
-    const bytes = readFrom(this.#path, () => this.#position, stepMaxBytes);
+    const bytes = readFrom(this.#path, () => this.#position, readMaxBytes);
     this.#position += bytes.length;
-    return [...missed, ...this.#linesOf(bytes)];
+    return [...missed, ...this.#splitLines(bytes)];
   }
 
   /** Returns the final line if it has no trailing newline. */
-  rest(): string[] {
-    return this.#rest.length === 0 ? [] : [this.#rest.toString()];
+  partialLine(): string[] {
+    return this.#partialLine.length === 0 ? [] : [this.#partialLine.toString()];
   }
 
-  #linesOf(bytes: Buffer): string[] {
-    const all = Buffer.concat([this.#rest, bytes]);
-    const isLong = all.length - all.lastIndexOf(newline) > lineMaxBytes;
-    const end = isLong ? completeLength(all) : all.lastIndexOf(newline) + 1;
-    this.#rest = all.subarray(end);
-    return end === 0 ? [] : all.toString('utf8', 0, end).replace(/\n$/, '').split('\n');
+  #splitLines(bytes: Buffer): string[] {
+    const buffer = Buffer.concat([this.#partialLine, bytes]);
+    const isLong = buffer.length - buffer.lastIndexOf(newline) > lineMaxBytes;
+    const end = isLong ? completeLength(buffer) : buffer.lastIndexOf(newline) + 1;
+    this.#partialLine = buffer.subarray(end);
+    return end === 0 ? [] : buffer.toString('utf8', 0, end).replace(/\n$/, '').split('\n');
   }
 }
 
@@ -76,5 +76,5 @@ function completeLength(bytes: Buffer): number {
   return bytes.length - (index + 1);
 }
 
-const inodeOf = (path: string): number | undefined =>
+const getInode = (path: string): number | undefined =>
   statSync(path, { throwIfNoEntry: false })?.ino;

@@ -4,19 +4,19 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo, Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
-import { addressText } from '../../common/addresses.ts';
+import { encodeAddress } from '../../common/addresses.ts';
 import { isSameSecret } from '../../common/platform/constant-time-equal.ts';
-import type { NodeDoor } from '../../machines/services/node.ts';
-import type { InstanceOutputs } from '../logs/instance-logs.ts';
-import { tellOutputs } from '../logs/stream-logs.ts';
-import { headersFor, openWay, withHead } from './dial.ts';
-import { joinSockets } from './pipe-sockets.ts';
+import type { AgentEndpoint } from '../../machines/services/node.ts';
+import type { InstanceLogs } from '../logs/instance-logs.ts';
+import { streamLogs } from '../logs/stream-logs.ts';
+import { authHeaders, dial, withHead } from './dial.ts';
+import { pipeSockets } from './pipe-sockets.ts';
 
 export type AgentServerOptions = {
   readonly host: string;
-  readonly outputs: InstanceOutputs;
+  readonly logs: InstanceLogs;
   /** Returns true if a local instance listens on the address. Tunnels may go nowhere else. */
-  readonly isOurs: (address: string) => boolean;
+  readonly isLocalInstance: (address: string) => boolean;
 };
 
 const connectionsMax = 2000;
@@ -28,32 +28,32 @@ export const countHeader = 'x-instances';
  * instances. Callers authenticate with a token that they read from the cluster.
  */
 export class AgentServer {
-  readonly door: NodeDoor;
+  readonly endpoint: AgentEndpoint;
   readonly #close: () => void;
 
-  private constructor(door: NodeDoor, close: () => void) {
-    this.door = door;
+  private constructor(endpoint: AgentEndpoint, close: () => void) {
+    this.endpoint = endpoint;
     this.#close = close;
   }
 
   /** Rejects if the server cannot listen on `host`. */
-  static async start({ host, outputs, isOurs }: AgentServerOptions): Promise<AgentServer> {
+  static async start({ host, logs, isLocalInstance }: AgentServerOptions): Promise<AgentServer> {
     const token = randomBytes(18).toString('base64url');
     const server = createServer((request, response) => {
-      if (!isMember(request, token)) response.writeHead(403).end();
-      else answer(request, response, outputs).catch(() => response.destroy());
+      if (!isAuthorized(request, token)) response.writeHead(403).end();
+      else serveLogs(request, response, logs).catch(() => response.destroy());
     });
     server.maxConnections = connectionsMax;
     server.on('connect', (request: IncomingMessage, socket: Socket, head: Buffer) => {
       socket.on('error', () => undefined);
       const address = request.url ?? '';
-      if (isMember(request, token) && isOurs(address)) {
-        passOn(withHead(socket, head), address).catch(() => socket.destroy());
+      if (isAuthorized(request, token) && isLocalInstance(address)) {
+        serveTunnel(withHead(socket, head), address).catch(() => socket.destroy());
       } else socket.end('HTTP/1.1 403 Forbidden\r\n\r\n');
     });
     await once(server.listen(0, host), 'listening');
     const { port } = server.address() as AddressInfo;
-    return new AgentServer({ address: addressText({ host, port }), token }, () => server.close());
+    return new AgentServer({ address: encodeAddress({ host, port }), token }, () => server.close());
   }
 
   close(): void {
@@ -61,29 +61,29 @@ export class AgentServer {
   }
 }
 
-const isMember = ({ headers }: IncomingMessage, token: string): boolean =>
-  isSameSecret(headers.authorization ?? '', headersFor({ address: '', token }).authorization);
+const isAuthorized = ({ headers }: IncomingMessage, token: string): boolean =>
+  isSameSecret(headers.authorization ?? '', authHeaders({ address: '', token }).authorization);
 
-async function passOn(socket: Socket, address: string): Promise<void> {
-  const instance = await openWay({ address, door: undefined });
+async function serveTunnel(socket: Socket, address: string): Promise<void> {
+  const instance = await dial({ address, door: undefined });
   socket.write('HTTP/1.1 200 OK\r\n\r\n');
-  joinSockets(socket, instance);
+  pipeSockets(socket, instance);
 }
 
-async function answer(
+async function serveLogs(
   { url = '' }: IncomingMessage,
   response: ServerResponse,
-  outputs: InstanceOutputs,
+  logs: InstanceLogs,
 ): Promise<void> {
   const { searchParams } = new URL(url, 'http://agent');
-  const textOf = (name: string): string | undefined => searchParams.get(name) ?? undefined;
-  const choice = {
-    deployment: textOf('deployment') ?? '',
-    service: textOf('service'),
-    instance: textOf('instance'),
+  const getParam = (name: string): string | undefined => searchParams.get(name) ?? undefined;
+  const selector = {
+    deployment: getParam('deployment') ?? '',
+    service: getParam('service'),
+    instance: getParam('instance'),
   };
-  const follows = textOf('follow') !== undefined;
-  response.writeHead(200, { [countHeader]: outputs.find(choice).length }).flushHeaders();
-  const told = tellOutputs(outputs, choice, { tail: Number(textOf('tail') ?? 0), follows });
-  await pipeline(Readable.from(told), response);
+  const follows = getParam('follow') !== undefined;
+  response.writeHead(200, { [countHeader]: logs.find(selector).length }).flushHeaders();
+  const lines = streamLogs(logs, selector, { tail: Number(getParam('tail') ?? 0), follows });
+  await pipeline(Readable.from(lines), response);
 }

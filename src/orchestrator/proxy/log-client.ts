@@ -4,13 +4,13 @@ import { addAbortSignal, PassThrough, type Readable } from 'node:stream';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { parseAddress } from '../../common/addresses.ts';
-import type { NodeDoor } from '../../machines/services/node.ts';
-import type { OutputChoice } from '../logs/instance-logs.ts';
-import type { OutputLine } from '../logs/stream-logs.ts';
+import type { AgentEndpoint } from '../../machines/services/node.ts';
+import type { LogSelector } from '../logs/instance-logs.ts';
+import type { LogLine } from '../logs/stream-logs.ts';
 import { countHeader } from './agent-server.ts';
-import { headersFor } from './dial.ts';
+import { authHeaders } from './dial.ts';
 
-export type LogChoice = OutputChoice & {
+export type LogRequest = LogSelector & {
   /** Number of most recent lines to return for each instance. */
   readonly tail: number;
   /** Whether to keep streaming new lines. */
@@ -25,7 +25,7 @@ export type ServiceLogs = {
   readonly silent: readonly string[];
 };
 
-const answerMaxMs = 2000;
+const responseTimeoutMs = 2000;
 const reopenAfterMs = 1000;
 /** The longest pause within an agent's response, unless the caller follows the logs. */
 const idleMaxMs = 10_000;
@@ -33,31 +33,31 @@ const idleMaxMs = 10_000;
 class AgentTimeoutError extends Error {}
 
 /** Collects the logs of running and recently ended instances from all agents. */
-export async function readLogs(client: ClusterClient, choice: LogChoice): Promise<ServiceLogs> {
-  const doors = await doorsOf(client);
+export async function readLogs(client: ClusterClient, options: LogRequest): Promise<ServiceLogs> {
+  const agents = await listAgents(client);
   const sources = await Promise.all(
-    Array.from(doors, async ([node, door]) => ({
+    Array.from(agents, async ([node, agent]) => ({
       node,
-      answer: await open(door, choice).catch(() => undefined),
+      answer: await open(agent, options).catch(() => undefined),
     })),
   );
   const counts = sources.map(({ answer }) => Number(answer?.headers[countHeader] ?? 0));
-  const count = counts.reduce((sum, one) => sum + one, 0);
+  const count = counts.reduce((sum, value) => sum + value, 0);
   const text = new PassThrough();
-  const gone = new AbortController();
-  text.once('close', () => gone.abort());
-  const copy = copierTo(text, count, gone.signal, choice.follows);
+  const disconnected = new AbortController();
+  text.once('close', () => disconnected.abort());
+  const copy = createCopier(text, count, disconnected.signal, options.follows);
   const follow = async ({ node, answer }: (typeof sources)[number]): Promise<void> => {
     await copy(answer);
-    while (choice.follows && !gone.signal.aborted) {
+    while (options.follows && !disconnected.signal.aborted) {
       // Reconnect: the agent may have restarted on a new endpoint and adopted its instances.
       await wait(reopenAfterMs);
-      const door = (await doorsOf(client).catch(() => doors)).get(node);
-      await copy(door && (await open(door, { ...choice, tail: 0 }).catch(() => undefined)));
+      const agent = (await listAgents(client).catch(() => agents)).get(node);
+      await copy(agent && (await open(agent, { ...options, tail: 0 }).catch(() => undefined)));
     }
   };
   const copyAll = async (): Promise<void> => {
-    if (choice.follows) await Promise.all(sources.map(follow));
+    if (options.follows) await Promise.all(sources.map(follow));
     else for (const source of sources) await copy(source.answer);
     // The reader may have disconnected before all responses were consumed.
     for (const { answer } of sources) answer?.destroy();
@@ -70,53 +70,53 @@ export async function readLogs(client: ClusterClient, choice: LogChoice): Promis
   return { text, count, silent };
 }
 
-async function doorsOf(client: ClusterClient): Promise<ReadonlyMap<string, NodeDoor>> {
-  const ask = (consistency: 'lease' | 'local') =>
-    client.query('services.nodes', {}, { consistency }, answerMaxMs);
+async function listAgents(client: ClusterClient): Promise<ReadonlyMap<string, AgentEndpoint>> {
+  const query = (consistency: 'lease' | 'local') =>
+    client.query('services.nodes', {}, { consistency }, responseTimeoutMs);
   // Fall back to a local read, so that logs stay available while there is no leader.
-  const { answer } = await ask('lease').catch(() => ask('local'));
-  const open = answer.nodes.flatMap(({ name, standing }) =>
-    standing?.door === undefined ? [] : [[name, standing.door] as const],
+  const { answer } = await query('lease').catch(() => query('local'));
+  const endpoints = answer.nodes.flatMap(({ name, standing: status }) =>
+    status?.door === undefined ? [] : [[name, status.door] as const],
   );
-  return new Map(open);
+  return new Map(endpoints);
 }
 
-async function open(door: NodeDoor, choice: LogChoice): Promise<IncomingMessage> {
-  const { deployment, service, instance, tail, follows } = choice;
-  const wanted = { deployment, service, instance, tail, follow: follows ? 1 : undefined };
+async function open(agent: AgentEndpoint, options: LogRequest): Promise<IncomingMessage> {
+  const { deployment, service, instance, tail, follows } = options;
+  const params = { deployment, service, instance, tail, follow: follows ? 1 : undefined };
   const search = new URLSearchParams();
-  for (const [name, value] of Object.entries(wanted)) {
+  for (const [name, value] of Object.entries(params)) {
     if (value !== undefined) search.set(name, String(value));
   }
-  const { host, port } = parseAddress(door.address);
-  const asked = get({ host, port, path: `/outputs?${search}`, headers: headersFor(door) });
+  const { host, port } = parseAddress(agent.address);
+  const request = get({ host, port, path: `/outputs?${search}`, headers: authHeaders(agent) });
   // Errors after the response has started reach the reader through the response stream.
-  asked.on('error', () => undefined);
+  request.on('error', () => undefined);
   try {
-    const signal = AbortSignal.timeout(answerMaxMs);
-    const [answer] = (await once(asked, 'response', { signal })) as [IncomingMessage];
+    const signal = AbortSignal.timeout(responseTimeoutMs);
+    const [response] = (await once(request, 'response', { signal })) as [IncomingMessage];
     // A followed log may be idle indefinitely, so only TCP can detect an agent that is gone.
-    asked.setSocketKeepAlive(true, idleMaxMs);
-    if (answer.statusCode === 200) return answer;
-    throw new Error(`the agent at ${door.address} responded with HTTP ${answer.statusCode}`);
+    request.setSocketKeepAlive(true, idleMaxMs);
+    if (response.statusCode === 200) return response;
+    throw new Error(`the agent at ${agent.address} responded with HTTP ${response.statusCode}`);
   } catch (error) {
-    asked.destroy();
+    request.destroy();
     throw error;
   }
 }
 
 /** Returns a function that copies an agent's response to `text` until either side disconnects. */
-function copierTo(text: PassThrough, count: number, signal: AbortSignal, follows: boolean) {
+function createCopier(text: PassThrough, count: number, signal: AbortSignal, follows: boolean) {
   const names = new Set<string>();
-  return async (answer: IncomingMessage | undefined): Promise<void> => {
-    if (answer === undefined || signal.aborted) return;
+  return async (response: IncomingMessage | undefined): Promise<void> => {
+    if (response === undefined || signal.aborted) return;
     try {
-      for await (const line of linesOf(addAbortSignal(signal, answer), follows)) {
-        const { instance, line: written } = JSON.parse(line) as OutputLine;
+      for await (const line of readLines(addAbortSignal(signal, response), follows)) {
+        const { instance, line: content } = JSON.parse(line) as LogLine;
         names.add(instance);
-        const isOneOfMany = Math.max(count, names.size) > 1;
-        const told = `${isOneOfMany ? `${instance} | ` : ''}${written}\n`;
-        if (!text.write(told)) await once(text, 'drain', { signal });
+        const needsPrefix = Math.max(count, names.size) > 1;
+        const formatted = `${needsPrefix ? `${instance} | ` : ''}${content}\n`;
+        if (!text.write(formatted)) await once(text, 'drain', { signal });
       }
     } catch (error) {
       reportTimeout(error, text);
@@ -129,7 +129,7 @@ function reportTimeout(error: unknown, text: PassThrough): void {
   if (error instanceof AgentTimeoutError) text.write(`gossip-raft: ${error.message}\n`);
 }
 
-async function* linesOf(stream: Readable, follows: boolean): AsyncGenerator<string> {
+async function* readLines(stream: Readable, follows: boolean): AsyncGenerator<string> {
   const message = `these logs are incomplete: an agent sent nothing for ${idleMaxMs} ms`;
   const startTimer = () =>
     follows

@@ -1,23 +1,23 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Endpoint } from '../../common/addresses.ts';
-import { openWay, type Target } from './dial.ts';
-import { joinSockets } from './pipe-sockets.ts';
+import { dial, type Target } from './dial.ts';
+import { pipeSockets } from './pipe-sockets.ts';
 
 const connectionsMax = 2000;
 /** How long an inbound connection waits for an instance to accept it. */
-const patienceMs = 5000;
-const lookAgainMs = 50;
+const connectTimeoutMs = 5000;
+const retryMs = 50;
 
 /** Listens on one published port and proxies each connection to a healthy instance. */
 export class PublishedPort {
-  readonly #place: Endpoint;
+  readonly #listenAddress: Endpoint;
   #targets: readonly Target[] = [];
-  #turn = 0;
+  #nextTarget = 0;
   #server: Server | undefined;
 
-  constructor(place: Endpoint) {
-    this.#place = place;
+  constructor(listenAddress: Endpoint) {
+    this.#listenAddress = listenAddress;
   }
 
   get isListening(): boolean {
@@ -40,11 +40,11 @@ export class PublishedPort {
     server.once('listening', () => {
       if (this.#server !== server) server.close();
     });
-    this.#server = server.listen(this.#place);
+    this.#server = server.listen(this.#listenAddress);
   }
 
   /** Sets the targets for new connections. Existing connections are unaffected. */
-  lead(targets: readonly Target[]): void {
+  setTargets(targets: readonly Target[]): void {
     this.#targets = targets;
   }
 
@@ -54,27 +54,27 @@ export class PublishedPort {
   }
 
   async #serve(inbound: Socket): Promise<void> {
-    const endsAtMs = performance.now() + patienceMs;
-    while (!inbound.destroyed && performance.now() < endsAtMs) {
-      const outbound = await this.#openAny();
+    const deadlineMs = performance.now() + connectTimeoutMs;
+    while (!inbound.destroyed && performance.now() < deadlineMs) {
+      const outbound = await this.#dialAny();
       if (outbound !== undefined) {
-        joinSockets(inbound, outbound);
+        pipeSockets(inbound, outbound);
         return;
       }
       // The targets may be stale, so wait briefly for a route update.
-      await wait(lookAgainMs);
+      await wait(retryMs);
     }
     inbound.resetAndDestroy();
   }
 
   /** Connects to the targets in round-robin order, skipping those that fail. */
-  async #openAny(): Promise<Socket | undefined> {
+  async #dialAny(): Promise<Socket | undefined> {
     const targets = this.#targets;
-    const first = this.#turn;
-    this.#turn += 1;
-    for (let place = 0; place < targets.length; place += 1) {
-      const target = targets[(first + place) % targets.length];
-      const socket = target && (await openWay(target).catch(() => undefined));
+    const first = this.#nextTarget;
+    this.#nextTarget += 1;
+    for (let index = 0; index < targets.length; index += 1) {
+      const target = targets[(first + index) % targets.length];
+      const socket = target && (await dial(target).catch(() => undefined));
       if (socket !== undefined) return socket;
     }
     return undefined;

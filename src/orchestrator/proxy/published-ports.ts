@@ -1,9 +1,9 @@
-import { addressText, type Endpoint } from '../../common/addresses.ts';
+import { type Endpoint, encodeAddress } from '../../common/addresses.ts';
 import type { Target } from './dial.ts';
 import { PublishedPort } from './published-port.ts';
 
 /** A published listen address and the instances that serve it. */
-export type Passage = { readonly place: Endpoint; readonly targets: readonly Target[] };
+export type PortRoute = { readonly place: Endpoint; readonly targets: readonly Target[] };
 
 const retryMs = 200;
 
@@ -12,40 +12,43 @@ const retryMs = 200;
  * others keep retrying, so that they take over if it dies.
  */
 export class PublishedPorts {
-  readonly #mayListen: (place: Endpoint) => boolean;
+  readonly #mayListen: (endpoint: Endpoint) => boolean;
   readonly #ports = new Map<string, { readonly place: Endpoint; readonly port: PublishedPort }>();
-  readonly #retrying: NodeJS.Timeout;
+  readonly #retryTimer: NodeJS.Timeout;
 
-  constructor(mayListen: (place: Endpoint) => boolean) {
+  constructor(mayListen: (endpoint: Endpoint) => boolean) {
     this.#mayListen = mayListen;
-    this.#retrying = setInterval(() => this.#listen(), retryMs);
+    this.#retryTimer = setInterval(() => this.#listen(), retryMs);
   }
 
   get listensOn(): number[] {
     const open = [...this.#ports.values()].filter(({ port }) => port.isListening);
-    return open.map(({ place }) => place.port);
+    return open.map(({ place: endpoint }) => endpoint.port);
   }
 
   /** Replaces the set of published ports. */
-  follow(passages: readonly Passage[]): void {
-    const allowed = passages.filter(({ place }) => this.#mayListen(place));
-    const wanted = new Map(allowed.map(passage => [addressText(passage.place), passage]));
+  setRoutes(routes: readonly PortRoute[]): void {
+    const allowed = routes.filter(({ place: endpoint }) => this.#mayListen(endpoint));
+    const desired = new Map(allowed.map(route => [encodeAddress(route.place), route]));
     for (const [address, { port }] of this.#ports) {
-      if (wanted.has(address)) continue;
+      if (desired.has(address)) continue;
       port.close();
       this.#ports.delete(address);
     }
-    for (const [address, { place, targets }] of wanted) {
-      const known = this.#ports.get(address) ?? { place, port: new PublishedPort(place) };
-      known.port.lead(targets);
-      this.#ports.set(address, known);
+    for (const [address, { place: endpoint, targets }] of desired) {
+      const entry = this.#ports.get(address) ?? {
+        place: endpoint,
+        port: new PublishedPort(endpoint),
+      };
+      entry.port.setTargets(targets);
+      this.#ports.set(address, entry);
     }
     this.#listen();
   }
 
   close(): void {
-    clearInterval(this.#retrying);
-    this.follow([]);
+    clearInterval(this.#retryTimer);
+    this.setRoutes([]);
   }
 
   #listen(): void {

@@ -4,28 +4,28 @@ import { basename, dirname, join, relative, resolve } from 'node:path';
 /* Allow-list checks for commands, images and host paths. Anything not listed is denied. */
 
 /** Matches a program against an allow-list entry, by full path or by bare name. */
-export const namedCommand = (program: string, allowed: string): boolean =>
+export const matchesCommand = (program: string, allowed: string): boolean =>
   allowed === program || (!program.includes('/') && basename(allowed) === program);
 
 /** Matches an image against the allow list. An entry without a tag allows every tag. */
 export function isImageAllowed(image: string, allowed: readonly string[]): boolean {
-  const wanted = withoutRegistry(image);
-  const [repository = ''] = wanted.split('@');
-  const named = repository.replace(/:[^/:]*$/, '');
-  return allowed.map(withoutRegistry).some(one => one === wanted || one === named);
+  const normalized = withoutRegistry(image);
+  const [repository = ''] = normalized.split('@');
+  const untagged = repository.replace(/:[^/:]*$/, '');
+  return allowed.map(withoutRegistry).some(entry => entry === normalized || entry === untagged);
 }
 
 /** Engines treat `nginx` and `docker.io/library/nginx` as the same image. */
 const withoutRegistry = (image: string): string => image.replace(/^docker\.io\/(library\/)?/, '');
 
 /** Requires an exact match: listing a directory does not allow the paths inside it. */
-export const isPathNamed = (path: string, allowed: readonly string[]): boolean =>
-  allowed.some(one => resolve(one) === resolve(path));
+export const isPathListed = (path: string, allowed: readonly string[]): boolean =>
+  allowed.some(entry => resolve(entry) === resolve(path));
 
 /** Checks lexically whether the path is the given directory or inside it. */
 const isWithin = (path: string, folder: string): boolean => {
-  const way = relative(folder, path);
-  return way === '' || !(way === '..' || way.startsWith('../'));
+  const relativePath = relative(folder, path);
+  return relativePath === '' || !(relativePath === '..' || relativePath.startsWith('../'));
 };
 
 /**
@@ -35,39 +35,39 @@ const isWithin = (path: string, folder: string): boolean => {
  *
  * @param sockets container engine sockets, which would give a service control of the host.
  */
-export function allowedPath(
+export function resolveAllowedPath(
   path: string,
   allowed: readonly string[],
   sockets: readonly string[],
 ): string {
-  const refuse = (why: string): Error => new Error(`the path ${path} ${why}`);
-  if (!isPathNamed(path, allowed)) throw refuse('is not allowed on this server');
-  const wanted = resolve(path);
-  if (realPathsOf([wanted]).length === 0) throw refuse('does not exist on this server');
-  const way = wayTo(wanted);
-  const outer = realPathsOf(allowed).find(folder =>
-    way.some(place => place !== folder && isWithin(place, folder)),
+  const pathError = (reason: string): Error => new Error(`the path ${path} ${reason}`);
+  if (!isPathListed(path, allowed)) throw pathError('is not allowed on this server');
+  const normalized = resolve(path);
+  if (resolveExisting([normalized]).length === 0) throw pathError('does not exist on this server');
+  const trail = tracePath(normalized);
+  const outer = resolveExisting(allowed).find(folder =>
+    trail.some(step => step !== folder && isWithin(step, folder)),
   );
-  if (outer !== undefined) throw refuse(`is inside ${outer}, which services may change`);
-  const [real] = way;
-  if (realPathsOf(sockets).some(socket => isWithin(socket, real))) {
-    throw refuse('leads to the socket of a container engine');
+  if (outer !== undefined) throw pathError(`is inside ${outer}, which services may change`);
+  const [real] = trail;
+  if (resolveExisting(sockets).some(socket => isWithin(socket, real))) {
+    throw pathError('leads to the socket of a container engine');
   }
   return real;
 }
 
 /** Resolves a path, and also returns every directory and symlink traversed on the way. */
-function wayTo(path: string): readonly [end: string, ...before: string[]] {
+function tracePath(path: string): readonly [end: string, ...before: string[]] {
   const folder = dirname(path);
   if (folder === path) return [path];
-  const above = wayTo(folder);
-  const place = join(above[0], basename(path));
-  if (!lstatSync(place).isSymbolicLink()) return [place, ...above];
-  return [...wayTo(resolve(above[0], readlinkSync(place))), place, ...above];
+  const parents = tracePath(folder);
+  const step = join(parents[0], basename(path));
+  if (!lstatSync(step).isSymbolicLink()) return [step, ...parents];
+  return [...tracePath(resolve(parents[0], readlinkSync(step))), step, ...parents];
 }
 
 /** Returns the real paths, skipping those that do not exist. */
-const realPathsOf = (paths: readonly string[]): string[] =>
+const resolveExisting = (paths: readonly string[]): string[] =>
   paths.flatMap(path => {
     try {
       return realpathSync(path);

@@ -3,10 +3,10 @@ import type { Instance } from '../../machines/services/instance.ts';
 /* The driver interface. A driver runs services on one machine as processes, containers or mocks. */
 
 /** Identifies one run of an instance. Every restart has a new epoch. */
-export type Start = { readonly instance: string; readonly epoch: number };
+export type RunId = { readonly instance: string; readonly epoch: number };
 
 /** Everything a driver needs to start an instance. */
-export type Work = Start & {
+export type InstanceSpec = RunId & {
   readonly deployment: string;
   readonly unit: string;
   readonly replica: number;
@@ -14,7 +14,7 @@ export type Work = Start & {
   readonly content: string;
 };
 
-export type End = {
+export type ExitResult = {
   /** Whether the instance completed successfully. */
   readonly isSuccess: boolean;
   /** The exit reason, followed by the last lines of the log. */
@@ -22,10 +22,10 @@ export type End = {
 };
 
 /** A handle to a running instance. */
-export type Running = {
+export type RunningInstance = {
   readonly addresses: Instance['addresses'];
   /** Resolves once every process or container of the instance has exited, for any reason. */
-  readonly ended: Promise<End>;
+  readonly ended: Promise<ExitResult>;
   /** Requests a graceful stop, and kills the instance after its grace period. */
   stop(): void;
   kill(): void;
@@ -35,18 +35,18 @@ export type Running = {
 
 export type Driver = {
   /** Returns the reason the driver is unavailable, or undefined if it can run instances. */
-  problem(): Promise<string | undefined>;
+  checkAvailability(): Promise<string | undefined>;
   /** Returns the runtime's name and version for display. Called only if the driver is available. */
   version(): Promise<string>;
   /**
    * Lists the running instances of this cluster and node, including those started by earlier
    * agents. Rejects if the list cannot be determined at the moment.
    */
-  found(): Promise<readonly (Start & Running)[]>;
+  listRunning(): Promise<readonly (RunId & RunningInstance)[]>;
   /**
    * Starts an instance. Rejects if the start fails or is aborted, leaving nothing running. From the
    * moment of the call, `listRunning` must be able to find the instance, because the agent may
    * crash during the start.
    */
-  start(work: Work, isUnwanted: AbortSignal): Promise<Running>;
+  start(spec: InstanceSpec, signal: AbortSignal): Promise<RunningInstance>;
 };

@@ -13,7 +13,7 @@ export const composeName = z
   .max(nameMaxBytes, { error: nameRule });
 
 /** Environment variables that change which program runs or which code it loads. */
-export const decidingNames = /^(?:PATH|NODE_OPTIONS|BASH_ENV|ENV|LD_.*|DYLD_.*)$/;
+export const unsafeVariablePattern = /^(?:PATH|NODE_OPTIONS|BASH_ENV|ENV|LD_.*|DYLD_.*)$/;
 
 const pathError = 'expected an absolute path without ".."';
 export const absolutePath = z
@@ -23,13 +23,15 @@ export const absolutePath = z
   });
 
 /** Container engine sockets. Mounting one, or a parent directory, gives control of the server. */
-const enginePaths = [
+const engineSockets = [
   '/var/run/docker.sock',
   '/run/docker.sock',
   '/run/podman/podman.sock',
   '/run/containerd/containerd.sock',
 ];
-export const holdsEngine = (path: string): boolean => {
-  const folder = posix.normalize(`${path}/`);
-  return /\.sock\/$/.test(folder) || enginePaths.some(one => `${one}/`.startsWith(folder));
+export const exposesEngineSocket = (path: string): boolean => {
+  const directory = posix.normalize(`${path}/`);
+  return (
+    /\.sock\/$/.test(directory) || engineSockets.some(socket => `${socket}/`.startsWith(directory))
+  );
 };

@@ -13,11 +13,11 @@ const milliseconds = z
   .int()
   .min(0)
   .max(24 * 60 * 60 * 1000);
-const words = z.array(z.string());
+const strings = z.array(z.string());
 
-const healthShape = z.strictObject({
+const healthSchema = z.strictObject({
   /** The program and its arguments. Exit code 0 means healthy. */
-  command: words.min(1),
+  command: strings.min(1),
   intervalMs: milliseconds,
   timeoutMs: milliseconds,
   retries: z.number().int().min(1),
@@ -25,7 +25,7 @@ const healthShape = z.strictObject({
   startMs: milliseconds,
 });
 
-const mountShape = z.strictObject({
+const mountSchema = z.strictObject({
   kind: z.enum(['volume', 'folder']),
   /** A volume name, or a host path if `kind` is 'folder' (a bind mount). */
   source: name,
@@ -33,13 +33,13 @@ const mountShape = z.strictObject({
   isReadOnly: z.boolean(),
 });
 
-export const serviceWorkShape = z.strictObject({
+export const serviceSpecSchema = z.strictObject({
   name,
   /** Used only by container drivers. */
   image: name.optional(),
-  entrypoint: words.optional(),
+  entrypoint: strings.optional(),
   /** The program and its arguments, run without a shell. Empty uses a container's default. */
-  command: words.default([]),
+  command: strings.default([]),
   environment: z.record(z.string(), z.string()).default({}),
   /** The ports that the service exposes. */
   ports: z.array(port).default([]),
@@ -47,7 +47,7 @@ export const serviceWorkShape = z.strictObject({
   after: z
     .array(z.strictObject({ service: name, is: z.enum(['started', 'healthy', 'completed']) }))
     .default([]),
-  health: healthShape.optional(),
+  health: healthSchema.optional(),
   stopGraceMs: milliseconds.default(10_000),
   stopSignal: name.default('SIGTERM'),
   user: name.optional(),
@@ -55,9 +55,9 @@ export const serviceWorkShape = z.strictObject({
   isReadOnly: z.boolean().default(false),
   hasInit: z.boolean().default(false),
   /** Mount points of tmpfs file systems. */
-  memoryFolders: words.default([]),
-  mounts: z.array(mountShape).default([]),
-  networks: words.default([]),
+  memoryFolders: strings.default([]),
+  mounts: z.array(mountSchema).default([]),
+  networks: strings.default([]),
   /** Secrets and configs: allowed host files, mounted read-only. */
   files: z.array(z.strictObject({ source: name, target: name })).default([]),
   labels: z.record(z.string(), z.string()).default({}),
@@ -65,11 +65,11 @@ export const serviceWorkShape = z.strictObject({
   cpuMille: z.number().int().min(0).default(0),
   memoryMib: z.number().int().min(0).default(0),
 });
-export type ServiceWork = z.output<typeof serviceWorkShape>;
+export type ServiceSpec = z.output<typeof serviceSpecSchema>;
 
-export const unitWorkShape = z.strictObject({
-  services: z.array(serviceWorkShape).min(1),
-  volumes: words.default([]),
-  networks: words.default([]),
+export const unitSpecSchema = z.strictObject({
+  services: z.array(serviceSpecSchema).min(1),
+  volumes: strings.default([]),
+  networks: strings.default([]),
 });
-export type UnitWork = z.output<typeof unitWorkShape>;
+export type UnitSpec = z.output<typeof unitSpecSchema>;

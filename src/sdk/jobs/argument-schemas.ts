@@ -1,9 +1,9 @@
 import { z } from 'zod';
-import { shapedBy } from '../../api/core/validate.ts';
+import { validateInput } from '../../api/core/validate.ts';
 import { jobId } from '../../api/jobs/job-fields.ts';
-import { newJobsShape } from '../../api/jobs/new-jobs.ts';
-import { settingsShape } from '../../api/jobs/queue-settings.ts';
-import { ruleFields } from '../../api/jobs/retry-policy.ts';
+import { newJobsSchema } from '../../api/jobs/new-jobs.ts';
+import { queueSettingsSchema } from '../../api/jobs/queue-settings.ts';
+import { retryPolicyFields } from '../../api/jobs/retry-policy.ts';
 import { parseGatewayUrl } from '../../common/addresses.ts';
 import { assertArgument, optionsSchema, timeoutSchema } from '../../common/errors/arguments.ts';
 import {
@@ -70,10 +70,10 @@ export const jsonValueSchema = z
   .optional();
 
 const backoff = optionsSchema(
-  allowNames(ruleFields.backoff.unwrap().shape),
+  allowNames(retryPolicyFields.backoff.unwrap().shape),
   backoffAdvice,
 ).optional();
-const { queue: _queue, type: _type, payload: _payload, ...jobFields } = newJobsShape.element.shape;
+const { queue: _queue, type: _type, payload: _payload, ...jobFields } = newJobsSchema.element.shape;
 const jobOptionFields = {
   ...allowNames(jobFields),
   backoff,
@@ -93,10 +93,10 @@ export const bulkJobsSchema = z.array(
 
 const settingNamesSchema = optionsSchema(
   {
-    ...allowNames(settingsShape.shape),
+    ...allowNames(queueSettingsSchema.shape),
     rate: optionsSchema({ count: checkedLater, perMs: checkedLater }, rateAdvice).nullish(),
     defaults: optionsSchema(
-      { ...allowNames(ruleFields), backoff },
+      { ...allowNames(retryPolicyFields), backoff },
       { ...queueAdvice, attempts: jobAdvice.attempts },
     ).nullish(),
   },
@@ -106,7 +106,7 @@ const settingNamesSchema = optionsSchema(
 export function assertQueueSettings(settings: unknown): void {
   assertRequestFields('Queue.configure', 'settings', settingNamesSchema, settings);
   // Checked before serializing: JSON turns NaN into null, which would remove the limit.
-  shapedBy(settingsShape, settings);
+  validateInput(queueSettingsSchema, settings);
 }
 
 /** Like `assertArgument`, but throws the gateway's error for these fields: `wrongShape`. */
@@ -116,9 +116,9 @@ export function assertRequestFields(
   schema: z.ZodType,
   value: unknown,
 ): void {
-  shapedBy(schema, value, {
+  validateInput(schema, value, {
     code: 'wrongShape',
-    placeOf: path => `${call}: ${path === '' ? name : `${name}.${path}`}`,
+    describePath: path => `${call}: ${path === '' ? name : `${name}.${path}`}`,
     noun: 'option',
     hint: 'Correct the call; nothing was changed.',
   });

@@ -1,25 +1,25 @@
-import type { addedJobs, ClaimedBody, JobBody } from '../../api/jobs/job-body.ts';
-import type { WrittenJob } from '../../api/jobs/new-jobs.ts';
-import type { queueBody, WrittenSettings } from '../../api/jobs/queue-settings.ts';
-import type { Said } from '../../api/jobs/settle-request.ts';
+import type { ClaimedBody, JobBody, toAddedJobs } from '../../api/jobs/job-body.ts';
+import type { JobInput } from '../../api/jobs/new-jobs.ts';
+import type { QueueSettingsInput, toQueueBody } from '../../api/jobs/queue-settings.ts';
+import type { SettleRequest } from '../../api/jobs/settle-request.ts';
 import type { ClusterClientOptions } from '../../client/cluster-client.ts';
-import type { Steering } from '../../machines/jobs/admin-operations.ts';
+import type { AdminAction } from '../../machines/jobs/admin-operations.ts';
 import type { JobState } from '../../machines/jobs/job.ts';
 
-export type AddedJob = ReturnType<typeof addedJobs>[number];
-export type QueueBody = ReturnType<typeof queueBody>;
+export type AddedJob = ReturnType<typeof toAddedJobs>[number];
+export type QueueBody = ReturnType<typeof toQueueBody>;
 /** The result of one settle request, as `POST /v1/jobs/settle` returns it. */
-export type Settled = {
+export type SettleResult = {
   readonly id: string;
   readonly accepted: boolean;
   readonly cancelled: boolean;
   readonly state: string | null;
 };
-export type Held = { readonly id: string; readonly token: number };
+export type JobToken = { readonly id: string; readonly token: number };
 export type HoldState = 'held' | 'cancelled' | 'lost';
 
 /** A claimed job. Over gRPC, it also carries the original JSON text of its payload. */
-export type HandedJob = ClaimedBody & { readonly payloadText?: string };
+export type DeliveredJob = ClaimedBody & { readonly payloadText?: string };
 
 export type JobReadLimits = {
   /** The longest wait for a terminal state. The read may return an unfinished job earlier. */
@@ -34,7 +34,7 @@ export type BackendOptions = {
   readonly signal?: AbortSignal;
 };
 
-export type ClaimWish = {
+export type ClaimOptions = {
   readonly worker: string;
   readonly queues: readonly string[];
   readonly max: number;
@@ -42,7 +42,7 @@ export type ClaimWish = {
 };
 
 /** A job entered a new state or was deleted (`removed`). */
-export type JobNews = {
+export type QueueEvent = {
   readonly state: JobState | 'removed';
   readonly id: string;
   readonly queue: string;
@@ -53,9 +53,9 @@ export type JobNews = {
   readonly revision: number;
 };
 export type EventListener = {
-  readonly heard: (event: JobNews) => void;
+  readonly onEvent: (event: QueueEvent) => void;
   /** Called when events may have been missed. The watch reconnects by itself. */
-  readonly failed: (error: Error) => void;
+  readonly onError: (error: Error) => void;
 };
 
 /**
@@ -63,32 +63,32 @@ export type EventListener = {
  * types follow docs/reference/http-api.md. Methods reject with a RequestProblem for an invalid
  * request, and otherwise with a ClusterError. Automatic retries are deduplicated.
  */
-export type JobDoor = {
-  add(jobs: readonly WrittenJob[]): Promise<readonly AddedJob[]>;
+export type JobBackend = {
+  add(jobs: readonly JobInput[]): Promise<readonly AddedJob[]>;
   /** Undefined if the job does not exist. */
   get(id: string, limits: JobReadLimits): Promise<JobBody | undefined>;
-  steer(id: string, action: Exclude<Steering, 'remove'>): Promise<void>;
+  applyAction(id: string, action: Exclude<AdminAction, 'remove'>): Promise<void>;
   queue(name: string): Promise<QueueBody>;
-  configure(queue: string, settings: WrittenSettings): Promise<void>;
+  configure(queue: string, settings: QueueSettingsInput): Promise<void>;
   /** Waits for jobs. Returns an empty array if `waitMs` passes or `signal` aborts first. */
   claim(
-    wish: ClaimWish,
+    request: ClaimOptions,
     options: { readonly waitMs: number; readonly signal: AbortSignal },
-  ): Promise<readonly HandedJob[]>;
+  ): Promise<readonly DeliveredJob[]>;
   /** Completes, fails, releases or renews jobs. Returns one result per request, in order. */
-  settle(words: readonly Said[]): Promise<readonly Settled[]>;
+  settle(requests: readonly SettleRequest[]): Promise<readonly SettleResult[]>;
   /** Checks whether the workers still hold these jobs, without writing to the log. */
-  standings(jobs: readonly Held[]): Promise<readonly HoldState[]>;
+  checkHeld(jobs: readonly JobToken[]): Promise<readonly HoldState[]>;
   /** Subscribes to a queue's future events and returns a function that unsubscribes. */
   watch(queue: string, listener: EventListener): () => void;
   /** Serializable address with which another thread can connect to the same cluster. */
-  readonly address: DoorAddress;
+  readonly address: BackendAddress;
   close(): void;
 };
 
-export type DoorAddress =
+export type BackendAddress =
   | { readonly type: 'cluster'; readonly options: ClusterClientOptions }
   | { readonly type: 'http'; readonly url: string };
 
 /** Default time limit for a request, including retries. */
-export const doorPatienceMs = 30_000;
+export const defaultRequestTimeoutMs = 30_000;

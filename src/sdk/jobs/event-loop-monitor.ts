@@ -1,18 +1,18 @@
-const lookEveryMs = 500;
+const checkIntervalMs = 500;
 /** Shorter stalls are normal and are not reported. */
-const toldFromMs = 1000;
+const stallThresholdMs = 1000;
 
 /** Reports the duration of each event-loop stall after it ends. */
-export class StandstillWatch {
+export class EventLoopMonitor {
   readonly #timer: NodeJS.Timeout;
 
-  constructor(tell: (ms: number) => void) {
-    let dueMs = performance.now() + lookEveryMs;
+  constructor(onStall: (ms: number) => void) {
+    let dueMs = performance.now() + checkIntervalMs;
     this.#timer = setInterval(() => {
-      const lateMs = performance.now() - dueMs;
-      dueMs = performance.now() + lookEveryMs;
-      if (lateMs >= toldFromMs) tell(lateMs);
-    }, lookEveryMs);
+      const lagMs = performance.now() - dueMs;
+      dueMs = performance.now() + checkIntervalMs;
+      if (lagMs >= stallThresholdMs) onStall(lagMs);
+    }, checkIntervalMs);
     this.#timer.unref();
   }
 

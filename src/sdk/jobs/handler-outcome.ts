@@ -1,7 +1,7 @@
 import { inspect } from 'node:util';
-import { writtenValue } from '../../api/core/raw-json.ts';
-import { cutText, textOf } from '../../common/codec/byte-string.ts';
-import { errorMaxBytes, resultMaxBytes, spanMaxMs } from '../../machines/jobs/job.ts';
+import { serializeWithinLimit } from '../../api/core/raw-json.ts';
+import { decodeUtf8, truncateUtf8 } from '../../common/codec/byte-string.ts';
+import { durationMaxMs, errorMaxBytes, resultMaxBytes } from '../../machines/jobs/job.ts';
 import { RetryError, UnrecoverableError } from './job.ts';
 
 /* Converts any value that a handler returns or throws. None of these functions throws. */
@@ -26,8 +26,8 @@ export type HandlerOutcome<Result> =
 export function fromReturned<Result>(result: Result): HandlerOutcome<Result> {
   try {
     // Sending a copy keeps getters and toJSON methods out of the batched, retried request.
-    const json = writtenValue(result, { maxBytes: resultMaxBytes, place: '"result"' });
-    const copy: unknown = json === undefined ? undefined : JSON.parse(textOf(json));
+    const json = serializeWithinLimit(result, { maxBytes: resultMaxBytes, fieldName: '"result"' });
+    const copy: unknown = json === undefined ? undefined : JSON.parse(decodeUtf8(json));
     return { result, request: { action: 'complete', result: copy } };
   } catch (thrown) {
     return fromUnstorableResult(thrown);
@@ -70,8 +70,8 @@ function describe(value: unknown): string {
 
 /** The round trip through UTF-8 replaces lone surrogates. */
 const toStorableText = (text: string): string =>
-  Buffer.from(cutText(text, errorMaxBytes)).toString();
+  Buffer.from(truncateUtf8(text, errorMaxBytes)).toString();
 
 /** A computed delay is often fractional or slightly negative. */
 const clampDelay = (ms: number): number | undefined =>
-  Number.isFinite(ms) ? Math.min(spanMaxMs, Math.max(0, Math.round(ms))) : undefined;
+  Number.isFinite(ms) ? Math.min(durationMaxMs, Math.max(0, Math.round(ms))) : undefined;

@@ -2,29 +2,29 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
 import { type Problem, RequestProblem, type RequestProblemCode } from '../../api/core/problem.ts';
 import type { ClaimedBody, JobBody } from '../../api/jobs/job-body.ts';
-import type { WrittenJob } from '../../api/jobs/new-jobs.ts';
-import type { WrittenSettings } from '../../api/jobs/queue-settings.ts';
-import type { Said } from '../../api/jobs/settle-request.ts';
+import type { JobInput } from '../../api/jobs/new-jobs.ts';
+import type { QueueSettingsInput } from '../../api/jobs/queue-settings.ts';
+import type { SettleRequest } from '../../api/jobs/settle-request.ts';
 import { parseGatewayUrl } from '../../common/addresses.ts';
 import {
   ClusterError,
   type ClusterErrorCode,
   clusterErrors,
 } from '../../common/errors/cluster-error.ts';
-import type { Steering } from '../../machines/jobs/admin-operations.ts';
+import type { AdminAction } from '../../machines/jobs/admin-operations.ts';
 import {
   type AddedJob,
+  type BackendAddress,
   type BackendOptions,
-  type ClaimWish,
-  type DoorAddress,
-  doorPatienceMs,
+  type ClaimOptions,
+  defaultRequestTimeoutMs,
   type EventListener,
-  type Held,
   type HoldState,
-  type JobDoor,
+  type JobBackend,
   type JobReadLimits,
+  type JobToken,
   type QueueBody,
-  type Settled,
+  type SettleResult,
 } from './backend.ts';
 import { HttpEvents } from './http-events.ts';
 import { exchange } from './http-exchange.ts';
@@ -36,7 +36,7 @@ const retryMs = 200;
  */
 const claimWaitMaxMs = 2000;
 /** Below the 60 s read timeout of a default nginx. */
-const restWaitMaxMs = 30_000;
+const longPollMaxMs = 30_000;
 /** An unanswered attempt is abandoned after this time, plus the duration of its long poll. */
 const attemptMaxMs = 30_000;
 /** Short enough to retry a renewal on another connection before a default lease expires. */
@@ -47,7 +47,7 @@ const gatewayDeadlineShare = 0.9;
 /** The gateway waits in whole seconds; a shorter wait is polled. */
 const pollMs = 100;
 
-type Asked = {
+type GatewayRequest = {
   readonly method: 'GET' | 'POST' | 'PATCH' | 'DELETE';
   readonly path: string;
   readonly body?: unknown;
@@ -57,86 +57,89 @@ type Asked = {
 };
 
 /** Job backend that connects to a gateway over HTTP. */
-export class HttpDoor implements JobDoor {
+export class HttpBackend implements JobBackend {
   readonly #url: string;
   readonly #requestTimeoutMs: number;
   readonly #signal: AbortSignal | undefined;
 
-  constructor(url: string, { requestTimeoutMs = doorPatienceMs, signal }: BackendOptions = {}) {
+  constructor(
+    url: string,
+    { requestTimeoutMs = defaultRequestTimeoutMs, signal }: BackendOptions = {},
+  ) {
     this.#signal = signal;
     this.#requestTimeoutMs = requestTimeoutMs;
     this.#url = parseGatewayUrl(url) ?? url;
   }
 
-  get address(): DoorAddress {
+  get address(): BackendAddress {
     return { type: 'http', url: this.#url };
   }
 
-  async add(jobs: readonly WrittenJob[]): Promise<readonly AddedJob[]> {
-    const isOne = jobs.length === 1;
-    const body = isOne ? jobs[0] : jobs;
-    const answer = await this.#ask({ method: 'POST', path: '/v1/jobs', body });
-    if (!isOne) return (answer as { readonly jobs: readonly AddedJob[] }).jobs;
-    const { id, state, duplicate } = answer as AddedJob;
+  async add(jobs: readonly JobInput[]): Promise<readonly AddedJob[]> {
+    const isSingle = jobs.length === 1;
+    const body = isSingle ? jobs[0] : jobs;
+    const response = await this.#request({ method: 'POST', path: '/v1/jobs', body });
+    if (!isSingle) return (response as { readonly jobs: readonly AddedJob[] }).jobs;
+    const { id, state, duplicate } = response as AddedJob;
     return [{ id, state, ...(duplicate ? { duplicate } : {}) }];
   }
 
   async get(id: string, { waitMs, limitMs }: JobReadLimits): Promise<JobBody | undefined> {
     const deadlineMs = performance.now() + limitMs;
-    const seconds = Math.floor(Math.min(waitMs, restWaitMaxMs) / 1000);
+    const seconds = Math.floor(Math.min(waitMs, longPollMaxMs) / 1000);
     if (seconds === 0 && waitMs > 0) await wait(Math.min(waitMs, pollMs));
-    const read = { method: 'GET', path: pathOf(id) } as const;
+    const read = { method: 'GET', path: jobPath(id) } as const;
     const longPoll = { ...read, path: `${read.path}?wait=${seconds}`, waitMs: 1000 * seconds };
     try {
-      return (await this.#ask(longPoll, { deadlineMs, retry: read })) as JobBody;
+      return (await this.#request(longPoll, { deadlineMs, retry: read })) as JobBody;
     } catch (error) {
       if (error instanceof RequestProblem && error.code === 'jobNotFound') return undefined;
       throw error;
     }
   }
 
-  async steer(id: string, action: Exclude<Steering, 'remove'>): Promise<void> {
-    const path = pathOf(id);
-    if (action === 'cancel') await this.#ask({ method: 'DELETE', path });
-    else await this.#ask({ method: 'POST', path: `${path}/${action}` });
+  async applyAction(id: string, action: Exclude<AdminAction, 'remove'>): Promise<void> {
+    const path = jobPath(id);
+    if (action === 'cancel') await this.#request({ method: 'DELETE', path });
+    else await this.#request({ method: 'POST', path: `${path}/${action}` });
   }
 
   async queue(name: string): Promise<QueueBody> {
     const path = `/v1/queues/${encodeURIComponent(name)}`;
-    return (await this.#ask({ method: 'GET', path })) as QueueBody;
+    return (await this.#request({ method: 'GET', path })) as QueueBody;
   }
 
-  async configure(queue: string, body: WrittenSettings): Promise<void> {
-    await this.#ask({ method: 'PATCH', path: `/v1/queues/${encodeURIComponent(queue)}`, body });
+  async configure(queue: string, body: QueueSettingsInput): Promise<void> {
+    await this.#request({ method: 'PATCH', path: `/v1/queues/${encodeURIComponent(queue)}`, body });
   }
 
   async claim(
-    wish: ClaimWish,
+    request: ClaimOptions,
     { waitMs, signal }: { readonly waitMs: number; readonly signal: AbortSignal },
   ): Promise<readonly ClaimedBody[]> {
     if (signal.aborted) return [];
-    const body = { ...wish, waitMs: Math.min(waitMs, claimWaitMaxMs) };
-    const answer = await this.#once(
+    const body = { ...request, waitMs: Math.min(waitMs, claimWaitMaxMs) };
+    const response = await this.#attempt(
       { method: 'POST', path: '/v1/jobs/claim', body, waitMs: body.waitMs },
       {},
     );
-    return (answer as { readonly jobs: readonly ClaimedBody[] }).jobs;
+    return (response as { readonly jobs: readonly ClaimedBody[] }).jobs;
   }
 
-  async settle(jobs: readonly Said[]): Promise<readonly Settled[]> {
-    const answer = await this.#ask({
+  async settle(jobs: readonly SettleRequest[]): Promise<readonly SettleResult[]> {
+    const response = await this.#request({
       method: 'POST',
       path: '/v1/jobs/settle',
       body: { jobs },
       attemptMs: settleAttemptMaxMs,
     });
-    return (answer as { readonly jobs: readonly Settled[] }).jobs;
+    return (response as { readonly jobs: readonly SettleResult[] }).jobs;
   }
 
-  async standings(jobs: readonly Held[]): Promise<readonly HoldState[]> {
+  async checkHeld(jobs: readonly JobToken[]): Promise<readonly HoldState[]> {
     const body = { jobs: jobs.map(({ id, token }) => ({ id, token })) };
-    const answer = await this.#once({ method: 'POST', path: '/v1/jobs/held', body }, {});
-    return (answer as { readonly jobs: readonly { readonly standing: HoldState }[] }).jobs.map(
+    const response = await this.#attempt({ method: 'POST', path: '/v1/jobs/held', body }, {});
+    return (response as { readonly jobs: readonly { readonly standing: HoldState }[] }).jobs.map(
       ({ standing }) => standing,
     );
   }
@@ -150,18 +153,18 @@ export class HttpDoor implements JobDoor {
   close(): void {}
 
   /** Sends a request with retries. All attempts share one idempotency key. */
-  async #ask(
-    asked: Asked,
-    { deadlineMs = Number.POSITIVE_INFINITY, retry = asked } = {},
+  async #request(
+    initial: GatewayRequest,
+    { deadlineMs = Number.POSITIVE_INFINITY, retry = initial } = {},
   ): Promise<unknown> {
     // A timeout of 0 means one attempt without retries.
-    const limitMs = (asked.waitMs ?? 0) + (this.#requestTimeoutMs || attemptMaxMs);
+    const limitMs = (initial.waitMs ?? 0) + (this.#requestTimeoutMs || attemptMaxMs);
     let endsAtMs = Math.min(deadlineMs, performance.now() + limitMs);
-    const key = createIdempotencyHeader(asked);
+    const key = createIdempotencyHeader(initial);
     let unknownOutcome: ClusterError | undefined;
-    for (let request = asked; ; request = retry) {
+    for (let request = initial; ; request = retry) {
       try {
-        return await this.#once(request, key, endsAtMs - performance.now());
+        return await this.#attempt(request, key, endsAtMs - performance.now());
       } catch (error) {
         if (!(error instanceof ClusterError)) throw error;
         // A rejected retry does not prove that an earlier attempt had no effect.
@@ -174,57 +177,62 @@ export class HttpDoor implements JobDoor {
 
   /** Resolves with false if the error is final or too little time is left for another request. */
   async #waitForRetry({ code }: ClusterError, endsAtMs: number): Promise<boolean> {
-    if (!passing.has(code) || performance.now() + 2 * retryMs >= endsAtMs) return false;
+    if (!retryableCodes.has(code) || performance.now() + 2 * retryMs >= endsAtMs) return false;
     await wait(retryMs);
     return !this.#signal?.aborted && performance.now() < endsAtMs;
   }
 
-  async #once(
-    { method, path, body, waitMs = 0, attemptMs = attemptMaxMs }: Asked,
-    more: Readonly<Record<string, string>>,
-    leftMs = Number.POSITIVE_INFINITY,
+  async #attempt(
+    { method, path, body, waitMs = 0, attemptMs = attemptMaxMs }: GatewayRequest,
+    extraHeaders: Readonly<Record<string, string>>,
+    remainingMs = Number.POSITIVE_INFINITY,
   ): Promise<unknown> {
-    const responseMs = Math.max(1, Math.min(leftMs - waitMs, attemptMs));
+    const responseMs = Math.max(1, Math.min(remainingMs - waitMs, attemptMs));
     const gatewayMs = Math.min(gatewayDeadlineMaxMs, Math.ceil(gatewayDeadlineShare * responseMs));
     const type = body === undefined ? {} : { 'content-type': 'application/json' };
     const { status, text } = await exchange(this.#url, {
       method,
       path,
-      headers: { 'x-gossip-raft': '1', 'x-deadline-ms': String(gatewayMs), ...type, ...more },
+      headers: {
+        'x-gossip-raft': '1',
+        'x-deadline-ms': String(gatewayMs),
+        ...type,
+        ...extraHeaders,
+      },
       body: body === undefined ? null : JSON.stringify(body),
       timeoutMs: waitMs + responseMs,
       signal: this.#signal,
     });
-    if (status >= 300) throw problemIn(status, text);
+    if (status >= 300) throw toError(status, text);
     return JSON.parse(text);
   }
 }
 
 /** Transient errors, after which a request is retried. */
-const passing: ReadonlySet<ClusterErrorCode> = new Set([
+const retryableCodes: ReadonlySet<ClusterErrorCode> = new Set([
   'noLeader',
   'overloaded',
   'outcomeUnknown',
   'serverUnreachable',
 ]);
-const createIdempotencyHeader = ({ method }: Asked): Record<string, string> =>
+const createIdempotencyHeader = ({ method }: GatewayRequest): Record<string, string> =>
   method === 'GET' ? {} : { 'idempotency-key': randomUUID() };
-const pathOf = (id: string): string => `/v1/jobs/${encodeURIComponent(id)}`;
+const jobPath = (id: string): string => `/v1/jobs/${encodeURIComponent(id)}`;
 
 /** Converts a gateway's error response to the error that the gRPC backend would throw. */
-function problemIn(status: number, text: string): Error {
-  const { code = '', detail = '', hint = '' } = problemOf(text) ?? {};
+function toError(status: number, text: string): Error {
+  const { code = '', detail = '', hint = '' } = parseProblem(text) ?? {};
   if (Object.hasOwn(clusterErrors, code)) return new ClusterError(code as ClusterErrorCode, detail);
   // These statuses can come from a proxy or a connection limit, so the outcome is unknown.
   if (status >= 500 || status === 408) {
-    const said = detail || text.slice(0, 200);
-    return new ClusterError('outcomeUnknown', `request failed with HTTP ${status}: ${said}`);
+    const message = detail || text.slice(0, 200);
+    return new ClusterError('outcomeUnknown', `request failed with HTTP ${status}: ${message}`);
   }
   if (code !== '') return new RequestProblem(code as RequestProblemCode, detail, hint);
   return new Error(`the response does not come from a gateway: ${text.slice(0, 200)}`);
 }
 
-function problemOf(text: string): Partial<Problem> | undefined {
+function parseProblem(text: string): Partial<Problem> | undefined {
   try {
     return JSON.parse(text) as Partial<Problem>;
   } catch {

@@ -1,22 +1,22 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { EventSourceParserStream } from 'eventsource-parser/stream';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import type { EventListener, JobNews } from './backend.ts';
+import type { EventListener, QueueEvent } from './backend.ts';
 
 const retryMs = 200;
 /** The gateway sends a keep-alive comment every 10 s. */
 const defaultIdleTimeoutMs = 25_000;
 /** Stream control events, which do not describe a job. */
-const quiet: ReadonlySet<string> = new Set(['start', 'progress']);
+const controlEvents: ReadonlySet<string> = new Set(['start', 'progress']);
 
 /** Reads a queue's server-sent events and reconnects when the connection fails. */
 export class HttpEvents {
   readonly #url: string;
   readonly #listener: EventListener;
   readonly #idleTimeoutMs: number;
-  readonly #gone = new AbortController();
+  readonly #closed = new AbortController();
   /** The next connection resumes after this event ID. */
-  #seen: string | undefined;
+  #lastEventId: string | undefined;
 
   constructor(url: string, listener: EventListener, idleTimeoutMs = defaultIdleTimeoutMs) {
     this.#idleTimeoutMs = idleTimeoutMs;
@@ -26,14 +26,14 @@ export class HttpEvents {
   }
 
   close(): void {
-    this.#gone.abort();
+    this.#closed.abort();
   }
 
   async #listen(): Promise<void> {
-    const { signal } = this.#gone;
+    const { signal } = this.#closed;
     while (!signal.aborted) {
       await this.#connect().catch((error: Error) => {
-        if (!signal.aborted) this.#listener.failed(error);
+        if (!signal.aborted) this.#listener.onError(error);
       });
       await wait(retryMs);
     }
@@ -46,17 +46,17 @@ export class HttpEvents {
       const message = `${this.#url} sent nothing for ${this.#idleTimeoutMs} ms; reconnecting`;
       connection.abort(new ClusterError('serverUnreachable', message));
     }, this.#idleTimeoutMs);
-    this.#gone.signal.addEventListener('abort', disconnect);
+    this.#closed.signal.addEventListener('abort', disconnect);
     try {
       await this.#read(connection.signal, () => idle.refresh());
     } finally {
       clearTimeout(idle);
-      this.#gone.signal.removeEventListener('abort', disconnect);
+      this.#closed.signal.removeEventListener('abort', disconnect);
     }
   }
 
   async #read(signal: AbortSignal, onActivity: () => void): Promise<void> {
-    const headers = this.#seen === undefined ? {} : { 'last-event-id': this.#seen };
+    const headers = this.#lastEventId === undefined ? {} : { 'last-event-id': this.#lastEventId };
     const response = await fetch(this.#url, { headers, signal });
     if (!response.ok || response.body === null) throw new Error(await response.text());
     const events = response.body
@@ -65,11 +65,12 @@ export class HttpEvents {
     for await (const { id, event: state = '', data } of events) {
       onActivity();
       if (state === 'end') {
-        this.#seen = undefined;
+        this.#lastEventId = undefined;
         throw new Error(`events were missed: ${data}`);
       }
-      this.#seen = id ?? this.#seen;
-      if (!quiet.has(state)) this.#listener.heard({ state, ...JSON.parse(data) } as JobNews);
+      this.#lastEventId = id ?? this.#lastEventId;
+      if (!controlEvents.has(state))
+        this.#listener.onEvent({ state, ...JSON.parse(data) } as QueueEvent);
     }
   }
 }

@@ -21,18 +21,18 @@ export { ClusterError } from '../../common/errors/cluster-error.ts';
 export { connect } from '../client.ts';
 export type {
   AddedJob,
-  JobNews as QueueEvent,
-  /** @deprecated Use `QueueEvent`. */
-  JobNews,
   QueueBody,
+  QueueEvent,
+  /** @deprecated Use `QueueEvent`. */
+  QueueEvent as JobNews,
 } from './backend.ts';
 export type { Cluster } from './create-backend.ts';
 export { type Job, JobEnded, RetryError, UnrecoverableError } from './job.ts';
 export {
-  type JobOptions,
-  type NewJobOfQueue as BulkJob,
+  type BulkJob,
   /** @deprecated Use `BulkJob`. */
-  type NewJobOfQueue,
+  type BulkJob as NewJobOfQueue,
+  type JobOptions,
   Queue,
   type QueueOptions,
 } from './queue.ts';

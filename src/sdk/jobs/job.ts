@@ -1,6 +1,6 @@
 import { z } from 'zod';
 import { assertArgument, optionsSchema } from '../../common/errors/arguments.ts';
-import type { HandedJob } from './backend.ts';
+import type { DeliveredJob } from './backend.ts';
 
 /** A job as it is passed to a handler. */
 export type Job<Data = unknown> = {
@@ -26,7 +26,7 @@ export type Job<Data = unknown> = {
   readonly progress: unknown;
 };
 
-export const jobOf = <Data>(body: HandedJob): Job<Data> => ({
+export const toJob = <Data>(body: DeliveredJob): Job<Data> => ({
   id: body.id,
   queue: body.queue,
   type: body.type,
@@ -70,15 +70,15 @@ export class JobEnded extends Error {
   readonly reason: 'cancelled' | 'lost' | 'timedOut' | 'closed';
 
   constructor(reason: JobEnded['reason']) {
-    super(sentences[reason]);
+    super(messages[reason]);
     assertArgument('new JobEnded', 'reason', reasonSchema, reason);
     this.reason = reason;
   }
 }
-const sentences = {
+const messages = {
   cancelled: 'the job was cancelled',
   lost: "the job's lease expired, or another worker claimed the job",
   timedOut: "the attempt exceeded the job's timeoutMs",
   closed: 'the worker is closing; the job is requeued unless its maxAttempts is 1',
 };
-const reasonSchema = z.enum(Object.keys(sentences));
+const reasonSchema = z.enum(Object.keys(messages));

@@ -1,19 +1,19 @@
 import { Worker as Thread } from 'node:worker_threads';
-import type { JobDoor } from './backend.ts';
+import type { JobBackend } from './backend.ts';
 import {
-  type FromHeart,
-  Heart,
   type HeldJob,
+  type LeaseLoss,
+  LeaseRenewer,
   processNowMs,
+  type RenewerCommand,
   type RenewerMessage,
-  type ToHeart,
 } from './lease-renewer.ts';
 
 const restartMinMs = 1000;
 const restartMaxMs = 60_000;
 
 type RenewalListener = {
-  readonly onLost: (lost: FromHeart) => void;
+  readonly onLost: (lost: LeaseLoss) => void;
   /** Called when renewal moves to the worker's own event loop. */
   readonly onThreadFailure: (error: Error) => void;
 };
@@ -22,19 +22,19 @@ type RenewalListener = {
  * The worker's handle to its lease renewal thread. The thread is started before any job is claimed,
  * because it takes time to start.
  */
-export class Heartbeats {
-  readonly #door: JobDoor;
+export class LeaseRenewerHandle {
+  readonly #backend: JobBackend;
   readonly #listener: RenewalListener;
   readonly #jobs = new Map<number, HeldJob>();
   #thread: Thread | undefined;
   /** Renews leases on this event loop from a thread's failure until its replacement is ready. */
-  #fallback: Heart | undefined;
+  #fallback: LeaseRenewer | undefined;
   #restartMs = restartMinMs;
-  #ended: number[] = [];
+  #endedTokens: number[] = [];
   #isClosed = false;
 
-  constructor(door: JobDoor, listener: RenewalListener) {
-    this.#door = door;
+  constructor(backend: JobBackend, listener: RenewalListener) {
+    this.#backend = backend;
     this.#listener = listener;
     this.#start();
   }
@@ -44,17 +44,17 @@ export class Heartbeats {
     for (const { id, token, leaseMs } of jobs) {
       this.#jobs.set(token, { id, token, leaseMs, renewedAtMs });
     }
-    this.#say({ type: 'begin', jobs });
+    this.#send({ type: 'begin', jobs });
   }
 
   /** Stops renewing a job's lease. Calls in one event-loop iteration share a message. */
   end(token: number): void {
     this.#jobs.delete(token);
-    this.#ended.push(token);
-    if (this.#ended.length > 1) return;
+    this.#endedTokens.push(token);
+    if (this.#endedTokens.length > 1) return;
     setImmediate(() => {
-      this.#say({ type: 'end', tokens: this.#ended });
-      this.#ended = [];
+      this.#send({ type: 'end', tokens: this.#endedTokens });
+      this.#endedTokens = [];
     });
   }
 
@@ -68,7 +68,7 @@ export class Heartbeats {
     if (this.#isClosed) return;
     try {
       this.#thread = new Thread(new URL('./lease-renewer-thread.js', import.meta.url), {
-        workerData: this.#door.address,
+        workerData: this.#backend.address,
       });
     } catch (error) {
       // Deferred so that the caller of `new Worker` can attach its error listener first.
@@ -89,7 +89,7 @@ export class Heartbeats {
     this.#restartMs = Math.min(restartMaxMs, 2 * this.#restartMs);
     if (this.#fallback !== undefined) return;
     const receive = (message: RenewerMessage): void => this.#receive(message);
-    this.#handOver(new Heart(this.#door, receive, receive));
+    this.#handOver(new LeaseRenewer(this.#backend, receive, receive));
     const message =
       `the lease renewal thread failed (${String(cause)}). Until it restarts, leases are renewed ` +
       "on the worker's event loop, so a handler that blocks the loop can lose its job.";
@@ -97,10 +97,10 @@ export class Heartbeats {
   }
 
   /** Passes all jobs to `fallback`, or back to the thread if it is undefined. */
-  #handOver(fallback: Heart | undefined): void {
+  #handOver(fallback: LeaseRenewer | undefined): void {
     this.#fallback?.close();
     this.#fallback = fallback;
-    this.#say({ type: 'begin', jobs: [...this.#jobs.values()] });
+    this.#send({ type: 'begin', jobs: [...this.#jobs.values()] });
   }
 
   #receive(message: RenewerMessage): void {
@@ -117,8 +117,8 @@ export class Heartbeats {
     }
   }
 
-  #say(word: ToHeart): void {
-    if (this.#fallback === undefined) this.#thread?.postMessage(word);
-    else this.#fallback.hear(word);
+  #send(command: RenewerCommand): void {
+    if (this.#fallback === undefined) this.#thread?.postMessage(command);
+    else this.#fallback.handle(command);
   }
 }

@@ -1,11 +1,11 @@
 import { parentPort, workerData } from 'node:worker_threads';
-import type { DoorAddress } from './backend.ts';
-import { reopen } from './create-backend.ts';
-import { Heart, type RenewerMessage, type ToHeart } from './lease-renewer.ts';
+import type { BackendAddress } from './backend.ts';
+import { reopenBackend } from './create-backend.ts';
+import { LeaseRenewer, type RenewerCommand, type RenewerMessage } from './lease-renewer.ts';
 
 /* Entry point of the thread that renews a worker's job leases. */
 
 const post = (message: RenewerMessage): void => parentPort?.postMessage(message);
-const heart = new Heart(reopen(workerData as DoorAddress), post, post);
-parentPort?.on('message', (word: ToHeart) => heart.hear(word));
+const renewer = new LeaseRenewer(reopenBackend(workerData as BackendAddress), post, post);
+parentPort?.on('message', (command: RenewerCommand) => renewer.handle(command));
 post('ready');

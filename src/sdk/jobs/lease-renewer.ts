@@ -1,7 +1,7 @@
 import { jobsPerClaimMax } from '../../machines/jobs/worker-operations.ts';
-import type { Held, HoldState, JobDoor } from './backend.ts';
+import type { HoldState, JobBackend, JobToken } from './backend.ts';
 
-export type HeldJob = Held & {
+export type HeldJob = JobToken & {
   readonly leaseMs: number;
   /** The last renewal by `processNowMs`, for a job taken over from another renewer. */
   readonly renewedAtMs?: number;
@@ -9,64 +9,64 @@ export type HeldJob = Held & {
 /** Leases that the cluster extended, and the `processNowMs` at which the request was sent. */
 export type LeaseRenewals = { readonly tokens: readonly number[]; readonly atMs: number };
 /** Instructs the renewer to start or stop renewing leases. */
-export type ToHeart =
+export type RenewerCommand =
   | { readonly type: 'begin'; readonly jobs: readonly HeldJob[] }
   | { readonly type: 'end'; readonly tokens: readonly number[] };
 /** Notifies the worker that it no longer holds a job. */
-export type FromHeart = { readonly token: number; readonly standing: Exclude<HoldState, 'held'> };
+export type LeaseLoss = { readonly token: number; readonly standing: Exclude<HoldState, 'held'> };
 
-export type RenewerMessage = FromHeart | LeaseRenewals | 'ready';
+export type RenewerMessage = LeaseLoss | LeaseRenewals | 'ready';
 
 /** Monotonic milliseconds with the same origin in every thread. */
 export const processNowMs = (): number => Number(process.hrtime.bigint()) / 1e6;
 
 /** Cancelled jobs are noticed within this time. */
-const lookEveryMs = 500;
+const pollIntervalMs = 500;
 /** A lease is renewed after this fraction of its duration. */
-const renewedShare = 1 / 3;
+const renewFraction = 1 / 3;
 /** Fraction of a lease to rely on: the local clock may be 10% slow and the leader's 10% fast. */
-const trustedShare = 0.8;
+const safeFraction = 0.8;
 
-type Beating = HeldJob & { renewsAtMs: number; lostAtMs: number; readonly sinceMs: number };
+type TrackedLease = HeldJob & { renewsAtMs: number; lostAtMs: number; readonly sinceMs: number };
 
 /**
  * Renews job leases and reports lost ones. It runs in its own thread, so renewal continues while a
  * handler blocks the worker's event loop.
  */
-export class Heart {
-  readonly #door: JobDoor;
-  readonly #tell: (lost: FromHeart) => void;
-  readonly #jobs = new Map<number, Beating>();
+export class LeaseRenewer {
+  readonly #backend: JobBackend;
+  readonly #onLost: (lost: LeaseLoss) => void;
+  readonly #jobs = new Map<number, TrackedLease>();
   readonly #timer: NodeJS.Timeout;
   readonly #onRenewed: (renewals: LeaseRenewals) => void;
   /** Tracked per kind, so that an unanswered status poll does not delay renewals. */
   readonly #inFlight = new Set<'renew' | 'poll'>();
 
   constructor(
-    door: JobDoor,
-    tell: (lost: FromHeart) => void,
+    backend: JobBackend,
+    onLost: (lost: LeaseLoss) => void,
     onRenewed: (renewals: LeaseRenewals) => void = () => undefined,
   ) {
     this.#onRenewed = onRenewed;
-    this.#door = door;
-    this.#tell = tell;
+    this.#backend = backend;
+    this.#onLost = onLost;
     this.#timer = setInterval(() => {
       // Expire leases locally: in a partition, requests hang while another worker gets the job.
-      this.#loseOverdue();
-      this.#look().catch(() => undefined);
-    }, lookEveryMs);
+      this.#expireOverdue();
+      this.#tick().catch(() => undefined);
+    }, pollIntervalMs);
   }
 
-  hear(word: ToHeart): void {
-    if (word.type === 'end') {
-      for (const token of word.tokens) this.#jobs.delete(token);
+  handle(command: RenewerCommand): void {
+    if (command.type === 'end') {
+      for (const token of command.tokens) this.#jobs.delete(token);
       return;
     }
     const sinceMs = processNowMs();
-    for (const job of word.jobs) {
-      const beating = { ...job, sinceMs, renewsAtMs: 0, lostAtMs: 0 };
-      this.#trust(beating, job.renewedAtMs ?? sinceMs);
-      this.#jobs.set(job.token, beating);
+    for (const job of command.jobs) {
+      const lease = { ...job, sinceMs, renewsAtMs: 0, lostAtMs: 0 };
+      this.#setDeadlines(lease, job.renewedAtMs ?? sinceMs);
+      this.#jobs.set(job.token, lease);
     }
   }
 
@@ -74,62 +74,64 @@ export class Heart {
     clearInterval(this.#timer);
   }
 
-  #trust(job: Beating, sinceMs: number): void {
-    job.renewsAtMs = sinceMs + renewedShare * job.leaseMs;
-    job.lostAtMs = sinceMs + trustedShare * job.leaseMs;
+  #setDeadlines(job: TrackedLease, sinceMs: number): void {
+    job.renewsAtMs = sinceMs + renewFraction * job.leaseMs;
+    job.lostAtMs = sinceMs + safeFraction * job.leaseMs;
   }
 
-  async #look(): Promise<void> {
+  async #tick(): Promise<void> {
     const nowMs = processNowMs();
-    const old = [...this.#jobs.values()].filter(
-      ({ sinceMs }) => nowMs - sinceMs >= lookEveryMs / 2,
+    const eligible = [...this.#jobs.values()].filter(
+      ({ sinceMs }) => nowMs - sinceMs >= pollIntervalMs / 2,
     );
-    const due = old.filter(({ renewsAtMs }) => renewsAtMs <= nowMs + lookEveryMs);
-    const others = old.filter(({ renewsAtMs }) => renewsAtMs > nowMs + lookEveryMs);
+    const due = eligible.filter(({ renewsAtMs }) => renewsAtMs <= nowMs + pollIntervalMs);
+    const others = eligible.filter(({ renewsAtMs }) => renewsAtMs > nowMs + pollIntervalMs);
     await Promise.all([this.#send('renew', due), this.#send('poll', others)]);
   }
 
-  async #send(kind: 'renew' | 'poll', jobs: readonly Beating[]): Promise<void> {
+  async #send(kind: 'renew' | 'poll', jobs: readonly TrackedLease[]): Promise<void> {
     if (this.#inFlight.has(kind)) return;
     this.#inFlight.add(kind);
     await Promise.allSettled(
-      piecesOf(jobs).map(chunk => (kind === 'renew' ? this.#renew(chunk) : this.#ask(chunk))),
+      splitIntoChunks(jobs).map(chunk =>
+        kind === 'renew' ? this.#renew(chunk) : this.#poll(chunk),
+      ),
     );
     this.#inFlight.delete(kind);
   }
 
-  #loseOverdue(): void {
+  #expireOverdue(): void {
     const nowMs = processNowMs();
-    for (const job of this.#jobs.values()) if (job.lostAtMs <= nowMs) this.#lose(job, 'lost');
+    for (const job of this.#jobs.values()) if (job.lostAtMs <= nowMs) this.#reportLost(job, 'lost');
   }
 
-  async #renew(jobs: readonly Beating[]): Promise<void> {
-    const askedAtMs = processNowMs();
-    const words = jobs.map(({ id, token }) => ({ action: 'heartbeat', id, token }) as const);
-    const answers = await this.#door.settle(words);
-    for (const [at, job] of jobs.entries()) {
-      const { accepted, cancelled } = answers[at] ?? { accepted: false, cancelled: false };
-      if (accepted) this.#trust(job, askedAtMs);
-      else this.#lose(job, cancelled ? 'cancelled' : 'lost');
+  async #renew(jobs: readonly TrackedLease[]): Promise<void> {
+    const sentAtMs = processNowMs();
+    const requests = jobs.map(({ id, token }) => ({ action: 'heartbeat', id, token }) as const);
+    const results = await this.#backend.settle(requests);
+    for (const [index, job] of jobs.entries()) {
+      const { accepted, cancelled } = results[index] ?? { accepted: false, cancelled: false };
+      if (accepted) this.#setDeadlines(job, sentAtMs);
+      else this.#reportLost(job, cancelled ? 'cancelled' : 'lost');
     }
-    const tokens = jobs.filter((_, at) => answers[at]?.accepted).map(({ token }) => token);
-    this.#onRenewed({ tokens, atMs: askedAtMs });
+    const tokens = jobs.filter((_, index) => results[index]?.accepted).map(({ token }) => token);
+    this.#onRenewed({ tokens, atMs: sentAtMs });
   }
 
-  async #ask(jobs: readonly Beating[]): Promise<void> {
-    const standings = await this.#door.standings(jobs);
-    for (const [at, job] of jobs.entries()) {
-      const standing = standings[at] ?? 'lost';
-      if (standing !== 'held') this.#lose(job, standing);
+  async #poll(jobs: readonly TrackedLease[]): Promise<void> {
+    const statuses = await this.#backend.checkHeld(jobs);
+    for (const [index, job] of jobs.entries()) {
+      const status = statuses[index] ?? 'lost';
+      if (status !== 'held') this.#reportLost(job, status);
     }
   }
 
-  #lose({ token }: Beating, standing: FromHeart['standing']): void {
-    if (this.#jobs.delete(token)) this.#tell({ token, standing });
+  #reportLost({ token }: TrackedLease, status: LeaseLoss['standing']): void {
+    if (this.#jobs.delete(token)) this.#onLost({ token, standing: status });
   }
 }
 
-const piecesOf = (jobs: readonly Beating[]): (readonly Beating[])[] =>
-  Array.from({ length: Math.ceil(jobs.length / jobsPerClaimMax) }, (_, at) =>
-    jobs.slice(at * jobsPerClaimMax, (at + 1) * jobsPerClaimMax),
+const splitIntoChunks = (jobs: readonly TrackedLease[]): (readonly TrackedLease[])[] =>
+  Array.from({ length: Math.ceil(jobs.length / jobsPerClaimMax) }, (_, index) =>
+    jobs.slice(index * jobsPerClaimMax, (index + 1) * jobsPerClaimMax),
   );

@@ -3,10 +3,10 @@ import { queueName } from '../../api/jobs/job-fields.ts';
 import { assertArgument } from '../../common/errors/arguments.ts';
 import type { JobState } from '../../machines/jobs/job.ts';
 import { clusterSchema, queueEventsOptionsSchema } from './argument-schemas.ts';
-import type { JobNews } from './backend.ts';
-import { type Cluster, doorTo } from './create-backend.ts';
+import type { QueueEvent } from './backend.ts';
+import { type Cluster, createBackend } from './create-backend.ts';
 
-type Events = { [State in JobState | 'removed']: [event: JobNews] } & { error: [error: Error] };
+type Events = { [State in JobState | 'removed']: [event: QueueEvent] } & { error: [error: Error] };
 
 /**
  * Emits an event for each future state change of a queue's jobs. Events are named after the new
@@ -21,17 +21,17 @@ export class QueueEvents extends EventEmitter<Events> {
     assertArgument('new QueueEvents', 'cluster', clusterSchema, cluster);
     assertArgument('new QueueEvents', 'queue', queueName, queue);
     assertArgument('new QueueEvents', 'options', queueEventsOptionsSchema, options);
-    const door = doorTo(cluster);
-    const stop = door.watch(queue, {
-      heard: event => this.emit(event.state, event),
-      failed: error => {
+    const backend = createBackend(cluster);
+    const stop = backend.watch(queue, {
+      onEvent: event => this.emit(event.state, event),
+      onError: error => {
         // An `error` event without a listener would crash the process.
         if (this.listenerCount('error') > 0) this.emit('error', error);
       },
     });
     this.#stop = () => {
       stop();
-      door.close();
+      backend.close();
     };
   }
 

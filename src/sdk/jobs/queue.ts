@@ -1,9 +1,9 @@
 import type { JobBody } from '../../api/jobs/job-body.ts';
 import { queueName } from '../../api/jobs/job-fields.ts';
-import type { WrittenJob } from '../../api/jobs/new-jobs.ts';
-import type { WrittenSettings } from '../../api/jobs/queue-settings.ts';
+import type { JobInput } from '../../api/jobs/new-jobs.ts';
+import type { QueueSettingsInput } from '../../api/jobs/queue-settings.ts';
 import { assertArgument } from '../../common/errors/arguments.ts';
-import { isAtRest, type JobState } from '../../machines/jobs/job.ts';
+import { isTerminal, type JobState } from '../../machines/jobs/job.ts';
 import {
   assertJobId,
   assertQueueSettings,
@@ -15,15 +15,20 @@ import {
   jsonValueSchema,
   queueOptionsSchema,
 } from './argument-schemas.ts';
-import { type AddedJob, doorPatienceMs, type JobDoor, type QueueBody } from './backend.ts';
-import { type Cluster, doorTo } from './create-backend.ts';
+import {
+  type AddedJob,
+  defaultRequestTimeoutMs,
+  type JobBackend,
+  type QueueBody,
+} from './backend.ts';
+import { type Cluster, createBackend } from './create-backend.ts';
 
 /** Options of a job. docs/guides/jobs.md describes them. */
-export type JobOptions = Omit<WrittenJob, 'queue' | 'type' | 'payload' | 'runAt'> & {
+export type JobOptions = Omit<JobInput, 'queue' | 'type' | 'payload' | 'runAt'> & {
   /** Earliest start, as a Date, an ISO 8601 string or Unix milliseconds. Defaults to now. */
   readonly runAt?: Date | string | number | undefined;
 };
-export type NewJobOfQueue<Data> = JobOptions & { readonly type: string; readonly data: Data };
+export type BulkJob<Data> = JobOptions & { readonly type: string; readonly data: Data };
 
 export type QueueOptions = {
   /** Time limit in milliseconds for each request, including retries. Defaults to 30000. */
@@ -39,15 +44,16 @@ const finalReadMaxMs = 2000;
 /** Adds jobs to one queue, and inspects and manages them. */
 export class Queue<Data = unknown> {
   readonly name: string;
-  readonly #door: JobDoor;
+  readonly #backend: JobBackend;
 
   constructor(cluster: Cluster, name: string, options: QueueOptions = {}) {
     assertArgument('new Queue', 'cluster', clusterSchema, cluster);
     assertArgument('new Queue', 'name', queueName, name);
     assertArgument('new Queue', 'options', queueOptionsSchema, options);
     this.name = name;
-    const requestTimeoutMs = options.requestTimeoutMs ?? options.patienceMs ?? doorPatienceMs;
-    this.#door = doorTo(cluster, { requestTimeoutMs });
+    const requestTimeoutMs =
+      options.requestTimeoutMs ?? options.patienceMs ?? defaultRequestTimeoutMs;
+    this.#backend = createBackend(cluster, { requestTimeoutMs });
   }
 
   /** Adds a job. Resolves once a majority of the servers has it on disk. */
@@ -59,13 +65,13 @@ export class Queue<Data = unknown> {
   }
 
   /** Adds up to 10,000 jobs atomically. */
-  async addBulk(jobs: readonly NewJobOfQueue<Data>[]): Promise<readonly AddedJob[]> {
+  async addBulk(jobs: readonly BulkJob<Data>[]): Promise<readonly AddedJob[]> {
     assertRequestFields('Queue.addBulk', 'jobs', bulkJobsSchema, jobs);
     return await this.#add(jobs);
   }
 
-  #add(jobs: readonly NewJobOfQueue<Data>[]): Promise<readonly AddedJob[]> {
-    return this.#door.add(
+  #add(jobs: readonly BulkJob<Data>[]): Promise<readonly AddedJob[]> {
+    return this.#backend.add(
       jobs.map(({ data = null, runAt, ...job }) =>
         Object.assign(job, {
           queue: this.name,
@@ -79,7 +85,7 @@ export class Queue<Data = unknown> {
   /** Returns the job as `GET /v1/jobs/{id}` does, or undefined if it does not exist. */
   async get(id: string): Promise<JobBody | undefined> {
     assertJobId('Queue.get', id);
-    return await this.#door.get(id, { waitMs: 0, limitMs: Number.POSITIVE_INFINITY });
+    return await this.#backend.get(id, { waitMs: 0, limitMs: Number.POSITIVE_INFINITY });
   }
 
   /**
@@ -91,30 +97,33 @@ export class Queue<Data = unknown> {
     assertArgument('Queue.finished', 'options', finishedOptionsSchema, options);
     const endsAt = performance.now() + (options.waitMs ?? Number.POSITIVE_INFINITY);
     for (;;) {
-      const leftMs = Math.max(0, Math.ceil(endsAt - performance.now()));
-      const limits = { waitMs: Math.min(longPollMaxMs, leftMs), limitMs: leftMs + finalReadMaxMs };
-      const job = await this.#door.get(id, limits);
+      const remainingMs = Math.max(0, Math.ceil(endsAt - performance.now()));
+      const limits = {
+        waitMs: Math.min(longPollMaxMs, remainingMs),
+        limitMs: remainingMs + finalReadMaxMs,
+      };
+      const job = await this.#backend.get(id, limits);
       if (job === undefined) throw new Error(`job ${JSON.stringify(id)} does not exist`);
-      if (isAtRest({ state: job.state as JobState }) || performance.now() >= endsAt) return job;
+      if (isTerminal({ state: job.state as JobState }) || performance.now() >= endsAt) return job;
     }
   }
 
   /** Cancels a job. Its token is invalid immediately, and its worker notices within a second. */
   async cancel(id: string): Promise<void> {
     assertJobId('Queue.cancel', id);
-    await this.#door.steer(id, 'cancel');
+    await this.#backend.applyAction(id, 'cancel');
   }
 
   /** Requeues a job that ended without success. */
   async retry(id: string): Promise<void> {
     assertJobId('Queue.retry', id);
-    await this.#door.steer(id, 'retry');
+    await this.#backend.applyAction(id, 'retry');
   }
 
   /** Makes a delayed job ready to run now. */
   async promote(id: string): Promise<void> {
     assertJobId('Queue.promote', id);
-    await this.#door.steer(id, 'promote');
+    await this.#backend.applyAction(id, 'promote');
   }
 
   pause(): Promise<void> {
@@ -126,17 +135,17 @@ export class Queue<Data = unknown> {
   }
 
   /** Updates the queue's cluster-wide settings. See docs/guides/jobs.md. */
-  async configure(settings: WrittenSettings): Promise<void> {
+  async configure(settings: QueueSettingsInput): Promise<void> {
     assertQueueSettings(settings);
-    await this.#door.configure(this.name, settings);
+    await this.#backend.configure(this.name, settings);
   }
 
   /** Returns the queue's settings and the number of jobs in each state. */
   describe(): Promise<QueueBody> {
-    return this.#door.queue(this.name);
+    return this.#backend.queue(this.name);
   }
 
   close(): void {
-    this.#door.close();
+    this.#backend.close();
   }
 }

@@ -1,46 +1,46 @@
-import type { Said } from '../../api/jobs/settle-request.ts';
+import type { SettleRequest } from '../../api/jobs/settle-request.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/worker-operations.ts';
-import type { JobDoor, Settled } from './backend.ts';
+import type { JobBackend, SettleResult } from './backend.ts';
 
-type Saying = {
-  readonly said: Said;
-  readonly resolve: (answer: Settled) => void;
+type PendingSettle = {
+  readonly request: SettleRequest;
+  readonly resolve: (result: SettleResult) => void;
   readonly reject: (error: unknown) => void;
 };
 
 /** Batches the settle requests of one event-loop iteration into one backend call. */
-export class WordsTogether {
-  readonly #door: JobDoor;
-  #sayings: Saying[] = [];
+export class SettleBatcher {
+  readonly #backend: JobBackend;
+  #pending: PendingSettle[] = [];
 
-  constructor(door: JobDoor) {
-    this.#door = door;
+  constructor(backend: JobBackend) {
+    this.#backend = backend;
   }
 
   /** Queues a request and resolves with its result. Rejects if the backend call fails. */
-  say(said: Said): Promise<Settled> {
+  submit(request: SettleRequest): Promise<SettleResult> {
     return new Promise((resolve, reject) => {
-      this.#sayings.push({ said, resolve, reject });
-      if (this.#sayings.length === 1) setImmediate(() => this.#send());
+      this.#pending.push({ request, resolve, reject });
+      if (this.#pending.length === 1) setImmediate(() => this.#flush());
     });
   }
 
-  #send(): void {
-    const all = this.#sayings;
-    this.#sayings = [];
+  #flush(): void {
+    const all = this.#pending;
+    this.#pending = [];
     for (let from = 0; from < all.length; from += jobsPerClaimMax) {
-      this.#sendSome(all.slice(from, from + jobsPerClaimMax)).catch(() => undefined);
+      this.#sendBatch(all.slice(from, from + jobsPerClaimMax)).catch(() => undefined);
     }
   }
 
-  async #sendSome(sayings: readonly Saying[]): Promise<void> {
+  async #sendBatch(batch: readonly PendingSettle[]): Promise<void> {
     try {
-      const answers = await this.#door.settle(sayings.map(({ said }) => said));
-      for (const [at, { resolve }] of sayings.entries()) resolve(answers[at] as Settled);
+      const results = await this.#backend.settle(batch.map(({ request }) => request));
+      for (const [index, { resolve }] of batch.entries()) resolve(results[index] as SettleResult);
     } catch (error) {
       // Retry individually, so that one invalid request does not fail the others.
-      if (sayings.length === 1) sayings[0]?.reject(error);
-      else await Promise.all(sayings.map(saying => this.#sendSome([saying])));
+      if (batch.length === 1) batch[0]?.reject(error);
+      else await Promise.all(batch.map(pending => this.#sendBatch([pending])));
     }
   }
 }

@@ -1,17 +1,17 @@
 import { z } from 'zod';
-import { shapedBy } from '../../api/core/validate.ts';
-import { milliseconds, queueName, wholeFrom, workerName } from '../../api/jobs/job-fields.ts';
+import { validateInput } from '../../api/core/validate.ts';
+import { integerBetween, milliseconds, queueName, workerName } from '../../api/jobs/job-fields.ts';
 
 const concurrencyMax = 100_000;
-const wishShape = z.object({
+const workerSchema = z.object({
   queues: z.array(queueName).min(1, { error: 'expected the name of a queue' }),
-  concurrency: wholeFrom(1, concurrencyMax),
+  concurrency: integerBetween(1, concurrencyMax),
   name: workerName,
   leaseMs: milliseconds(1).optional(),
 });
-const wording = {
+const errorOptions = {
   code: 'wrongShape',
-  placeOf: (path: string) => `"${path}" of the worker`,
+  describePath: (path: string) => `"${path}" of the worker`,
   noun: 'option',
   hint: 'See docs/reference/sdk.md for the worker options.',
 } as const;
@@ -20,12 +20,16 @@ const wording = {
  * Throws a RequestProblem if a worker option is invalid. Otherwise the mistake would only show up
  * later, as an error on every claim.
  */
-export function checkWish(wish: {
+export function validateWorkerOptions(options: {
   readonly queues: string | readonly string[];
   readonly concurrency: number;
   readonly name: string;
   readonly leaseMs: number | undefined;
 }): void {
-  const { queues } = wish;
-  shapedBy(wishShape, { ...wish, queues: typeof queues === 'string' ? [queues] : queues }, wording);
+  const { queues } = options;
+  validateInput(
+    workerSchema,
+    { ...options, queues: typeof queues === 'string' ? [queues] : queues },
+    errorOptions,
+  );
 }

@@ -1,7 +1,7 @@
 import { EventEmitter, once, setMaxListeners } from 'node:events';
 import { hostname } from 'node:os';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Said } from '../../api/jobs/settle-request.ts';
+import type { SettleRequest } from '../../api/jobs/settle-request.ts';
 import { assertArgument, functionSchema } from '../../common/errors/arguments.ts';
 import { ClusterError, clusterErrors } from '../../common/errors/cluster-error.ts';
 import { timerMaxMs } from '../../common/types.ts';
@@ -12,20 +12,20 @@ import {
   jsonValueSchema,
   workerOptionsSchema,
 } from './argument-schemas.ts';
-import type { HandedJob, JobDoor, Settled } from './backend.ts';
-import { type Cluster, doorTo } from './create-backend.ts';
-import { StandstillWatch } from './event-loop-monitor.ts';
+import type { DeliveredJob, JobBackend, SettleResult } from './backend.ts';
+import { type Cluster, createBackend } from './create-backend.ts';
+import { EventLoopMonitor } from './event-loop-monitor.ts';
 import {
   fromReturned,
   fromThrown,
   fromUnstorableResult,
   type HandlerOutcome,
 } from './handler-outcome.ts';
-import { type Job, JobEnded, jobOf } from './job.ts';
-import { Heartbeats } from './lease-renewer-handle.ts';
-import { WordsTogether } from './settle-batcher.ts';
+import { type Job, JobEnded, toJob } from './job.ts';
+import { LeaseRenewerHandle } from './lease-renewer-handle.ts';
+import { SettleBatcher } from './settle-batcher.ts';
 import { waitAtMost } from './time-limit.ts';
-import { checkWish } from './worker-options.ts';
+import { validateWorkerOptions } from './worker-options.ts';
 
 export type HandlerContext = {
   /** Aborts with a JobEnded if the job is cancelled, lost or timed out, or the worker closes. */
@@ -68,18 +68,18 @@ type Events<Data, Result> = {
   error: [error: Error];
 };
 
-type Running = {
-  readonly body: HandedJob;
-  readonly ending: AbortController;
+type RunningJob = {
+  readonly body: DeliveredJob;
+  readonly controller: AbortController;
   isHandling: boolean;
 };
 
 const claimWaitMs = 30_000;
 const retryMs = 500;
 /** Time that a handler aborted by `close` has to return before its job is released. */
-const lastWordMs = 2000;
+const closeAbortGraceMs = 2000;
 /** After the grace period, `close` waits this long for handlers and for its last requests. */
-const shutdownMaxMs = lastWordMs + 3000;
+const shutdownMaxMs = closeAbortGraceMs + 3000;
 const defaultAbortGraceMs = 5000;
 const interruptedMessage = 'the worker closed while the job was running; maxAttempts is 1';
 /**
@@ -94,26 +94,26 @@ const unsettledMax = 50;
  */
 export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Events<Data, Result>> {
   readonly name: string;
-  readonly #door: JobDoor;
+  readonly #backend: JobBackend;
   readonly #queues: readonly string[];
   readonly #handler: Handler<Data, Result>;
   readonly #concurrency: number;
   readonly #leaseMs: number | undefined;
   readonly #abortGraceMs: number;
-  readonly #words: WordsTogether;
-  readonly #heartbeats: Heartbeats;
-  readonly #standstill: StandstillWatch;
+  readonly #batcher: SettleBatcher;
+  readonly #renewer: LeaseRenewerHandle;
+  readonly #loopMonitor: EventLoopMonitor;
   /** Claimed jobs by token. A job stays here until its result is committed. */
-  readonly #running = new Map<number, Running>();
+  readonly #running = new Map<number, RunningJob>();
   /** Number of running handlers. */
-  #busy = 0;
+  #activeHandlers = 0;
   readonly #closing = new AbortController();
   /** Cancels the requests that are still in flight when `close` returns. */
   readonly #closed = new AbortController();
   /** Emits `free` when a handler returns or a job is settled. */
-  readonly #places = new EventEmitter();
+  readonly #slots = new EventEmitter();
   readonly #claiming: Promise<void>;
-  #told: string | undefined;
+  #lastError: string | undefined;
 
   constructor(
     cluster: Cluster,
@@ -126,23 +126,23 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     assertArgument('new Worker', 'handler', functionSchema, handler);
     assertArgument('new Worker', 'options', workerOptionsSchema, options);
     const { concurrency = 1, name = `${hostname()}/${process.pid}`, leaseMs } = options;
-    checkWish({ queues, concurrency, name, leaseMs });
+    validateWorkerOptions({ queues, concurrency, name, leaseMs });
     this.name = name;
     setMaxListeners(0, this.#closed.signal);
-    this.#door = doorTo(cluster, { signal: this.#closed.signal });
+    this.#backend = createBackend(cluster, { signal: this.#closed.signal });
     this.#queues = typeof queues === 'string' ? [queues] : queues;
     this.#handler = handler;
     this.#concurrency = concurrency;
     this.#leaseMs = leaseMs;
     this.#abortGraceMs = options.abortGraceMs ?? defaultAbortGraceMs;
-    this.#words = new WordsTogether(this.#door);
-    this.#heartbeats = new Heartbeats(this.#door, {
+    this.#batcher = new SettleBatcher(this.#backend);
+    this.#renewer = new LeaseRenewerHandle(this.#backend, {
       onLost: ({ token, standing }) =>
-        this.#running.get(token)?.ending.abort(new JobEnded(standing)),
-      onThreadFailure: error => this.#tellError(error),
+        this.#running.get(token)?.controller.abort(new JobEnded(standing)),
+      onThreadFailure: error => this.#reportError(error),
     });
-    this.#standstill = new StandstillWatch(ms => this.#tellStandstill(ms));
-    this.#claiming = this.#claimOn();
+    this.#loopMonitor = new EventLoopMonitor(ms => this.#reportStall(ms));
+    this.#claiming = this.#claimLoop();
   }
 
   /**
@@ -154,79 +154,84 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     assertArgument('Worker.close', 'options', closeOptionsSchema, options);
     const { graceMs = 30_000 } = options;
     this.#closing.abort();
-    this.#places.emit('free');
+    this.#slots.emit('free');
     const idle = this.#waitUntilIdle();
     await waitAtMost(graceMs, idle);
-    for (const { ending, isHandling } of this.#running.values()) {
-      if (isHandling) ending.abort(new JobEnded('closed'));
+    for (const { controller, isHandling } of this.#running.values()) {
+      if (isHandling) controller.abort(new JobEnded('closed'));
     }
     await waitAtMost(shutdownMaxMs, idle);
     this.#closed.abort();
-    for (const { ending } of this.#running.values()) ending.abort(new JobEnded('closed'));
-    this.#standstill.close();
-    await this.#heartbeats.close();
-    this.#door.close();
+    for (const { controller } of this.#running.values()) controller.abort(new JobEnded('closed'));
+    this.#loopMonitor.close();
+    await this.#renewer.close();
+    this.#backend.close();
   }
 
   async #waitUntilIdle(): Promise<void> {
     await this.#claiming;
-    while (this.#running.size > 0) await once(this.#places, 'free');
+    while (this.#running.size > 0) await once(this.#slots, 'free');
   }
 
-  async #claimOn(): Promise<void> {
+  async #claimLoop(): Promise<void> {
     const { signal } = this.#closing;
     while (!signal.aborted) {
-      const unsettled = this.#running.size - this.#busy;
+      const unsettled = this.#running.size - this.#activeHandlers;
       const isBehind = unsettled > unsettledMax + this.#concurrency;
-      const free = isBehind ? 0 : Math.min(this.#concurrency - this.#busy, jobsPerClaimMax);
-      if (free <= 0) {
-        await once(this.#places, 'free');
+      const freeSlots = isBehind
+        ? 0
+        : Math.min(this.#concurrency - this.#activeHandlers, jobsPerClaimMax);
+      if (freeSlots <= 0) {
+        await once(this.#slots, 'free');
         continue;
       }
-      const wish = { worker: this.name, queues: this.#queues, max: free, leaseMs: this.#leaseMs };
+      const request = {
+        worker: this.name,
+        queues: this.#queues,
+        max: freeSlots,
+        leaseMs: this.#leaseMs,
+      };
       try {
-        this.#begin(await this.#door.claim(wish, { waitMs: claimWaitMs, signal }));
-        this.#told = undefined;
+        this.#startJobs(await this.#backend.claim(request, { waitMs: claimWaitMs, signal }));
+        this.#lastError = undefined;
       } catch (error) {
         if (this.#closed.signal.aborted) return;
-        this.#tellError(error);
+        this.#reportError(error);
         await wait(retryMs);
       }
     }
   }
 
-  #begin(jobs: readonly HandedJob[]): void {
+  #startJobs(jobs: readonly DeliveredJob[]): void {
     if (jobs.length === 0) return;
-    this.#heartbeats.begin(
-      jobs.map(({ id, token, lease_ms: leaseMs }) => ({ id, token, leaseMs })),
-    );
+    this.#renewer.begin(jobs.map(({ id, token, lease_ms: leaseMs }) => ({ id, token, leaseMs })));
     for (const body of jobs) {
-      const running = { body, ending: new AbortController(), isHandling: false };
+      const running = { body, controller: new AbortController(), isHandling: false };
       this.#running.set(body.token, running);
-      this.#work(running).catch(error => this.#tellError(error));
+      this.#processJob(running).catch(error => this.#reportError(error));
     }
   }
 
-  async #work(running: Running): Promise<void> {
+  async #processJob(running: RunningJob): Promise<void> {
     const { id, token } = running.body;
     try {
-      if (this.#closing.signal.aborted) await this.#say({ action: 'release', id, token });
-      else await this.#runAttempt(running, jobOf<Data>(running.body));
+      if (this.#closing.signal.aborted) await this.#trySend({ action: 'release', id, token });
+      else await this.#runAttempt(running, toJob<Data>(running.body));
     } finally {
       this.#running.delete(token);
-      this.#heartbeats.end(token);
-      this.#places.emit('free');
+      this.#renewer.end(token);
+      this.#slots.emit('free');
     }
   }
 
-  async #runAttempt(running: Running, job: Job<Data>): Promise<void> {
-    const { signal } = running.ending;
-    this.#busy += 1;
+  async #runAttempt(running: RunningJob, job: Job<Data>): Promise<void> {
+    const { signal } = running.controller;
+    this.#activeHandlers += 1;
     running.isHandling = true;
     const outcome = await this.#awaitHandler(running, job);
     running.isHandling = false;
-    this.#busy -= 1;
-    this.#places.emit('free');
+    this.#activeHandlers -= 1;
+    this.#slots.emit('free');
     if (outcome !== undefined && !signal.aborted) return this.#settle(outcome, running, job);
     const reason = signal.reason as JobEnded;
     if (reason.reason === 'closed') await this.#settleInterrupted(running.body);
@@ -236,20 +241,20 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
 
   /** Resolves with undefined if the handler does not return in time after it was aborted. */
   #awaitHandler(
-    { body, ending }: Running,
+    { body, controller }: RunningJob,
     job: Job<Data>,
   ): Promise<HandlerOutcome<Result> | undefined> {
     const { timeout_ms: timeoutMs } = body;
-    const { signal } = ending;
+    const { signal } = controller;
     let timer =
       // A timeout beyond the timer limit (about 24 days) is not enforced locally.
       timeoutMs === null || timeoutMs > timerMaxMs
         ? undefined
-        : setTimeout(() => ending.abort(new JobEnded('timedOut')), timeoutMs);
+        : setTimeout(() => controller.abort(new JobEnded('timedOut')), timeoutMs);
     return new Promise<HandlerOutcome<Result> | undefined>((resolve, reject) => {
       signal.addEventListener('abort', () => {
         const isClosing = (signal.reason as JobEnded).reason === 'closed';
-        const graceMs = isClosing ? lastWordMs : this.#abortGraceMs;
+        const graceMs = isClosing ? closeAbortGraceMs : this.#abortGraceMs;
         clearTimeout(timer);
         timer = setTimeout(() => resolve(undefined), graceMs).unref();
       });
@@ -261,10 +266,12 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     const { id, token } = job;
     const progress = async (value: unknown): Promise<void> => {
       assertArgument('progress', 'value', jsonValueSchema, value);
-      await this.#words.say({ action: 'heartbeat', id, token, progress: value }).catch(error => {
-        // Handlers often do not await progress; a cancelled request must not crash the process.
-        if (!this.#closed.signal.aborted) throw error;
-      });
+      await this.#batcher
+        .submit({ action: 'heartbeat', id, token, progress: value })
+        .catch(error => {
+          // Handlers often do not await progress; a cancelled request must not crash the process.
+          if (!this.#closed.signal.aborted) throw error;
+        });
     };
     try {
       return fromReturned(await this.#handler(job, { signal, progress }));
@@ -274,23 +281,30 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
   }
 
   /** Reports the outcome, retrying until the cluster responds or the job is lost. */
-  async #settle(outcome: HandlerOutcome<Result>, running: Running, job: Job<Data>): Promise<void> {
-    const { body, ending } = running;
-    const said = { id: body.id, token: body.token, ...outcome.request };
-    const heard = await this.#sendUntilAnswered(said, ending.signal);
-    if (heard === undefined) this.emit('ended', job, ending.signal.reason as JobEnded);
-    else if (heard instanceof Error) {
-      if ('error' in outcome) throw heard;
-      await this.#settle(fromUnstorableResult(heard), running, job);
-    } else if (!heard.accepted) {
-      this.emit('ended', job, new JobEnded(heard.cancelled ? 'cancelled' : 'lost'));
+  async #settle(
+    outcome: HandlerOutcome<Result>,
+    running: RunningJob,
+    job: Job<Data>,
+  ): Promise<void> {
+    const { body, controller } = running;
+    const request = { id: body.id, token: body.token, ...outcome.request };
+    const response = await this.#sendUntilAnswered(request, controller.signal);
+    if (response === undefined) this.emit('ended', job, controller.signal.reason as JobEnded);
+    else if (response instanceof Error) {
+      if ('error' in outcome) throw response;
+      await this.#settle(fromUnstorableResult(response), running, job);
+    } else if (!response.accepted) {
+      this.emit('ended', job, new JobEnded(response.cancelled ? 'cancelled' : 'lost'));
     } else if ('error' in outcome) this.emit('failed', job, outcome.error);
     else this.emit('completed', job, outcome.result);
   }
 
-  async #sendUntilAnswered(said: Said, signal: AbortSignal): Promise<Settled | Error | undefined> {
+  async #sendUntilAnswered(
+    request: SettleRequest,
+    signal: AbortSignal,
+  ): Promise<SettleResult | Error | undefined> {
     while (!signal.aborted) {
-      const response = await this.#say(said);
+      const response = await this.#trySend(request);
       if (response !== undefined) return response;
       await wait(retryMs);
     }
@@ -298,21 +312,21 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
   }
 
   /** Returns an Error if the request is invalid, and undefined if it can be retried. */
-  async #say(said: Said): Promise<Settled | Error | undefined> {
+  async #trySend(request: SettleRequest): Promise<SettleResult | Error | undefined> {
     try {
-      return await this.#words.say(said);
+      return await this.#batcher.submit(request);
     } catch (error) {
       const isInvalid =
         !(error instanceof ClusterError) || clusterErrors[error.code].status === 400;
       if (isInvalid) return error as Error;
-      this.#tellError(error);
+      this.#reportError(error);
       return undefined;
     }
   }
 
   /** A release does not count as an attempt, so it would let an at-most-once job start again. */
-  async #settleInterrupted({ id, token, max_attempts: maxAttempts }: HandedJob): Promise<void> {
-    await this.#say(
+  async #settleInterrupted({ id, token, max_attempts: maxAttempts }: DeliveredJob): Promise<void> {
+    await this.#trySend(
       maxAttempts === 1
         ? { action: 'fail', id, token, error: interruptedMessage, retry: false }
         : { action: 'release', id, token },
@@ -328,18 +342,18 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
   }
 
   /** Reports an error. Repeats of the same message are suppressed until a claim succeeds. */
-  #tellError(thrown: unknown): void {
+  #reportError(thrown: unknown): void {
     const { error, request } = fromThrown(thrown);
-    if (request.error === this.#told) return;
-    this.#told = request.error;
+    if (request.error === this.#lastError) return;
+    this.#lastError = request.error;
     if (this.listenerCount('error') > 0) this.emit('error', error);
     else process.emitWarning(`worker ${this.name}: ${request.error}`);
   }
 
-  #tellStandstill(ms: number): void {
+  #reportStall(ms: number): void {
     if (this.#running.size === 0) return;
-    const isHeard = this.emit('blocked', ms);
-    const text = `worker ${this.name}: the event loop was blocked for ${(ms / 1000).toFixed(1)} s`;
-    if (!isHeard) process.emitWarning(text);
+    const hasListener = this.emit('blocked', ms);
+    const message = `worker ${this.name}: the event loop was blocked for ${(ms / 1000).toFixed(1)} s`;
+    if (!hasListener) process.emitWarning(message);
   }
 }

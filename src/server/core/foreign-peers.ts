@@ -1,37 +1,37 @@
-import type { Foreigner } from '../../transport/peer/transport.ts';
+import type { ForeignPeer } from '../../transport/peer/transport.ts';
 
-export type MetForeigner = Foreigner & { readonly lastMetWallMs: number };
-type RememberedForeigner = MetForeigner & { readonly toldAtMs: number };
+export type SeenForeignPeer = ForeignPeer & { readonly lastMetWallMs: number };
+type TrackedPeer = SeenForeignPeer & { readonly loggedAtMs: number };
 
 /** Any host can connect, so the list is bounded. The least recently seen peer is evicted. */
-const rememberedMax = 16;
+const trackedPeersMax = 16;
 /** Foreign peers retry constantly, so each is logged at most once per interval. */
-const tellIntervalMs = 60_000;
+const logIntervalMs = 60_000;
 /** A peer not seen for this long has stopped or been reconfigured, and is no longer listed. */
-const forgetAfterMs = 5 * tellIntervalMs;
+const forgetAfterMs = 5 * logIntervalMs;
 
 /** Tracks recently seen servers of other clusters, which indicate a misconfigured address. */
-export class Foreigners {
-  readonly #met = new Map<string, RememberedForeigner>();
+export class ForeignPeerTracker {
+  readonly #peers = new Map<string, TrackedPeer>();
 
   /** Records contact with a foreign peer and returns whether it should be logged. */
-  note(foreigner: Foreigner, nowMs = Date.now()): boolean {
-    const { server, clusterId, isAnswer } = foreigner;
+  record(peer: ForeignPeer, nowMs = Date.now()): boolean {
+    const { server, clusterId, isAnswer } = peer;
     const key = JSON.stringify([server, clusterId, isAnswer]);
-    const known = this.#met.get(key);
-    const isNews = known === undefined || nowMs - known.toldAtMs >= tellIntervalMs;
-    const toldAtMs = isNews ? nowMs : known.toldAtMs;
+    const previous = this.#peers.get(key);
+    const shouldLog = previous === undefined || nowMs - previous.loggedAtMs >= logIntervalMs;
+    const loggedAtMs = shouldLog ? nowMs : previous.loggedAtMs;
     // Reinsert the peer to keep the map ordered by last contact.
-    this.#met.delete(key);
-    this.#met.set(key, { ...foreigner, lastMetWallMs: nowMs, toldAtMs });
-    const [oldest] = this.#met.keys();
-    if (this.#met.size > rememberedMax && oldest !== undefined) this.#met.delete(oldest);
-    return isNews;
+    this.#peers.delete(key);
+    this.#peers.set(key, { ...peer, lastMetWallMs: nowMs, loggedAtMs });
+    const [oldest] = this.#peers.keys();
+    if (this.#peers.size > trackedPeersMax && oldest !== undefined) this.#peers.delete(oldest);
+    return shouldLog;
   }
 
-  recent(nowMs = Date.now()): readonly MetForeigner[] {
-    return [...this.#met.values()]
+  recent(nowMs = Date.now()): readonly SeenForeignPeer[] {
+    return [...this.#peers.values()]
       .filter(({ lastMetWallMs }) => nowMs - lastMetWallMs < forgetAfterMs)
-      .map(({ toldAtMs: _, ...foreigner }) => foreigner);
+      .map(({ loggedAtMs: _, ...peer }) => peer);
   }
 }

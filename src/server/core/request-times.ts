@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import { LoadSampler } from '../../common/platform/system-load.ts';
-import type { QueryAnswer } from '../../machines/runtime/registry.ts';
+import type { QueryResult } from '../../machines/runtime/registry.ts';
 import type { Decision } from '../../machines/services/state.ts';
 import { CsvFile } from './csv-file.ts';
 
@@ -10,7 +10,7 @@ const sampleEveryMs = 1000;
 const waitingMax = 10_000;
 
 /** Timestamps of a log entry on this server, from `performance.now()`. */
-type Way = {
+type EntryTiming = {
   /** When the entry was appended to the log, before it was persisted. */
   readonly arrivedAtMs: number;
   /** On the leader, the time from receiving the request to appending it. */
@@ -40,7 +40,7 @@ export class RequestTimes {
   readonly #sampler = new LoadSampler(undefined);
   readonly #timer: NodeJS.Timeout;
   /** Keyed by log index. */
-  readonly #ways = new Map<number, Way>();
+  readonly #timings = new Map<number, EntryTiming>();
   #applyingSinceMs = 0;
   #voteMs: number | undefined;
   /** Requests not yet in the decision file, each with the number of its last decision. */
@@ -50,7 +50,7 @@ export class RequestTimes {
 
   constructor(root: string, server: string) {
     this.#server = server;
-    const path = (folder: string): string => join(root, folder, `${server}.csv`);
+    const path = (directory: string): string => join(root, directory, `${server}.csv`);
     this.#phases = new CsvFile(path('times'), ['Request', 'Time', 'Phase', 'Microseconds']);
     this.#resources = new CsvFile(path('resources'), ['Times', 'Cpu', 'Mem']);
     this.#timer = setInterval(() => {
@@ -70,22 +70,22 @@ export class RequestTimes {
     this.#arrived(index, performance.now() - receivedAtMs);
   }
 
-  told(event: ClusterEvent): void {
+  onEvent(event: ClusterEvent): void {
     if (event.type === 'pulled') {
       const { count, last } = event;
       for (let index = last.index - count + 1; index <= last.index; index += 1) {
         this.#arrived(index, undefined);
       }
     } else if (event.type === 'committed' && event.isLeader) {
-      for (const [index, way] of this.#ways) {
-        if (index <= event.position.index) way.committedAtMs ??= performance.now();
+      for (const [index, timing] of this.#timings) {
+        if (index <= event.position.index) timing.committedAtMs ??= performance.now();
       }
     }
   }
 
   persisted(throughIndex: number): void {
-    for (const [index, way] of this.#ways) {
-      if (index <= throughIndex) way.persistedAtMs ??= performance.now();
+    for (const [index, timing] of this.#timings) {
+      if (index <= throughIndex) timing.persistedAtMs ??= performance.now();
     }
   }
 
@@ -96,64 +96,75 @@ export class RequestTimes {
   /** Writes the timings of an applied entry. `loadAgeMs` is the age of the load reports used. */
   applied(index: number, decisions: readonly Decision[], loadAgeMs: number | undefined): void {
     const nowMs = performance.now();
-    const way = this.#ways.get(index);
-    this.#ways.delete(index);
+    const timing = this.#timings.get(index);
+    this.#timings.delete(index);
     const last = decisions.at(-1);
     if (last === undefined) return;
-    if (way?.elaborationMs !== undefined) {
-      this.#note(index, 'RequestElab', way.elaborationMs);
-      this.#note(index, 'ElectionNetworkMean', loadAgeMs);
-      this.#note(index, 'VoteConsNetMean', since(way.arrivedAtMs, way.committedAtMs));
+    if (timing?.elaborationMs !== undefined) {
+      this.#writeRow(index, 'RequestElab', timing.elaborationMs);
+      this.#writeRow(index, 'ElectionNetworkMean', loadAgeMs);
+      this.#writeRow(index, 'VoteConsNetMean', elapsedMs(timing.arrivedAtMs, timing.committedAtMs));
     }
-    this.#note(index, 'VoteElectionMean', this.#voteMs);
-    this.#note(index, 'VoteConsElabMean', since(way?.arrivedAtMs, way?.persistedAtMs));
-    this.#note(index, 'ChoosingPhase', nowMs - this.#applyingSinceMs);
+    this.#writeRow(index, 'VoteElectionMean', this.#voteMs);
+    this.#writeRow(
+      index,
+      'VoteConsElabMean',
+      elapsedMs(timing?.arrivedAtMs, timing?.persistedAtMs),
+    );
+    this.#writeRow(index, 'ChoosingPhase', nowMs - this.#applyingSinceMs);
     this.#unwritten = [
       ...this.#unwritten.slice(1 - waitingMax),
       { request: index, decided: last.number },
     ];
     for (const { instance, to } of decisions) {
-      if (to === this.#server) keep(this.#unsent, instance, { request: index, sinceMs: nowMs });
+      if (to === this.#server)
+        setBounded(this.#unsent, instance, { request: index, sinceMs: nowMs });
     }
   }
 
   /** Records that all decisions up to number `decided` are in the decision file. */
-  written(decided: number, tookMs: number): void {
-    const isWritten = (one: { readonly decided: number }): boolean => one.decided <= decided;
+  written(decided: number, durationMs: number): void {
+    const isWritten = (pending: { readonly decided: number }): boolean =>
+      pending.decided <= decided;
     for (const { request } of this.#unwritten.filter(isWritten)) {
-      this.#note(request, 'WriteLog', tookMs);
+      this.#writeRow(request, 'WriteLog', durationMs);
     }
-    this.#unwritten = this.#unwritten.filter(one => !isWritten(one));
+    this.#unwritten = this.#unwritten.filter(pending => !isWritten(pending));
   }
 
   /** Records that the local agent has reported its load and received its assignments. */
-  answered({ duties }: QueryAnswer<'services.duties'>, askedAtMs: number): void {
+  onAgentPolled({ duties }: QueryResult<'services.duties'>, receivedAtMs: number): void {
     const nowMs = performance.now();
-    this.#voteMs = nowMs - askedAtMs;
+    this.#voteMs = nowMs - receivedAtMs;
     for (const { instance, run } of duties) {
       const waiting = this.#unsent.get(instance.id);
       if (run === undefined || waiting === undefined) continue;
       this.#unsent.delete(instance.id);
-      this.#note(waiting.request, 'TransfertReq', nowMs - waiting.sinceMs);
+      this.#writeRow(waiting.request, 'TransfertReq', nowMs - waiting.sinceMs);
     }
   }
 
-  #arrived(index: number, elaborationMs: number | undefined): void {
+  #arrived(index: number, processingMs: number | undefined): void {
     const arrivedAtMs = performance.now();
-    const way = { arrivedAtMs, elaborationMs, persistedAtMs: undefined, committedAtMs: undefined };
-    keep(this.#ways, index, way);
+    const timing = {
+      arrivedAtMs,
+      elaborationMs: processingMs,
+      persistedAtMs: undefined,
+      committedAtMs: undefined,
+    };
+    setBounded(this.#timings, index, timing);
   }
 
-  #note(request: number, phase: Phase, ms: number | undefined): void {
+  #writeRow(request: number, phase: Phase, ms: number | undefined): void {
     if (ms === undefined) return;
     this.#phases.add(request, new Date().toISOString(), phase, Math.round(1000 * ms));
   }
 }
 
-const since = (fromMs: number | undefined, toMs: number | undefined): number | undefined =>
+const elapsedMs = (fromMs: number | undefined, toMs: number | undefined): number | undefined =>
   fromMs === undefined || toMs === undefined ? undefined : toMs - fromMs;
 
-function keep<Key, Value>(map: Map<Key, Value>, key: Key, value: Value): void {
+function setBounded<Key, Value>(map: Map<Key, Value>, key: Key, value: Value): void {
   const [oldest] = map.keys();
   if (map.size >= waitingMax && oldest !== undefined) map.delete(oldest);
   map.set(key, value);

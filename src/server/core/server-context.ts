@@ -3,10 +3,10 @@ import type { NodeId } from '../../consensus/state/types.ts';
 import type { CreatedHost } from '../../host/create-host.ts';
 import type { JournalArchive } from '../../storage/archive/journal-archive.ts';
 import type { Caller } from '../../transport/generated/gossipraft/Caller.ts';
-import type { TroubleCounts } from '../../transport/peer/fault-injection.ts';
+import type { InjectedFaultCounts } from '../../transport/peer/fault-injection.ts';
 import type { Transport } from '../../transport/peer/transport.ts';
-import type { TextRecords } from '../mirrors/text-mirror.ts';
-import type { Foreigners } from './foreign-peers.ts';
+import type { TextMirror } from '../mirrors/text-mirror.ts';
+import type { ForeignPeerTracker } from './foreign-peers.ts';
 import type { RequestTimes } from './request-times.ts';
 
 /** The components of a running server that its RPC handlers use. */
@@ -15,16 +15,16 @@ export type ServerContext = CreatedHost & {
   readonly cluster: () => ClusterReference;
   /** Logs an unexpected error that failed one request. */
   readonly onRequestError: (error: unknown) => void;
-  readonly foreigners: Foreigners;
+  readonly foreignPeers: ForeignPeerTracker;
   readonly nodeId: NodeId;
   readonly startedAtWallMs: number;
   /** Holds the journal entries that were compacted out of the log. */
   readonly archive: JournalArchive;
   readonly transport: Transport;
   /** Counts of the messages dropped or delayed by fault injection. */
-  readonly troubles: TroubleCounts;
+  readonly faults: InjectedFaultCounts;
   /** Undefined if the text mirror is disabled. */
-  readonly textRecords: TextRecords | undefined;
+  readonly textMirror: TextMirror | undefined;
   /** Undefined if request timing is disabled. */
   readonly requestTimes: RequestTimes | undefined;
   /** Clients that have an acknowledgement stream open. */

@@ -9,7 +9,7 @@ import { loadedConfigurationSchema } from '../../config/configuration-argument.t
 import type { ServerSettings } from '../../config/environment.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { LogFormat } from '../../logging/event-log.ts';
-import type { Troubles } from '../../transport/peer/fault-injection.ts';
+import type { InjectedFaults } from '../../transport/peer/fault-injection.ts';
 
 /** Options of `runServer`. */
 export type ServerOptions = {
@@ -28,12 +28,12 @@ export type ServerOptions = {
   /** Whether to mirror jobs and recent log entries to the SQLite file `raft.db`. Default: false. */
   readonly hasDatabase?: boolean;
   /** Network faults to inject, for tests and demonstrations. Default: none. */
-  readonly troubles?: Troubles | undefined;
+  readonly troubles?: InjectedFaults | undefined;
   /**
    * Called once if the server cannot continue, with a message for the operator.
    * By default, the message is thrown as an uncaught exception, which ends the process.
    */
-  readonly onFatal?: (sentence: string) => void;
+  readonly onFatal?: (message: string) => void;
   /** Called after the server has been removed from the cluster. Default: only log the removal. */
   readonly onRemoved?: () => void;
 };

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
-import { addressText } from '../../common/addresses.ts';
+import { encodeAddress } from '../../common/addresses.ts';
 import { mebibyte } from '../../common/types.ts';
-import { type LoadedConfiguration, membersHashOf } from '../../config/load-configuration.ts';
+import { hashMembers, type LoadedConfiguration } from '../../config/load-configuration.ts';
 import { createReplica } from '../../consensus/index.ts';
 import type { Replica } from '../../consensus/state/replica.ts';
 import type {
@@ -12,11 +12,11 @@ import type {
   NodeId,
   Timings,
 } from '../../consensus/state/types.ts';
-import { knownLevel } from '../../machines/runtime/transaction.ts';
+import { supportedLevel } from '../../machines/runtime/transaction.ts';
 import type { ServerStorage } from '../../storage/server-storage.ts';
 import { memoryBudgetBytes, tailBudgetBytes } from '../core/memory-budget.ts';
 import type { LoadedState } from '../snapshot/load-state.ts';
-import { machineClock } from './environment.ts';
+import { systemClock } from './environment.ts';
 
 /** Creates the consensus replica from the persisted state and the configuration. */
 export function bootReplica(
@@ -26,7 +26,7 @@ export function bootReplica(
 ): Replica {
   const listedServers = Object.entries(configuration.nodes).map(([id, node]) => ({
     id: id as NodeId,
-    address: addressText(node),
+    address: encodeAddress(node),
   }));
   return createReplica({
     identity: {
@@ -36,8 +36,8 @@ export function bootReplica(
       directoryId: metadata.directoryId,
       incarnation: metadata.incarnation,
       listedServers,
-      membersHash: membersHashOf(configuration) + originOf(metadata.config, loaded),
-      commandLevel: knownLevel,
+      membersHash: hashMembers(configuration) + restoreSuffix(metadata.config, loaded),
+      commandLevel: supportedLevel,
       memoryBudgetBytes: memoryBudgetBytes(configuration.limits),
     },
     persistent: {
@@ -48,10 +48,10 @@ export function bootReplica(
       applied: loaded.position,
       log: recovered,
     },
-    timings: timingsFor(configuration),
-    limits: limitsFor(configuration),
+    timings: toTimings(configuration),
+    limits: toLimits(configuration),
     seed: Math.floor(Math.random() * 2 ** 31),
-    now: machineClock.monotonicNow(),
+    now: systemClock.monotonicNow(),
   });
 }
 
@@ -59,7 +59,7 @@ export function bootReplica(
  * Suffix for the members hash, so that only servers restored from the same backup can bootstrap a
  * cluster together.
  */
-const originOf = (config: Config | undefined, { position, origin }: LoadedState): string =>
+const restoreSuffix = (config: Config | undefined, { position, origin }: LoadedState): string =>
   config === undefined && position.index > 0 ? `-${position.index}-${origin ?? ''}` : '';
 
 /** Fills in member addresses from the configuration file: version 0.1 did not store them. */
@@ -68,10 +68,11 @@ function withAddresses(
   listed: readonly ListedServer[],
 ): Config | undefined {
   if (config === undefined) return undefined;
-  const fromFile = (id: NodeId): string => listed.find(one => one.id === id)?.address ?? '';
+  const listedAddress = (id: NodeId): string =>
+    listed.find(server => server.id === id)?.address ?? '';
   const members = config.members.map(member => ({
     ...member,
-    address: member.address || fromFile(member.id),
+    address: member.address || listedAddress(member.id),
   }));
   return { ...config, members };
 }
@@ -79,14 +80,14 @@ function withAddresses(
 /** Quartz clocks drift by about 0.01%, but NTP daemons slew them: chrony by up to 8.3%. */
 const clockDriftMax = 0.1;
 
-const timingsFor = ({ timing }: LoadedConfiguration): Timings => ({
+const toTimings = ({ timing }: LoadedConfiguration): Timings => ({
   heartbeatIntervalMs: timing.heartbeatMs,
   electionTimeoutMs: timing.electionMs,
   leaseMs: timing.leaseMs,
   clockDriftMax,
 });
 
-function limitsFor({ limits }: LoadedConfiguration): Limits {
+function toLimits({ limits }: LoadedConfiguration): Limits {
   return {
     batchMaxBytes: mebibyte,
     pullWindowBytes: 8 * mebibyte,

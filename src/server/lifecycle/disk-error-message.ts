@@ -1,4 +1,4 @@
-import { DamagedFile } from '../../storage/fs/frames.ts';
+import { CorruptFileError } from '../../storage/fs/frames.ts';
 
 const diskReasons: Readonly<Record<string, string>> = {
   ENOSPC: 'the disk is full; free some space and restart the server',
@@ -8,8 +8,8 @@ const diskReasons: Readonly<Record<string, string>> = {
 };
 
 /** Formats a storage error as a message that names the cause and the remedy. */
-export function diskSentence(error: Error, where: string): string {
-  if (error instanceof DamagedFile) {
+export function formatDiskError(error: Error, location: string): string {
+  if (error instanceof CorruptFileError) {
     return (
       `${error.message}: check the disk and restart the server; it recovers lost data from ` +
       'its peers'
@@ -17,5 +17,5 @@ export function diskSentence(error: Error, where: string): string {
   }
   const { code } = error as NodeJS.ErrnoException;
   const reason = diskReasons[code ?? ''] ?? `${error.message}; check the disk`;
-  return `cannot write to ${where}: ${reason}. No acknowledged write was lost`;
+  return `cannot write to ${location}: ${reason}. No acknowledged write was lost`;
 }

@@ -1,22 +1,22 @@
 import { performance } from 'node:perf_hooks';
 import { setImmediate as turnOfTheOthers } from 'node:timers/promises';
-import { peoplesCalendar } from '../../common/platform/calendar.ts';
+import { cronCalendar } from '../../common/platform/calendar.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import type { MonotonicMs, WallMs } from '../../consensus/state/types.ts';
 import type { Clock, Timers } from '../../host/core/environment.ts';
 
-export const machineClock: Clock = {
+export const systemClock: Clock = {
   monotonicNow: () => performance.now() as MonotonicMs,
   wallNow: () => Date.now() as WallMs,
 };
 
-export const processTimers: Timers = {
+export const systemTimers: Timers = {
   after(delayMs, run) {
     // Round up: a timer that fired before the deadline would find nothing to do.
     const timer = setTimeout(run, Math.min(timerMaxMs, Math.ceil(delayMs)));
     return () => clearTimeout(timer);
   },
-  turnOfTheOthers: () => turnOfTheOthers(),
+  yieldToEventLoop: () => turnOfTheOthers(),
   slice(maxMs) {
     const endsAt = performance.now() + maxMs;
     return () => performance.now() >= endsAt;
@@ -24,8 +24,8 @@ export const processTimers: Timers = {
 };
 
 /** The production clock, timers and calendar for `createHost`. */
-export const realWorld = {
-  clock: machineClock,
-  timers: processTimers,
-  calendar: peoplesCalendar,
+export const systemEnvironment = {
+  clock: systemClock,
+  timers: systemTimers,
+  calendar: cronCalendar,
 } as const;

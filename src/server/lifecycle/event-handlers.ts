@@ -5,75 +5,78 @@ import type { Event } from '../../consensus/state/types.ts';
 import type { HostListener, Observer } from '../../host/core/environment.ts';
 import type { EventLog } from '../../logging/event-log.ts';
 import type { TransportListener } from '../../transport/peer/transport.ts';
-import type { Foreigners } from '../core/foreign-peers.ts';
+import type { ForeignPeerTracker } from '../core/foreign-peers.ts';
 import type { ServerOptions } from '../core/server-options.ts';
-import type { TextRecords } from '../mirrors/text-mirror.ts';
-import type { ServiceRecords } from '../services/service-records.ts';
-import { diskSentence } from './disk-error-message.ts';
+import type { TextMirror } from '../mirrors/text-mirror.ts';
+import type { ServiceReporter } from '../services/service-records.ts';
+import { formatDiskError } from './disk-error-message.ts';
 
 /* Callbacks that connect the host and the transport to the rest of the server. */
 
 /** Creates the observer that forwards host events to the server log and the mirrors. */
-export const observerFor = (
-  standing: View,
+export const createObserver = (
+  view: View,
   eventLog: EventLog,
-  textRecords: TextRecords | undefined,
-  serviceRecords: ServiceRecords,
+  textMirror: TextMirror | undefined,
+  serviceReporter: ServiceReporter,
 ): Observer => ({
-  applying: () => serviceRecords.times?.applying(),
+  applying: () => serviceReporter.times?.applying(),
   applied: (entry, items) => {
-    textRecords?.applied(entry, items, standing.role === 'leader');
-    serviceRecords.applied(entry.index);
+    textMirror?.applied(entry, items, view.role === 'leader');
+    serviceReporter.applied(entry.index);
   },
   skippedTo: (index, term) => {
-    textRecords?.skippedTo(index, term);
-    serviceRecords.skipped();
+    textMirror?.skippedTo(index, term);
+    serviceReporter.skipped();
   },
-  told: event => {
-    textRecords?.tell(event);
-    serviceRecords.times?.told(event);
-    eventLog.tell(event);
+  onEvent: event => {
+    textMirror?.emit(event);
+    serviceReporter.times?.onEvent(event);
+    eventLog.emit(event);
   },
-  snapshotSaved: ({ index }, { sizeBytes }, tookMs) => {
+  snapshotSaved: ({ index }, { sizeBytes }, durationMs) => {
     const size = `${(sizeBytes / mebibyte).toFixed(1)} MiB`;
-    eventLog.say('info', `saved a snapshot at index ${index}: ${size} in ${Math.round(tookMs)} ms`);
+    eventLog.log(
+      'info',
+      `saved a snapshot at index ${index}: ${size} in ${Math.round(durationMs)} ms`,
+    );
   },
   snapshotFailed: ({ message }) =>
-    eventLog.say('warn', `log compaction failed: ${message}; retrying at the next snapshot`),
+    eventLog.log('warn', `log compaction failed: ${message}; retrying at the next snapshot`),
 });
 
 /** Creates the listener that turns transport callbacks into consensus events. */
-export const listenerFor = (
+export const createTransportListener = (
   dispatch: (event: Event) => void,
-  foreigners: Foreigners,
+  foreignPeers: ForeignPeerTracker,
   eventLog: EventLog,
 ): TransportListener => ({
   received: message => dispatch({ type: 'message', message }),
   connected: peer => dispatch({ type: 'connected', peer }),
   disconnected: () => undefined,
   connectionRefused: peer => dispatch({ type: 'connectionRefused', peer }),
-  foreign: foreigner => {
-    if (foreigners.note(foreigner)) eventLog.tell({ type: 'foreignCluster', ...foreigner });
+  foreign: peer => {
+    if (foreignPeers.record(peer)) eventLog.emit({ type: 'foreignCluster', ...peer });
   },
   refused: (address, reason) => eventLog.refused(address, reason),
 });
 
 /** Creates the listener for membership changes and fatal errors of the host. */
-export const hostListenerFor = (
+export const createHostListener = (
   options: ServerOptions,
-  followMembers: () => void,
-  fatal: (sentence: string) => void,
+  updateAddresses: () => void,
+  fatal: (message: string) => void,
   eventLog: EventLog,
 ): HostListener => ({
-  onConfig: followMembers,
-  onRemoved: () => leaveBehind(options, eventLog),
+  onConfig: updateAddresses,
+  onRemoved: () => handleRemoval(options, eventLog),
   onHalt: fatal,
-  onMetadataFailure: error => fatal(diskSentence(error, 'the metadata')),
+  onMetadataFailure: error => fatal(formatDiskError(error, 'the metadata')),
 });
 
-function leaveBehind(options: ServerOptions, eventLog: EventLog): void {
+function handleRemoval(options: ServerOptions, eventLog: EventLog): void {
   const directory = join(options.dataRoot, options.nodeId);
   const advice = 'to rejoin, start the server and add it to the cluster again';
-  eventLog.say('info', `the removed server's data is still in ${directory}: ${advice}`);
+  eventLog.log('info', `the removed server's data is still in ${directory}: ${advice}`);
   options.onRemoved?.();
 }

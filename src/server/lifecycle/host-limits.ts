@@ -4,17 +4,17 @@ import type { Retention } from '../../storage/archive/journal-archive.ts';
 const hourMs = 60 * 60 * 1000;
 
 /** Converts the configured limits and retention to options of `createHost`. */
-export const hostLimits = (configuration: LoadedConfiguration) => {
+export const toHostLimits = (configuration: LoadedConfiguration) => {
   const { limits } = configuration;
   const history = {
     setsMax: limits.historyMaxRevisions,
     bytesMax: limits.historyMaxBytes,
     ageMs: (limits.historyMaxHours ?? 0) * hourMs,
   };
-  return { limits: { ...limits, history }, retention: retentionFor(configuration) };
+  return { limits: { ...limits, history }, retention: toRetention(configuration) };
 };
 
-const retentionFor = ({ retention }: LoadedConfiguration): Retention => ({
+const toRetention = ({ retention }: LoadedConfiguration): Retention => ({
   maxBytes: retention.entriesMaxBytes,
   maxAgeMs:
     retention.entriesMaxHours === undefined ? undefined : retention.entriesMaxHours * hourMs,

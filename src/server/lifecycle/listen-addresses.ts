@@ -8,21 +8,21 @@ import { movedAddress } from './peer-addresses.ts';
 /**
  * How long the old address stays open after a move, for peers that have not learned the new one.
  */
-const movingMs = 30_000;
+const oldAddressGraceMs = 30_000;
 
 /**
  * Listens on the address in the configuration file, and also on the address in the cluster
  * membership if the server was moved. A move therefore drops no connections, and a stale
  * configuration file cannot make the server unreachable.
  */
-export class ListeningPlaces {
+export class ListenAddresses {
   readonly #self: NodeId;
   readonly #eventLog: EventLog;
   #grpc: GrpcServer | undefined;
   readonly #open = new Set<string>();
   /** The address that a membership change has moved this server to. */
-  #wanted: string | undefined;
-  #leaving: NodeJS.Timeout | undefined;
+  #targetAddress: string | undefined;
+  #closeTimer: NodeJS.Timeout | undefined;
 
   constructor(self: NodeId, eventLog: EventLog) {
     this.#self = self;
@@ -32,21 +32,22 @@ export class ListeningPlaces {
   start(view: View, grpc: GrpcServer, endpoint: Endpoint): void {
     this.#grpc = grpc;
     this.#open.add(formatAddress(endpoint));
-    this.follow(view);
+    this.update(view);
   }
 
   /** Starts listening on a new address if needed. Call it after every membership change. */
-  follow(view: View): void {
+  update(view: View): void {
     const moved = movedAddress(view, this.#self);
     const address = moved === undefined ? undefined : formatAddress(parseAddress(moved));
-    if (this.#grpc === undefined || address === undefined || address === this.#wanted) return;
-    this.#wanted = address;
+    if (this.#grpc === undefined || address === undefined || address === this.#targetAddress)
+      return;
+    this.#targetAddress = address;
     // The server may be moving back to an address that is about to be closed.
-    clearTimeout(this.#leaving);
+    clearTimeout(this.#closeTimer);
     this.#moveTo(this.#grpc, address).catch((error: Error) => {
       this.#open.delete(address);
-      if (this.#wanted === address) this.#wanted = undefined;
-      this.#eventLog.say(
+      if (this.#targetAddress === address) this.#targetAddress = undefined;
+      this.#eventLog.log(
         'warn',
         `cannot move to this server's new address ${address}: ${error.message}`,
       );
@@ -57,16 +58,16 @@ export class ListeningPlaces {
     if (!this.#open.has(address)) {
       this.#open.add(address);
       await grpc.listen(parseAddress(address));
-      this.#eventLog.say('info', `listens on ${address} now`);
+      this.#eventLog.log('info', `listens on ${address} now`);
     }
-    if (this.#wanted !== address) return;
-    this.#leaving = setTimeout(() => this.#leaveOthers(grpc, address), movingMs);
-    this.#leaving.unref();
+    if (this.#targetAddress !== address) return;
+    this.#closeTimer = setTimeout(() => this.#closeOthers(grpc, address), oldAddressGraceMs);
+    this.#closeTimer.unref();
   }
 
-  #leaveOthers(grpc: GrpcServer, address: string): void {
+  #closeOthers(grpc: GrpcServer, address: string): void {
     for (const other of this.#open) {
-      if (other !== address && this.#open.delete(other)) grpc.leave(parseAddress(other));
+      if (other !== address && this.#open.delete(other)) grpc.stopListening(parseAddress(other));
     }
   }
 }

@@ -1,7 +1,7 @@
 import type { PeerAddress } from '../../common/addresses.ts';
-import { parseAddress, placeOf } from '../../common/addresses.ts';
+import { parseAddress, resolveMemberAddress } from '../../common/addresses.ts';
 import type { View } from '../../consensus/index.ts';
-import { memberOf } from '../../consensus/state/quorum.ts';
+import { findMember } from '../../consensus/state/quorum.ts';
 import type { NodeId } from '../../consensus/state/types.ts';
 
 /** Resolves peer addresses from the cluster membership and the configuration file. */
@@ -10,15 +10,16 @@ export function peerAddresses({ peers, newestConfig, identity }: View): PeerAddr
     identity.listedServers.map(({ id, address }) => [id, parseAddress(address)]),
   );
   return peers.flatMap(id => {
-    const member = memberOf(newestConfig, id);
-    const place = member === undefined ? listed.get(id) : placeOf(member, listed.get(id));
-    return place === undefined ? [] : [{ id, ...place }];
+    const member = findMember(newestConfig, id);
+    const endpoint =
+      member === undefined ? listed.get(id) : resolveMemberAddress(member, listed.get(id));
+    return endpoint === undefined ? [] : [{ id, ...endpoint }];
   });
 }
 
 /** Returns the address that a membership change has moved this server to, if any. */
 export function movedAddress({ newestConfig, identity }: View, self: NodeId): string | undefined {
-  const member = memberOf(newestConfig, self);
-  const isOurs = member?.directoryId === identity.directoryId && member.hasMoved;
-  return isOurs ? member.address : undefined;
+  const member = findMember(newestConfig, self);
+  const hasMoved = member?.directoryId === identity.directoryId && member.hasMoved;
+  return hasMoved ? member.address : undefined;
 }

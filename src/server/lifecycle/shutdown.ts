@@ -1,15 +1,15 @@
 import type { ServerContext } from '../core/server-context.ts';
 
-type Parts = Pick<ServerContext, 'host' | 'requests'>;
+type ShutdownContext = Pick<ServerContext, 'host' | 'requests'>;
 
 /** On a leader, transfers leadership before shutdown to spare the cluster an election timeout. */
-export function leave({ host, requests }: Parts): Promise<void> {
+export function handOverLeadership({ host, requests }: ShutdownContext): Promise<void> {
   if (host.view().role !== 'leader' || host.isStopped) return Promise.resolve();
   return new Promise(resolve => requests.transferLeadership(undefined, () => resolve()));
 }
 
 /** Stops consensus when the whole cluster is shutting down, so that no transfer is waited for. */
-export function silence({ host, requests }: Parts): void {
+export function stopConsensus({ host, requests }: ShutdownContext): void {
   host.stop();
   requests.stopped();
 }

@@ -1,36 +1,36 @@
 import { version } from '../../common/platform/package.ts';
-import { findOldPlaces, isOfBefore } from '../../host/core/upgrading.ts';
+import { hasLegacyData, indexLegacyJournal } from '../../host/core/upgrading.ts';
 import type { CreatedHost } from '../../host/create-host.ts';
 import type { EventLog } from '../../logging/event-log.ts';
 import type { ServerStorage } from '../../storage/server-storage.ts';
 import type { LoadedState } from '../snapshot/load-state.ts';
-import { processTimers } from './environment.ts';
+import { systemTimers } from './environment.ts';
 
 /**
  * Prepares a data directory written by version 0.1 for its upgrade. Call the returned function with
  * the host to log when the upgrade completes.
  */
-export async function takeUpOldData(
+export async function prepareUpgrade(
   { loaded: { state }, log, archive }: ServerStorage<LoadedState>,
   eventLog: EventLog,
 ): Promise<(host: CreatedHost) => void> {
-  const sources = { state, log, archive, timers: processTimers };
-  if (!(await isOfBefore(sources))) return () => undefined;
-  await findOldPlaces(sources);
-  eventLog.say(
+  const sources = { state, log, archive, timers: systemTimers };
+  if (!(await hasLegacyData(sources))) return () => undefined;
+  await indexLegacyJournal(sources);
+  eventLog.log(
     'info',
     `the data directory was written by an older version and will be upgraded to ${version} ` +
       'once all servers run that version; until then reads and writes are rejected',
   );
-  return host => tellWhenUpgraded(host, eventLog);
+  return host => logWhenUpgraded(host, eventLog);
 }
 
-function tellWhenUpgraded({ requests, applyLoop }: CreatedHost, eventLog: EventLog): void {
+function logWhenUpgraded({ requests, applyLoop }: CreatedHost, eventLog: EventLog): void {
   const { state } = applyLoop;
-  const end = requests.onAdvance(() => {
+  const unsubscribe = requests.onAdvance(() => {
     // The format of the state is unknown until the first command has been applied.
-    if (state.old !== undefined || state.clock.term === 0) return;
-    end();
-    eventLog.say('info', `the data is upgraded, as of log entry ${state.appliedIndex}`);
+    if (state.legacy !== undefined || state.clock.term === 0) return;
+    unsubscribe();
+    eventLog.log('info', `the data is upgraded, as of log entry ${state.appliedIndex}`);
   });
 }

@@ -36,7 +36,7 @@ export type EntryRow = {
 };
 
 /** The rows that are written just before a transaction commits. */
-export type DatabaseEnd = {
+export type SqliteCommit = {
   readonly meta: {
     readonly term: number;
     readonly votedFor: string | undefined;
@@ -49,18 +49,18 @@ export type DatabaseEnd = {
   readonly areAllQueues: boolean;
 };
 
-export type DatabaseBatch = {
+export type SqliteBatch = {
   /** Starts a full rebuild: rolls back any open transaction and deletes the existing rows. */
-  readonly isAnew: boolean;
+  readonly isRebuild: boolean;
   readonly jobs: readonly JobRow[];
   /** Numbers of the jobs to delete. */
   readonly removed: readonly number[];
   /** Undefined if more batches of this transaction follow. */
-  readonly end: DatabaseEnd | undefined;
+  readonly end: SqliteCommit | undefined;
 };
 
 /** The thread's reply after startup and after each batch. `problem` is set on failure. */
-export type DatabaseAnswer = { readonly problem: string | undefined };
+export type SqliteReply = { readonly problem: string | undefined };
 
 /** Number of recent log entries kept in the `raft_log` table. */
 export const entryRowsMax = 10_000;

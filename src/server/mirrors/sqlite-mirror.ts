@@ -4,54 +4,54 @@ import { mebibyte } from '../../common/types.ts';
 import type { View } from '../../consensus/index.ts';
 import type { Entry, LogIndex } from '../../consensus/state/types.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
-import { bytesOfJob, idOf, type JobRecord, jobStates } from '../../machines/jobs/job.ts';
+import { estimateJobBytes, getJobId, type JobRecord, jobStates } from '../../machines/jobs/job.ts';
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import {
-  type DatabaseAnswer,
-  type DatabaseBatch,
-  type DatabaseEnd,
   type EntryRow,
   entryRowsMax,
   type JobRow,
   type QueueRow,
+  type SqliteBatch,
+  type SqliteCommit,
+  type SqliteReply,
 } from './sqlite-batch.ts';
 
 const writeIntervalMs = 200;
 /** Poll often: the job event history is bounded, and one large entry can overwrite most of it. */
-const lookIntervalMs = 25;
+const pollIntervalMs = 25;
 /** Larger batches would block the event loop while they are copied to the thread. */
 const jobsPerBatch = 1000;
 const jobsMaxBytes = mebibyte;
 const entriesMaxBytes = mebibyte;
-const readsPerTurn = 16;
+const readsPerFlush = 16;
 const entryTextMaxBytes = 64 * 1024;
 
-type Sources = Pick<HostContext, 'applyLoop' | 'log'> & { readonly standing: View };
+type Sources = Pick<HostContext, 'applyLoop' | 'log'> & { readonly view: View };
 
 /**
  * Mirrors jobs, queues and recent log entries to `raft.db` for inspection with SQL. The server
  * never reads the file back; the rows are rebuilt from the state after a restart.
  */
-export class DatabaseRecords {
+export class SqliteMirror {
   readonly #sources: Sources;
   readonly #thread: Worker;
   readonly #onFailure: (problem: string) => void;
   /** Resolves when the thread exits, even if it crashed long before `close`. */
-  readonly #ended: Promise<void>;
+  readonly #exited: Promise<void>;
   readonly #timers: readonly NodeJS.Timeout[];
   #isBusy = false;
   /** Index of the next job event to process. */
-  #event = 0;
+  #nextEvent = 0;
   /** Numbers of the jobs that have changed since the last write. */
   readonly #changed = new Set<number>();
   readonly #changedQueues = new Set<string>();
   /** The queue settings as of the last write. */
   #configured: JobsState['configured'] | undefined;
   /** Set when job events were missed, as after loading a snapshot: all jobs must be rewritten. */
-  #isLost = false;
+  #needsRebuild = false;
   /** During a rebuild, the number of the next job to write. */
-  #from: number | undefined;
-  #entry = 0;
+  #rebuildCursor: number | undefined;
+  #nextEntryIndex = 0;
   /** Term, vote and indexes of the last transaction, or empty if it left entries unwritten. */
   #written = '';
   /** True while the current transaction has more batches to send. */
@@ -62,45 +62,45 @@ export class DatabaseRecords {
     readonly path: string;
     readonly sources: Sources;
     readonly onFailure: (problem: string) => void;
-  }): Promise<DatabaseRecords> {
+  }): Promise<SqliteMirror> {
     const thread = new Worker(new URL('./sqlite-thread.js', import.meta.url), {
       workerData: options.path,
     });
     await new Promise<void>((resolve, reject) => {
       thread.once('message', () => resolve());
-      thread.once('error', error => reject(problemOf(options.path, error)));
+      thread.once('error', error => reject(toStartupError(options.path, error)));
     });
-    return new DatabaseRecords(options, thread);
+    return new SqliteMirror(options, thread);
   }
 
-  private constructor(options: Parameters<typeof DatabaseRecords.open>[0], thread: Worker) {
+  private constructor(options: Parameters<typeof SqliteMirror.open>[0], thread: Worker) {
     this.#sources = options.sources;
     this.#onFailure = options.onFailure;
     this.#thread = thread;
-    thread.on('message', ({ problem }: DatabaseAnswer) => this.#answered(problem));
-    thread.on('error', ({ message }) => this.#answered(message));
-    this.#ended = new Promise(resolve => thread.once('exit', () => resolve()));
+    thread.on('message', ({ problem }: SqliteReply) => this.#onReply(problem));
+    thread.on('error', ({ message }) => this.#onReply(message));
+    this.#exited = new Promise(resolve => thread.once('exit', () => resolve()));
     this.#timers = [
-      setInterval(() => this.#look(), lookIntervalMs),
-      setInterval(() => this.#turn(), writeIntervalMs),
+      setInterval(() => this.#collectChanges(), pollIntervalMs),
+      setInterval(() => this.#flush(), writeIntervalMs),
     ];
   }
 
   async close(): Promise<void> {
     for (const timer of this.#timers) clearInterval(timer);
     this.#thread.postMessage('close');
-    await this.#ended;
+    await this.#exited;
   }
 
-  #answered(problem: string | undefined): void {
+  #onReply(problem: string | undefined): void {
     this.#isBusy = false;
     if (problem === undefined) {
-      if (this.#hasMore) setImmediate(() => this.#turn());
+      if (this.#hasMore) setImmediate(() => this.#flush());
       return;
     }
     // Another process holds the database lock. Rebuild once it is released.
     if (/locked|busy/i.test(problem)) {
-      this.#isLost = true;
+      this.#needsRebuild = true;
       this.#written = '';
       return;
     }
@@ -108,66 +108,67 @@ export class DatabaseRecords {
     this.#onFailure(problem);
   }
 
-  #turn(): void {
+  #flush(): void {
     if (this.#isBusy || (this.#isWritten() && !this.#hasMore)) return;
     this.#isBusy = true;
-    this.#send().catch((error: Error) => this.#answered(error.message));
+    this.#send().catch((error: Error) => this.#onReply(error.message));
   }
 
   #isWritten(): boolean {
-    const { term, vote, commit, appliedIndex } = this.#sources.standing;
+    const { term, vote, commit, appliedIndex } = this.#sources.view;
     return this.#written === [term, vote, commit.index, appliedIndex].join();
   }
 
-  #look(): void {
+  #collectChanges(): void {
     const { events } = this.#jobs;
-    this.#isLost ||= this.#event < events.first;
-    if (this.#isLost) this.#changed.clear();
+    this.#needsRebuild ||= this.#nextEvent < events.first;
+    if (this.#needsRebuild) this.#changed.clear();
     else {
-      for (let place = this.#event; place < events.end; place += 1) {
-        const { number = 0, queue = '' } = events.get(place) ?? {};
+      for (let index = this.#nextEvent; index < events.end; index += 1) {
+        const { number = 0, queue = '' } = events.get(index) ?? {};
         this.#changed.add(number);
         this.#changedQueues.add(queue);
       }
     }
-    this.#event = events.end;
+    this.#nextEvent = events.end;
   }
 
   async #send(): Promise<void> {
-    this.#look();
-    const isAnew = this.#isLost;
-    if (isAnew) {
-      this.#isLost = false;
-      this.#from = 0;
-      this.#entry = 0;
+    this.#collectChanges();
+    const isRebuild = this.#needsRebuild;
+    if (isRebuild) {
+      this.#needsRebuild = false;
+      this.#rebuildCursor = 0;
+      this.#nextEntryIndex = 0;
       this.#configured = undefined;
     }
-    const changes = this.#from === undefined ? this.#changedJobs() : this.#nextJobs(this.#from);
-    this.#hasMore = this.#from !== undefined || this.#changed.size > 0;
-    const end = this.#hasMore ? undefined : await this.#end();
-    this.#thread.postMessage({ isAnew, ...changes, end } satisfies DatabaseBatch);
+    const changes =
+      this.#rebuildCursor === undefined ? this.#changedJobs() : this.#nextJobs(this.#rebuildCursor);
+    this.#hasMore = this.#rebuildCursor !== undefined || this.#changed.size > 0;
+    const end = this.#hasMore ? undefined : await this.#buildCommit();
+    this.#thread.postMessage({ isRebuild, ...changes, end } satisfies SqliteBatch);
   }
 
   get #jobs(): JobsState {
     return this.#sources.applyLoop.state.states[jobsSlot.name] as JobsState;
   }
 
-  #nextJobs(from: number): Pick<DatabaseBatch, 'jobs' | 'removed'> {
+  #nextJobs(from: number): Pick<SqliteBatch, 'jobs' | 'removed'> {
     const jobs: JobRow[] = [];
-    this.#from = undefined;
+    this.#rebuildCursor = undefined;
     let bytes = 0;
     for (const [number, job] of this.#jobs.table.entries(from)) {
       if (jobs.length === jobsPerBatch || bytes > jobsMaxBytes) {
-        this.#from = number;
+        this.#rebuildCursor = number;
         break;
       }
-      jobs.push(rowOf(job));
-      bytes += bytesOfJob(job);
+      jobs.push(toJobRow(job));
+      bytes += estimateJobBytes(job);
     }
     return { jobs, removed: [] };
   }
 
-  #changedJobs(): Pick<DatabaseBatch, 'jobs' | 'removed'> {
+  #changedJobs(): Pick<SqliteBatch, 'jobs' | 'removed'> {
     const { table } = this.#jobs;
     const jobs: JobRow[] = [];
     const removed: number[] = [];
@@ -178,36 +179,36 @@ export class DatabaseRecords {
       const job = table.get(number);
       if (job === undefined) removed.push(number);
       else {
-        jobs.push(rowOf(job));
-        bytes += bytesOfJob(job);
+        jobs.push(toJobRow(job));
+        bytes += estimateJobBytes(job);
       }
     }
     return { jobs, removed };
   }
 
-  async #end(): Promise<DatabaseEnd> {
-    const { term, vote, commit, appliedIndex } = this.#sources.standing;
+  async #buildCommit(): Promise<SqliteCommit> {
+    const { term, vote, commit, appliedIndex } = this.#sources.view;
     const queues = this.#queues();
     const entries = await this.#newEntries(appliedIndex);
-    const isWhole = this.#entry > appliedIndex;
-    this.#written = isWhole ? [term, vote, commit.index, appliedIndex].join() : '';
+    const isCaughtUp = this.#nextEntryIndex > appliedIndex;
+    this.#written = isCaughtUp ? [term, vote, commit.index, appliedIndex].join() : '';
     const meta = { term, votedFor: vote, commitIndex: commit.index, appliedIndex };
     return { meta, entries, ...queues };
   }
 
   /** Returns rows for the changed queues, or for all queues if any queue settings have changed. */
-  #queues(): Pick<DatabaseEnd, 'queues' | 'areAllQueues'> {
+  #queues(): Pick<SqliteCommit, 'queues' | 'areAllQueues'> {
     const { table, configured } = this.#jobs;
     const areAllQueues = configured !== this.#configured;
     const names = areAllQueues ? table.queues().map(([name]) => name) : [...this.#changedQueues];
     this.#configured = configured;
     this.#changedQueues.clear();
     const queues = names.map((name): QueueRow => {
-      const lines = table.queue(name);
+      const queue = table.queue(name);
       return {
         name,
         isPaused: configured.get(name)?.settings.isPaused === true,
-        counts: Object.fromEntries(jobStates.map(state => [state, lines?.countOf(state) ?? 0])),
+        counts: Object.fromEntries(jobStates.map(state => [state, queue?.countOf(state) ?? 0])),
       };
     });
     return { queues, areAllQueues };
@@ -216,30 +217,34 @@ export class DatabaseRecords {
   /** Reads the recent log entries that are not written yet, up to a size limit per call. */
   async #newEntries(appliedIndex: number): Promise<readonly EntryRow[]> {
     const { log } = this.#sources;
-    this.#entry = Math.max(this.#entry, appliedIndex - entryRowsMax + 1, log.firstIndex);
+    this.#nextEntryIndex = Math.max(
+      this.#nextEntryIndex,
+      appliedIndex - entryRowsMax + 1,
+      log.firstIndex,
+    );
     const rows: EntryRow[] = [];
-    for (let reads = 0; reads < readsPerTurn && this.#entry <= appliedIndex; reads += 1) {
+    for (let reads = 0; reads < readsPerFlush && this.#nextEntryIndex <= appliedIndex; reads += 1) {
       const entries = await log.read({
-        fromIndex: this.#entry as LogIndex,
+        fromIndex: this.#nextEntryIndex as LogIndex,
         throughIndex: appliedIndex as LogIndex,
         maxBytes: entriesMaxBytes,
       });
-      rows.push(...entries.map(entryRowOf));
-      this.#entry = (entries.at(-1)?.index ?? appliedIndex) + 1;
+      rows.push(...entries.map(toEntryRow));
+      this.#nextEntryIndex = (entries.at(-1)?.index ?? appliedIndex) + 1;
     }
     return rows;
   }
 }
 
-const entryRowOf = ({ index, term, kind, wallMs, payload }: Entry): EntryRow => ({
+const toEntryRow = ({ index, term, kind, wallMs, payload }: Entry): EntryRow => ({
   ...{ index, term, kind, wallMs, sizeBytes: payload.length },
   payload: payload.length > entryTextMaxBytes ? undefined : payload,
 });
 
-function rowOf(job: JobRecord): JobRow {
+function toJobRow(job: JobRecord): JobRow {
   const { number, queue, type, state, priority, run, addedAtMs, changedAtMs, payload } = job;
   return {
-    ...{ number, id: idOf(job), queue, type, state, priority, addedAtMs, changedAtMs, payload },
+    ...{ number, id: getJobId(job), queue, type, state, priority, addedAtMs, changedAtMs, payload },
     attempt: run.attempt,
     worker: run.claim?.worker,
     result: run.result,
@@ -247,7 +252,7 @@ function rowOf(job: JobRecord): JobRow {
   };
 }
 
-function problemOf(path: string, error: Error): StartupError {
+function toStartupError(path: string, error: Error): StartupError {
   const isMissing = (error as NodeJS.ErrnoException).code === 'ERR_MODULE_NOT_FOUND';
   return new StartupError(
     isMissing || /Cannot find module/.test(error.message)

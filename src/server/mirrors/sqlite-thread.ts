@@ -1,17 +1,17 @@
 import { rmSync } from 'node:fs';
 import { parentPort, workerData } from 'node:worker_threads';
 import Database from 'libsql';
-import { bytesOf } from '../../common/codec/byte-string.ts';
+import { toBuffer } from '../../common/codec/byte-string.ts';
 import { readStoredJson } from '../../common/codec/stored-json.ts';
 import { jobStates } from '../../machines/jobs/job.ts';
-import { entryTexts } from './entry-texts.ts';
+import { formatEntry } from './entry-texts.ts';
 import {
-  type DatabaseAnswer,
-  type DatabaseBatch,
-  type DatabaseEnd,
   type EntryRow,
   entryRowsMax,
   type JobRow,
+  type SqliteBatch,
+  type SqliteCommit,
+  type SqliteReply,
 } from './sqlite-batch.ts';
 
 /*
@@ -38,32 +38,32 @@ const schema = `
 
 const path: string = workerData;
 /** How long to wait for a lock held by another process. */
-const lockPatienceMs = 5000;
-const answer = (problem?: string): void =>
-  parentPort?.postMessage({ problem } satisfies DatabaseAnswer);
+const busyTimeoutMs = 5000;
+const reply = (problem?: string): void =>
+  parentPort?.postMessage({ problem } satisfies SqliteReply);
 
 /** Opens the database. Recreates it if it is corrupt or has a different schema version. */
 function open(): Database.Database {
   try {
-    const database = new Database(path, { timeout: lockPatienceMs });
+    const database = new Database(path, { timeout: busyTimeoutMs });
     database.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF');
     const [version] = database.prepare('PRAGMA user_version').raw().get() as unknown as [number];
     if (version === schemaVersion) return database;
     database.close();
   } catch (error) {
-    if (!isDamage(error)) throw error;
+    if (!isCorruptionError(error)) throw error;
   }
-  for (const end of ['', '-wal', '-shm']) rmSync(`${path}${end}`, { force: true });
-  const database = new Database(path, { timeout: lockPatienceMs });
+  for (const suffix of ['', '-wal', '-shm']) rmSync(`${path}${suffix}`, { force: true });
+  const database = new Database(path, { timeout: busyTimeoutMs });
   database.exec('PRAGMA journal_mode = WAL; PRAGMA synchronous = OFF');
   database.exec(schema);
   return database;
 }
 
-const isDamage = (error: unknown): boolean =>
+const isCorruptionError = (error: unknown): boolean =>
   /not a database|malformed|corrupt/i.test(String((error as Error).message));
 
-const time = (ms: number): string => new Date(ms).toISOString();
+const formatTime = (ms: number): string => new Date(ms).toISOString();
 
 class Tables {
   readonly #database: Database.Database;
@@ -74,11 +74,11 @@ class Tables {
     this.#database = database;
   }
 
-  write({ isAnew, jobs, removed, end }: DatabaseBatch): void {
-    if (isAnew && this.#isInTransaction) this.#run('ROLLBACK');
-    if (isAnew || !this.#isInTransaction) this.#run('BEGIN IMMEDIATE');
+  write({ isRebuild, jobs, removed, end }: SqliteBatch): void {
+    if (isRebuild && this.#isInTransaction) this.#run('ROLLBACK');
+    if (isRebuild || !this.#isInTransaction) this.#run('BEGIN IMMEDIATE');
     this.#isInTransaction = true;
-    if (isAnew) for (const table of ['jobs', 'raft_log']) this.#run(`DELETE FROM ${table}`);
+    if (isRebuild) for (const table of ['jobs', 'raft_log']) this.#run(`DELETE FROM ${table}`);
     for (const job of jobs) this.#putJob(job);
     for (const number of removed) this.#run('DELETE FROM jobs WHERE number = ?', number);
     if (end === undefined) return;
@@ -87,7 +87,7 @@ class Tables {
     this.#isInTransaction = false;
   }
 
-  #end({ meta, entries, queues, areAllQueues }: DatabaseEnd): void {
+  #end({ meta, entries, queues, areAllQueues }: SqliteCommit): void {
     const { term, votedFor = null, commitIndex, appliedIndex } = meta;
     this.#run('DELETE FROM raft_meta');
     this.#run(
@@ -100,14 +100,14 @@ class Tables {
     for (const entry of entries) this.#putEntry(entry);
     this.#run('DELETE FROM raft_log WHERE "index" <= ?', appliedIndex - entryRowsMax);
     if (areAllQueues) this.#run('DELETE FROM queues');
-    const places = ['?', '?', ...jobStates.map(() => '?')].join();
+    const placeholders = ['?', '?', ...jobStates.map(() => '?')].join();
     for (const { name, isPaused, counts } of queues) {
-      const each = jobStates.map(state => counts[state] ?? 0);
+      const stateCounts = jobStates.map(state => counts[state] ?? 0);
       this.#run(
-        `INSERT OR REPLACE INTO queues VALUES (${places})`,
+        `INSERT OR REPLACE INTO queues VALUES (${placeholders})`,
         name,
         isPaused ? 1 : 0,
-        ...each,
+        ...stateCounts,
       );
     }
   }
@@ -116,16 +116,16 @@ class Tables {
     this.#run(
       'INSERT OR REPLACE INTO jobs VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)',
       ...[job.number, job.id, job.queue, job.type, job.state, job.priority, job.attempt],
-      ...[job.worker ?? null, time(job.addedAtMs), time(job.changedAtMs)],
+      ...[job.worker ?? null, formatTime(job.addedAtMs), formatTime(job.changedAtMs)],
       readStoredJson(job.payload),
       job.result === undefined ? null : readStoredJson(job.result),
-      job.error === undefined ? null : bytesOf(job.error).toString(),
+      job.error === undefined ? null : toBuffer(job.error).toString(),
     );
   }
 
   #putEntry({ index, term, kind, wallMs, sizeBytes, payload }: EntryRow): void {
-    const text = payload === undefined ? null : entryTexts({ kind, payload }).join('\n');
-    const row = [index, term, kind, time(wallMs), sizeBytes, text];
+    const text = payload === undefined ? null : formatEntry({ kind, payload }).join('\n');
+    const row = [index, term, kind, formatTime(wallMs), sizeBytes, text];
     this.#run('INSERT OR REPLACE INTO raft_log VALUES (?, ?, ?, ?, ?, ?)', ...row);
   }
 
@@ -138,7 +138,7 @@ class Tables {
 
 const database = open();
 const tables = new Tables(database);
-parentPort?.on('message', (batch: DatabaseBatch | 'close') => {
+parentPort?.on('message', (batch: SqliteBatch | 'close') => {
   if (batch === 'close') {
     database.close();
     parentPort?.close();
@@ -146,9 +146,9 @@ parentPort?.on('message', (batch: DatabaseBatch | 'close') => {
   }
   try {
     tables.write(batch);
-    answer();
+    reply();
   } catch (error) {
-    answer((error as Error).message);
+    reply((error as Error).message);
   }
 });
-answer();
+reply();

@@ -11,16 +11,16 @@ import { join } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import { escapeControls } from '../../common/events/control-characters.ts';
-import { numberOf, ProtocolSentences } from '../../common/events/dump-messages.ts';
-import { makeFolder } from '../../common/platform/make-directory.ts';
+import { DumpFormatter, getNodeNumber } from '../../common/events/dump-messages.ts';
+import { makeDirectories } from '../../common/platform/make-directory.ts';
 import { fileSize, rotateIfFull } from '../../common/platform/rotate-file.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Entry, LogIndex, NodeId, Term } from '../../consensus/state/types.ts';
 import type { Command } from '../../machines/runtime/command.ts';
-import { commandTexts } from '../../machines/runtime/command-text.ts';
+import { formatCommand } from '../../machines/runtime/command-text.ts';
 import { sameEntryMark } from '../../machines/runtime/parse-command-text.ts';
 import type { AppliedItem } from '../../machines/runtime/replicated-state.ts';
-import { entryTexts } from './entry-texts.ts';
+import { formatEntry } from './entry-texts.ts';
 import { measureLogPrefix } from './text-log-prefix.ts';
 
 const flushIntervalMs = 50;
@@ -35,7 +35,7 @@ const dumpMaxBytes = 10 * mebibyte;
 const logMaxBytes = 256 * mebibyte;
 
 /** Starts a line that stands for entries covered by a snapshot or a rotated file. */
-export const snapshotWord = 'SNAPSHOT';
+export const snapshotMarker = 'SNAPSHOT';
 
 /** Operations are truncated to this length in dump.txt. logs.txt has them in full. */
 const operationMaxLength = 200;
@@ -48,10 +48,10 @@ export type TermRecord = {
 };
 
 /** Uses the digits of the server's ID, or the full ID if an earlier server has the same digits. */
-function folderName(options: { readonly self: string; readonly servers?: readonly string[] }) {
+function directoryName(options: { readonly self: string; readonly servers?: readonly string[] }) {
   const { self, servers = [] } = options;
-  const first = servers.find(server => numberOf(server) === numberOf(self)) ?? self;
-  return `logs_node_${first === self ? numberOf(self) : self}`;
+  const first = servers.find(server => getNodeNumber(server) === getNodeNumber(self)) ?? self;
+  return `logs_node_${first === self ? getNodeNumber(self) : self}`;
 }
 
 /**
@@ -59,14 +59,14 @@ function folderName(options: { readonly self: string; readonly servers?: readonl
  * protocol events (dump.txt). They are never used for recovery: entries that are replayed after a
  * restart are written again.
  */
-export class TextRecords {
-  readonly #sentences: ProtocolSentences;
-  readonly #folder: string;
-  readonly #standing: () => TermRecord;
+export class TextMirror {
+  readonly #formatter: DumpFormatter;
+  readonly #directory: string;
+  readonly #readMetadata: () => TermRecord;
   readonly #timer: NodeJS.Timeout;
   readonly #onFailure: (error: Error) => void;
   /** Formatting work, deferred to the next flush so that it does not delay responses. */
-  #notes: (() => void)[] = [];
+  #deferred: (() => void)[] = [];
   #logLines: string[] = [];
   #dumpLines: string[] = [];
   #pendingBytes = 0;
@@ -81,46 +81,46 @@ export class TextRecords {
     readonly root: string;
     /** All servers that may share `root`, in the order of the configuration file. */
     readonly servers?: readonly string[];
-    readonly standing: () => TermRecord;
+    readonly readMetadata: () => TermRecord;
     /** Number of entries that will not be replayed. Their existing lines are kept. */
     readonly lineCount: number;
     /** True if the data directory is empty, so an existing logs.txt is the only local copy. */
     readonly isNew: boolean;
     /** Called with the path under which an existing logs.txt was preserved. */
-    readonly onKept: (path: string) => void;
+    readonly onPreserved: (path: string) => void;
     readonly onFailure: (error: Error) => void;
   }) {
-    this.#sentences = new ProtocolSentences(options.self);
-    this.#folder = join(options.root, folderName(options));
-    this.#standing = options.standing;
-    const kept = this.#begin(options.lineCount, options.isNew);
-    if (kept !== undefined) options.onKept(kept);
+    this.#formatter = new DumpFormatter(options.self);
+    this.#directory = join(options.root, directoryName(options));
+    this.#readMetadata = options.readMetadata;
+    const preservedPath = this.#prepareFiles(options.lineCount, options.isNew);
+    if (preservedPath !== undefined) options.onPreserved(preservedPath);
     this.#onFailure = options.onFailure;
     this.#timer = setInterval(() => this.flush(), flushIntervalMs);
   }
 
-  tell(event: ClusterEvent): void {
-    this.#note(() => this.#say(event));
+  emit(event: ClusterEvent): void {
+    this.#defer(() => this.#dumpEvent(event));
   }
 
   /** Records that this leader has received a command from a client. */
   requested(command: Command): void {
-    this.#note(() => {
-      for (const text of commandTexts(command)) {
-        this.#say({ type: 'requestReceived', operation: shortened(text) });
+    this.#defer(() => {
+      for (const text of formatCommand(command)) {
+        this.#dumpEvent({ type: 'requestReceived', operation: truncateOperation(text) });
       }
     });
   }
 
   /** Records an applied entry, with one line for each request batched in it. */
   applied(entry: Entry, items: readonly AppliedItem[], isLeader: boolean): void {
-    this.#note(() => {
+    this.#defer(() => {
       const { term, index } = entry;
       this.#last = { index, term };
-      for (const [place, text] of entryTexts(entry).entries()) {
-        const mark = place === 0 ? '' : `${sameEntryMark} `;
-        this.#logLines.push(`${mark}${effectWord(items[place])}${text} ${term}`);
-        this.#say({ type: 'entryApplied', operation: shortened(text), isLeader });
+      for (const [offset, text] of formatEntry(entry).entries()) {
+        const mark = offset === 0 ? '' : `${sameEntryMark} `;
+        this.#logLines.push(`${mark}${noEffectPrefix(items[offset])}${text} ${term}`);
+        this.#dumpEvent({ type: 'entryApplied', operation: truncateOperation(text), isLeader });
       }
     });
     this.#pendingBytes += entry.payload.length;
@@ -129,9 +129,9 @@ export class TextRecords {
 
   /** Records, in a single line, that a snapshot has replaced the entries up to `index`. */
   skippedTo(index: number, term: number): void {
-    this.#note(() => {
+    this.#defer(() => {
       this.#last = { index, term };
-      this.#logLines.push(`${snapshotWord} ${index} ${term}`);
+      this.#logLines.push(`${snapshotMarker} ${index} ${term}`);
     });
   }
 
@@ -140,39 +140,39 @@ export class TextRecords {
     this.flush();
   }
 
-  #note(note: () => void): void {
-    if (!this.#hasFailed) this.#notes.push(note);
+  #defer(task: () => void): void {
+    if (!this.#hasFailed) this.#deferred.push(task);
   }
 
-  #say(event: ClusterEvent): void {
-    this.#dumpLines.push(...this.#sentences.after(event));
+  #dumpEvent(event: ClusterEvent): void {
+    this.#dumpLines.push(...this.#formatter.format(event));
   }
 
   #path(name: string): string {
-    return join(this.#folder, name);
+    return join(this.#directory, name);
   }
 
   /** Prepares the files. Returns the new path of the previous logs.txt if it was preserved. */
-  #begin(lineCount: number, isNew: boolean): string | undefined {
+  #prepareFiles(lineCount: number, isNew: boolean): string | undefined {
     try {
-      makeFolder(this.#folder);
+      makeDirectories(this.#directory);
       // Existing files may have looser permissions, and they contain client data too.
-      for (const name of readdirSync(this.#folder)) {
+      for (const name of readdirSync(this.#directory)) {
         if (name.endsWith('.txt')) chmodSync(this.#path(name), fileMode);
       }
       if (this.#rotateIfFull('logs', logMaxBytes)) {
-        this.#beginLogAnew({ index: lineCount, term: this.#standing().term });
+        this.#startNewLog({ index: lineCount, term: this.#readMetadata().term });
       }
       const path = this.#path('logs.txt');
-      const kept = isNew && fileSize(path) > 0 ? this.#keepAside() : undefined;
+      const preservedPath = isNew && fileSize(path) > 0 ? this.#preserveOldLog() : undefined;
       this.#append('logs.txt', []);
-      truncateSync(path, measureLogPrefix(path, lineCount, snapshotWord));
+      truncateSync(path, measureLogPrefix(path, lineCount, snapshotMarker));
       this.#append('dump.txt', []);
-      return kept;
+      return preservedPath;
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
       throw new StartupError(
-        `cannot write text records to ${this.#folder} (${code}); fix the permissions, or ` +
+        `cannot write text records to ${this.#directory} (${code}); fix the permissions, or ` +
           'start without --text-records',
       );
     }
@@ -188,7 +188,7 @@ export class TextRecords {
       this.#writeAll();
     } catch (error) {
       this.#hasFailed = true;
-      this.#notes = [];
+      this.#deferred = [];
       clearInterval(this.#timer);
       this.#onFailure(error as Error);
     }
@@ -196,15 +196,15 @@ export class TextRecords {
 
   #writeAll(): void {
     this.#pendingBytes = 0;
-    for (const note of this.#notes) note();
-    this.#notes = [];
-    this.#dumpLines.push(...this.#sentences.rest());
+    for (const task of this.#deferred) task();
+    this.#deferred = [];
+    this.#dumpLines.push(...this.#formatter.flush());
     if (this.#logLines.length > 0) this.#append('logs.txt', this.#logLines);
     if (this.#dumpLines.length > 0) this.#append('dump.txt', this.#dumpLines);
     this.#logLines = [];
     this.#dumpLines = [];
     this.#writeMetadata();
-    if (this.#rotateIfFull('logs', logMaxBytes)) this.#beginLogAnew(this.#last);
+    if (this.#rotateIfFull('logs', logMaxBytes)) this.#startNewLog(this.#last);
     if (this.#rotateIfFull('dump', dumpMaxBytes)) this.#append('dump.txt', []);
   }
 
@@ -213,12 +213,12 @@ export class TextRecords {
   }
 
   /** Starts a new logs.txt after rotation, with a marker for the entries that precede it. */
-  #beginLogAnew({ index, term }: { readonly index: number; readonly term: number }): void {
-    this.#write('logs.txt', `${snapshotWord} ${index} ${term}\n`);
+  #startNewLog({ index, term }: { readonly index: number; readonly term: number }): void {
+    this.#write('logs.txt', `${snapshotMarker} ${index} ${term}\n`);
   }
 
   /** Renames logs.txt to an unused name, so that no earlier copy is overwritten. */
-  #keepAside(): string {
+  #preserveOldLog(): string {
     let path = this.#path('logs.before.txt');
     for (let count = 2; existsSync(path); count += 1) path = this.#path(`logs.before.${count}.txt`);
     renameSync(this.#path('logs.txt'), path);
@@ -235,15 +235,15 @@ export class TextRecords {
   }
 
   #writeMetadata(): void {
-    const { term, commitIndex, vote } = this.#standing();
-    const voted = vote === undefined ? 'None' : numberOf(vote);
+    const { term, commitIndex, vote } = this.#readMetadata();
+    const voted = vote === undefined ? 'None' : getNodeNumber(vote);
     const text = `Current Term: ${term}\nCommit Length: ${commitIndex}\nVotedFor: ${voted}\n`;
     if (text === this.#metadata) return;
-    const isAsLong = Buffer.byteLength(text) === Buffer.byteLength(this.#metadata);
+    const isSameLength = Buffer.byteLength(text) === Buffer.byteLength(this.#metadata);
     this.#metadata = text;
     // Overwrite in place if possible. Replacing a file makes the file system flush it, which would
     // block the event loop twenty times a second.
-    if (isAsLong && existsSync(this.#path('metadata.txt'))) {
+    if (isSameLength && existsSync(this.#path('metadata.txt'))) {
       writeFileSync(this.#path('metadata.txt'), text, { flag: 'r+' });
       return;
     }
@@ -252,11 +252,11 @@ export class TextRecords {
   }
 }
 
-const shortened = (operation: string): string =>
+const truncateOperation = (operation: string): string =>
   operation.length <= operationMaxLength ? operation : `${operation.slice(0, operationMaxLength)}…`;
 
 /** Returns the prefix that marks a request without effect, so that readers can skip its line. */
-function effectWord(item: AppliedItem | undefined): string {
+function noEffectPrefix(item: AppliedItem | undefined): string {
   if (item === undefined || item.hadEffect) return '';
   const { type } = item.result;
   return type === 'done' || type === 'remembered' ? 'REPEATED ' : 'REFUSED ';

@@ -15,8 +15,8 @@ export const ackEntries =
   (context: ServerContext): Streaming<AckRequest, AckEntriesReply> =>
   call => {
     const { requests, host, callers } = context;
-    const { sessionId, door } = call.request;
-    const refusal = refusalOfSession(context, sessionId);
+    const { sessionId, door: endpoint } = call.request;
+    const refusal = checkSession(context, sessionId);
     if (refusal !== undefined) {
       endWith(call, { ended: refusal });
       return;
@@ -30,7 +30,7 @@ export const ackEntries =
         acks.push({ sequence, position, result: encodeOrEmpty(context, result) }),
       ended: leader => acks.end(notLeader(leader ?? host.view().leader)),
     });
-    const caller = { address: call.getPeer(), door: credible(context, door) };
+    const caller = { address: call.getPeer(), door: validateEndpoint(context, endpoint) };
     callers.add(caller);
     const stop = (): void => {
       callers.delete(caller);
@@ -52,7 +52,7 @@ function encodeOrEmpty(context: ServerContext, result: Result): Buffer {
   }
 }
 
-function refusalOfSession({ host }: ServerContext, sessionId: number): Refused | undefined {
+function checkSession({ host }: ServerContext, sessionId: number): Refused | undefined {
   if (!Number.isSafeInteger(sessionId)) {
     return refused('REFUSAL_INVALID', 'the session ID must be a safe integer');
   }
@@ -61,9 +61,12 @@ function refusalOfSession({ host }: ServerContext, sessionId: number): Refused |
 }
 
 /** Validates the endpoint that a gateway advertises, because other clients are directed to it. */
-function credible({ host, nodeId }: ServerContext, door: Door | null | undefined): Door | null {
-  const { url = '', server } = door ?? {};
+function validateEndpoint(
+  { host, nodeId }: ServerContext,
+  endpoint: Door | null | undefined,
+): Door | null {
+  const { url = '', server } = endpoint ?? {};
   const isMember = [undefined, nodeId, ...host.view().peers].includes(server as NodeId);
-  return doorPattern.test(url) && isMember ? { url, ...(server && { server }) } : null;
+  return originPattern.test(url) && isMember ? { url, ...(server && { server }) } : null;
 }
-const doorPattern = /^https?:\/\/[^\s/?#]{1,255}$/;
+const originPattern = /^https?:\/\/[^\s/?#]{1,255}$/;

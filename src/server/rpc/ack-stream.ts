@@ -26,7 +26,7 @@ export class AckStream {
   readonly #writer: CountedWriter<AckEntriesReply>;
   readonly #timer: NodeJS.Timeout;
   #acks: AckMessage[] = [];
-  #hasSpoken = false;
+  #hasWritten = false;
 
   constructor(
     call: ServerWritableStream<AckRequest, AckEntriesReply>,
@@ -35,8 +35,8 @@ export class AckStream {
     this.#call = call;
     this.#writer = new CountedWriter(call);
     this.#timer = setInterval(() => {
-      if (!this.#hasSpoken && options.isBusy()) this.#write([]);
-      this.#hasSpoken = false;
+      if (!this.#hasWritten && options.isBusy()) this.#write([]);
+      this.#hasWritten = false;
     }, options.intervalMs);
     // The initial empty message confirms the subscription: no later acknowledgement is missed.
     this.#write([]);
@@ -65,12 +65,12 @@ export class AckStream {
 
   #write(acks: AckMessage[]): void {
     if (!this.#writer.isOpen) return;
-    this.#hasSpoken = true;
+    this.#hasWritten = true;
     // Disconnect a client that does not read, to bound memory. It gets its results by retrying.
     if (this.#writer.waitingBytes > backlogMaxBytes) this.#call.end();
-    else this.#writer.write({ acks }, sizeOf(acks));
+    else this.#writer.write({ acks }, estimateBytes(acks));
   }
 }
 
-const sizeOf = (acks: readonly AckMessage[]): number =>
+const estimateBytes = (acks: readonly AckMessage[]): number =>
   acks.reduce((sum, { result }) => sum + result.length + ackOverheadBytes, ackOverheadBytes);

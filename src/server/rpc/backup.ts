@@ -1,22 +1,22 @@
 import { type ServerWritableStream, status } from '@grpc/grpc-js';
 import type { LogIndex } from '../../consensus/state/types.ts';
-import { BackupCount, type BackupPart, piecesOf } from '../../formats/backup-items.ts';
+import { BackupCounter, type BackupItem, splitIntoChunks } from '../../formats/backup-items.ts';
 import {
-  batchesFrom,
-  firstKeptSeq,
-  journalOf,
-  UnreadableObjects,
+  firstRetainedSeq,
+  getJournal,
+  readBatches,
+  UnreadableJournalError,
 } from '../../host/core/journal-reader.ts';
 import { notApplied } from '../../host/core/rejection.ts';
-import { upgradeRefusal } from '../../host/core/upgrading.ts';
+import { rejectIfUpgrading } from '../../host/core/upgrading.ts';
 import { type KeysState, keysSlot } from '../../machines/kv/state.ts';
-import { captureState, keysIn } from '../../machines/runtime/snapshot-records.ts';
+import { captureState, countKeysInRecord } from '../../machines/runtime/snapshot-records.ts';
 import type { BackupRange__Output as BackupRange } from '../../transport/generated/gossipraft/BackupRange.ts';
 import type { BackupReply } from '../../transport/generated/gossipraft/BackupReply.ts';
 import type { BackupRequest__Output as BackupRequest } from '../../transport/generated/gossipraft/BackupRequest.ts';
 import { write } from '../../transport/grpc/backpressure.ts';
-import { writePiece } from '../../transport/wire/backup.ts';
-import { count, reasonOf } from '../../transport/wire/validate.ts';
+import { writeBackupChunk } from '../../transport/wire/backup.ts';
+import { getMalformedReason, requireCount } from '../../transport/wire/validate.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { endWith } from './end-stream.ts';
 import { notLeader, refused, refusedByHost } from './rejections.ts';
@@ -38,43 +38,44 @@ export const backup = (context: ServerContext) => (call: Call) => {
   };
   const serveWhenApplied = (index: number, send: () => Promise<void>): void =>
     requests.whenApplied(index, applyLoop.state.appliedIndex, isApplied => {
-      const refusal = upgradeRefusal(context);
+      const refusal = rejectIfUpgrading(context);
       if (refusal !== undefined) endWith(call, { refused: refusedByHost(refusal) });
       else if (isApplied) serve(send);
       else endWith(call, { refused: refusedByHost(notApplied(index)) });
     });
   const { range } = call.request;
   if (range !== null) {
-    const problem = problemOf(range);
+    const problem = validateRange(range);
     if (problem !== undefined) endWith(call, { refused: refused('REFUSAL_INVALID', problem) });
-    else serveWhenApplied(range.appliedIndex, () => sendObjects(context, call, range));
+    else serveWhenApplied(range.appliedIndex, () => sendJournal(context, call, range));
     return;
   }
-  requests.confirmLeadership(answer => {
-    if (answer.type === 'readable') serveWhenApplied(answer.index, () => sendAll(context, call));
+  requests.confirmLeadership(result => {
+    if (result.type === 'readable')
+      serveWhenApplied(result.index, () => sendFullBackup(context, call));
     else endWith(call, { refused: notLeader(host.view().leader) });
   });
 };
 
-function problemOf({ fromSeq, throughSeq, appliedIndex }: BackupRange): string | undefined {
+function validateRange({ fromSeq, throughSeq, appliedIndex }: BackupRange): string | undefined {
   try {
     for (const [field, number] of Object.entries({ fromSeq, throughSeq, appliedIndex })) {
-      count(number, field);
+      requireCount(number, field);
     }
     return undefined;
   } catch (error) {
-    return reasonOf(error);
+    return getMalformedReason(error);
   }
 }
 
-async function sendAll(context: ServerContext, call: Call): Promise<void> {
+async function sendFullBackup(context: ServerContext, call: Call): Promise<void> {
   const { applyLoop, host, archive, timers } = context;
   const { state } = applyLoop;
   // Capture everything synchronously for a consistent backup, and hold the archive until it is
   // sent.
   const position = host.view().positionAt(state.appliedIndex as LogIndex);
-  const { lastSeq } = journalOf(state);
-  const firstSeq = firstKeptSeq({ archive });
+  const { lastSeq } = getJournal(state);
+  const firstSeq = firstRetainedSeq({ archive });
   const keys = (state.states[keysSlot.name] as KeysState).keys.size;
   const records = captureState(state);
   const release = archive.hold(firstSeq);
@@ -87,17 +88,17 @@ async function sendAll(context: ServerContext, call: Call): Promise<void> {
     for (const record of records) {
       // Encoding a large record takes a while. Yield to flush earlier writes and handle peer
       // messages.
-      await timers.turnOfTheOthers();
-      await sender.send({ type: 'record', bytes: record, keys: keysIn(record) });
+      await timers.yieldToEventLoop();
+      await sender.send({ type: 'record', bytes: record, keys: countKeysInRecord(record) });
     }
     await sender.end();
-    await sendObjects(context, call, { fromSeq: firstSeq, throughSeq: lastSeq });
+    await sendJournal(context, call, { fromSeq: firstSeq, throughSeq: lastSeq });
   } finally {
     release();
   }
 }
 
-async function sendObjects(
+async function sendJournal(
   { applyLoop, log, archive, timers }: ServerContext,
   call: Call,
   { fromSeq, throughSeq }: Pick<BackupRange, 'fromSeq' | 'throughSeq'>,
@@ -105,11 +106,11 @@ async function sendObjects(
   const sources = { state: applyLoop.state, log, archive, timers };
   const sender = new PartSender(call);
   try {
-    for await (const batch of batchesFrom(sources, fromSeq, throughSeq)) {
+    for await (const batch of readBatches(sources, fromSeq, throughSeq)) {
       await sender.send({ type: 'batch', batch });
     }
   } catch (error) {
-    if (!(error instanceof UnreadableObjects)) throw error;
+    if (!(error instanceof UnreadableJournalError)) throw error;
     await sender.end(error.message);
     return;
   }
@@ -119,17 +120,17 @@ async function sendObjects(
 /** Sends backup parts in chunks, followed by their totals for verification. */
 class PartSender {
   readonly #call: Call;
-  readonly #count = new BackupCount();
+  readonly #count = new BackupCounter();
   #itemCount = 0;
 
   constructor(call: Call) {
     this.#call = call;
   }
 
-  async send(part: BackupPart): Promise<void> {
+  async send(part: BackupItem): Promise<void> {
     this.#count.add(part);
-    for (const piece of piecesOf(part, this.#itemCount)) {
-      await write(this.#call, { piece: writePiece(piece) });
+    for (const chunk of splitIntoChunks(part, this.#itemCount)) {
+      await write(this.#call, { piece: writeBackupChunk(chunk) });
     }
     this.#itemCount += 1;
   }

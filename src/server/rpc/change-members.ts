@@ -1,15 +1,15 @@
 import { parseAddress } from '../../common/addresses.ts';
 import type { MemberChange } from '../../common/types.ts';
 import type { View } from '../../consensus/index.ts';
-import { memberOf } from '../../consensus/state/quorum.ts';
+import { findMember } from '../../consensus/state/quorum.ts';
 import type { ChangeMembersReply } from '../../transport/generated/gossipraft/ChangeMembersReply.ts';
 import type { ChangeMembersRequest__Output as ChangeMembersRequest } from '../../transport/generated/gossipraft/ChangeMembersRequest.ts';
-import { listenProblem } from '../../transport/grpc/check-port.ts';
-import { portReason } from '../../transport/grpc/listen-retry.ts';
+import { checkPort } from '../../transport/grpc/check-port.ts';
+import { explainListenError } from '../../transport/grpc/listen-retry.ts';
 import { readMemberChange } from '../../transport/wire/members.ts';
-import { reasonOf } from '../../transport/wire/validate.ts';
+import { getMalformedReason } from '../../transport/wire/validate.ts';
 import type { ServerContext } from '../core/server-context.ts';
-import { Emptying } from '../services/drain.ts';
+import { MemberDrainer } from '../services/drain.ts';
 import type { Unary } from './handlers.ts';
 import { refused, refusedByCore } from './rejections.ts';
 
@@ -20,36 +20,36 @@ export function changeMembers(
   context: ServerContext,
 ): Unary<ChangeMembersRequest, ChangeMembersReply> {
   const { requests, host } = context;
-  const emptying = new Emptying(context);
+  const drainer = new MemberDrainer(context);
   return async (request, reply) => {
     let changes: MemberChange[];
     try {
       changes = request.changes.map(readMemberChange);
     } catch (error) {
-      reply({ refused: refused('REFUSAL_INVALID', reasonOf(error)) });
+      reply({ refused: refused('REFUSAL_INVALID', getMalformedReason(error)) });
       return;
     }
     if (changes.length > changesMax) {
       reply({ refused: refused('REFUSAL_INVALID', `expected at most ${changesMax} changes`) });
       return;
     }
-    const idsOf = (type: MemberChange['type']) =>
+    const idsWithType = (type: MemberChange['type']) =>
       changes.filter(change => change.type === type).map(({ id }) => id);
-    const move = await moveProblem(host.view(), changes);
-    if (move !== undefined) {
-      reply({ refused: refused('REFUSAL_UNSAFE', move) });
+    const moveError = await checkLeaderMove(host.view(), changes);
+    if (moveError !== undefined) {
+      reply({ refused: refused('REFUSAL_UNSAFE', moveError) });
       return;
     }
     const isLeader = host.view().role === 'leader';
-    const problem = isLeader ? emptying.problem(idsOf('remove')) : undefined;
+    const problem = isLeader ? drainer.drain(idsWithType('remove')) : undefined;
     if (problem !== undefined) {
       reply({ refused: refused('REFUSAL_EMPTYING', problem) });
       return;
     }
-    if (isLeader) emptying.welcome(idsOf('put'));
-    requests.changeMembers(changes, answer => {
-      if (answer.type === 'membersAccepted') reply({ isAccepted: true });
-      else reply({ refused: refusedByCore(answer) });
+    if (isLeader) drainer.undrain(idsWithType('put'));
+    requests.changeMembers(changes, result => {
+      if (result.type === 'membersAccepted') reply({ isAccepted: true });
+      else reply({ refused: refusedByCore(result) });
     });
   };
 }
@@ -58,20 +58,21 @@ export function changeMembers(
  * Checks that the leader can listen on its own new address. After a typo it would keep leading over
  * its outgoing connections, while no client could reach it to write or to correct the address.
  */
-async function moveProblem(
+async function checkLeaderMove(
   { role, newestConfig, identity }: View,
   changes: readonly MemberChange[],
 ): Promise<string | undefined> {
-  const own = changes.find(({ type, id }) => type === 'put' && id === identity.id);
-  const before = memberOf(newestConfig, identity.id)?.address;
-  if (role !== 'leader' || own?.type !== 'put' || own.address === before) return undefined;
-  const place = parseAddress(own.address);
-  const problem = await listenProblem(place);
+  const ownChange = changes.find(({ type, id }) => type === 'put' && id === identity.id);
+  const oldAddress = findMember(newestConfig, identity.id)?.address;
+  if (role !== 'leader' || ownChange?.type !== 'put' || ownChange.address === oldAddress)
+    return undefined;
+  const endpoint = parseAddress(ownChange.address);
+  const problem = await checkPort(endpoint);
   // If only the host name changes, the port is in use by this server itself.
-  const isAtHome = before !== undefined && parseAddress(before).port === place.port;
-  if (problem === undefined || (problem.code === 'EADDRINUSE' && isAtHome)) return undefined;
+  const isSamePort = oldAddress !== undefined && parseAddress(oldAddress).port === endpoint.port;
+  if (problem === undefined || (problem.code === 'EADDRINUSE' && isSamePort)) return undefined;
   return (
-    `the leader ${identity.id} cannot listen on ${own.address}: ${portReason(problem)}. If ` +
+    `the leader ${identity.id} cannot listen on ${ownChange.address}: ${explainListenError(problem)}. If ` +
     'the address is correct, transfer the leadership first'
   );
 }

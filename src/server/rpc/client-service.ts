@@ -9,7 +9,7 @@ import { ackEntries } from './ack-entries.ts';
 import { backup } from './backup.ts';
 import { changeMembers } from './change-members.ts';
 import { describeServer } from './describe-server.ts';
-import { conversing, type Guard, streaming, type Unary, unary } from './handlers.ts';
+import { bidiStreaming, type Guard, streaming, type Unary, unary } from './handlers.ts';
 import { createLegacyRejecter, isLegacyRequest, removedRpcService } from './legacy-clients.ts';
 import { openSession } from './open-session.ts';
 import { putEntries } from './put-entries.ts';
@@ -45,12 +45,12 @@ export function clientService(
   };
   return {
     OpenSession: unary(guard, openSession(context)),
-    PutEntries: conversing(guard, putEntries(context)),
+    PutEntries: bidiStreaming(guard, putEntries(context)),
     AckEntries: streaming(guard, ackEntries(context), ended => ({ ended })),
     Query: unary(guard, query(context)),
-    Queries: conversing(guard, queries(context)),
+    Queries: bidiStreaming(guard, queries(context)),
     Watch: streaming(guard, watch(context), ended => ({ ended })),
-    Work: conversing(guard, work(context)),
+    Work: bidiStreaming(guard, work(context)),
     TransferLeadership: unary(guard, transferLeadership(context)),
     ChangeMembers: unary(guard, changeMembers(context)),
     Backup: streaming(guard, backup(context), refused => ({ refused })),

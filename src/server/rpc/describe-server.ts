@@ -1,8 +1,8 @@
 import { version } from '../../common/platform/package.ts';
-import { idempotencyFigures } from '../../host/core/admission.ts';
-import { ReadGate } from '../../host/core/read-barrier.ts';
-import { upgradeSentence } from '../../host/core/upgrading.ts';
-import { figuresOf, memoryFigures } from '../../machines/runtime/metrics.ts';
+import { getIdempotencyMetrics } from '../../host/core/admission.ts';
+import { ReadBarrier } from '../../host/core/read-barrier.ts';
+import { describeUpgrade } from '../../host/core/upgrading.ts';
+import { collectMachineMetrics, collectMemoryMetrics } from '../../machines/runtime/metrics.ts';
 import type { DescribeServerReply } from '../../transport/generated/gossipraft/DescribeServerReply.ts';
 import type { DescribeServerRequest__Output as DescribeServerRequest } from '../../transport/generated/gossipraft/DescribeServerRequest.ts';
 import type { Description } from '../../transport/generated/gossipraft/Description.ts';
@@ -11,21 +11,21 @@ import type { ServerContext } from '../core/server-context.ts';
 import type { Unary } from './handlers.ts';
 import { describeQueues } from './queue-activity.ts';
 
-const callersToldMax = 1000;
+const reportedCallersMax = 1000;
 /** Maximum time that one request waits for this server to become leader. */
-const leadingMaxMs = 2000;
+const leaderWaitMaxMs = 2000;
 
 /** Handles DescribeServer: returns this server's status and the gossip it has about its peers. */
 export const describeServer = (
   context: ServerContext,
 ): Unary<DescribeServerRequest, DescribeServerReply> => {
-  const gate = new ReadGate(context);
+  const barrier = new ReadBarrier(context);
   return ({ wantsQueues, isBrief, leadsWithinMs }, reply) => {
     if (isBrief) {
-      whenLeading(context, leadsWithinMs, () => reply({ description: inBrief(context) }));
+      whenLeading(context, leadsWithinMs, () => reply({ description: describeBriefly(context) }));
       return;
     }
-    const description = describe(context, gate.leaseRemainingMs());
+    const description = describe(context, barrier.leaseRemainingMs());
     const queues = wantsQueues ? describeQueues(context) : {};
     reply({ description: { ...description, ...queues } });
   };
@@ -42,15 +42,15 @@ function whenLeading(
     return;
   }
   const end = (): void => {
-    callOff();
-    forget();
+    cancelTimer();
+    unsubscribe();
     run();
   };
-  const callOff = timers.after(Math.min(withinMs, leadingMaxMs), end);
-  const forget = requests.onElected(end);
+  const cancelTimer = timers.after(Math.min(withinMs, leaderWaitMaxMs), end);
+  const unsubscribe = requests.onElected(end);
 }
 
-function inBrief({ host, nodeId }: ServerContext): Description {
+function describeBriefly({ host, nodeId }: ServerContext): Description {
   const { role, term, config } = host.view();
   return {
     server: nodeId,
@@ -60,12 +60,12 @@ function inBrief({ host, nodeId }: ServerContext): Description {
 }
 
 function describe(context: ServerContext, leaseRemainingMs: number): Description {
-  const { host, transport, startedAtWallMs, counters, foreigners } = context;
+  const { host, transport, startedAtWallMs, counters, foreignPeers } = context;
   const { openChanges, isRecovering, damagedFiles, isDiskFull } = context;
   const { leader, facts } = host.view().describe(host.now());
-  const upgradeOutage = upgradeSentence(context);
+  const upgradeOutage = describeUpgrade(context);
   return {
-    ...inBrief(context),
+    ...describeBriefly(context),
     ...(leader === undefined ? {} : { leader }),
     ...(upgradeOutage === undefined ? {} : { upgradeOutage }),
     facts: facts.map(writeGossipEntry),
@@ -73,21 +73,24 @@ function describe(context: ServerContext, leaseRemainingMs: number): Description
     startedAtWallMs,
     counters: {
       ...counters,
-      messagesDropped: context.troubles.dropped,
-      messagesDelayed: context.troubles.delayed,
+      messagesDropped: context.faults.dropped,
+      messagesDelayed: context.faults.delayed,
       readRounds: host.view().readRounds,
-      ...idempotencyFigures(context),
+      ...getIdempotencyMetrics(context),
     },
     leaseRemainingMs,
-    foreigners: [...foreigners.recent()],
+    foreigners: [...foreignPeers.recent()],
     openChanges: [...openChanges],
     isRecovering: isRecovering(),
     damagedFiles: [...damagedFiles()],
     isDiskFull: isDiskFull(),
     version,
     commandLevel: context.applyLoop.state.level,
-    figures: [...figuresOf(context.applyLoop.state), ...memoryFigures(context.applyLoop.state)],
-    callers: [...context.callers].slice(0, callersToldMax),
+    figures: [
+      ...collectMachineMetrics(context.applyLoop.state),
+      ...collectMemoryMetrics(context.applyLoop.state),
+    ],
+    callers: [...context.callers].slice(0, reportedCallersMax),
     staleJobTokens: context.meter.staleTokens,
   };
 }

@@ -10,9 +10,9 @@ import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { endWith } from './end-stream.ts';
 
 /** The fields with which every request identifies its target cluster. */
-export type Addressed = { readonly clusterId: string; readonly clusterName: string };
+export type ClusterRequest = { readonly clusterId: string; readonly clusterName: string };
 /** A reply that rejects a request. The request had no effect. */
-export type Refusing = { readonly refused: Refused };
+export type RefusedReply = { readonly refused: Refused };
 
 /**
  * A unary handler. It calls `reply` once, synchronously or later; a rejected promise fails the
@@ -21,18 +21,18 @@ export type Refusing = { readonly refused: Refused };
 export type Unary<Request, Reply> = (
   request: Request,
   reply: (reply: Reply) => void,
-  leftMs: number,
+  remainingMs: number,
 ) => Promise<void> | void;
 export type Streaming<Request, Reply> = (call: ServerWritableStream<Request, Reply>) => void;
 /** Handles or rejects the individual messages of a bidirectional stream. */
-export type Conversation<Request> = {
-  take(request: Request): void;
-  refuse(request: Request, refused: Refused): void;
+export type StreamHandler<Request> = {
+  handle(request: Request): void;
+  reject(request: Request, refused: Refused): void;
 };
 
 export type Guard = {
   /** Returns the reason to reject a request, or undefined to accept it. */
-  check(request: Addressed): Refused | undefined;
+  check(request: ClusterRequest): Refused | undefined;
   /** Logs an error that a handler threw. */
   onError(error: unknown): void;
 };
@@ -47,10 +47,10 @@ function failCall(guard: Guard, error: unknown): { code: status; details: string
 }
 
 export const unary =
-  <Request extends Addressed, Reply>(
+  <Request extends ClusterRequest, Reply>(
     guard: Guard,
     handle: Unary<Request, Reply>,
-  ): handleUnaryCall<Request, Reply | Refusing> =>
+  ): handleUnaryCall<Request, Reply | RefusedReply> =>
   (call, callback) => {
     const { request } = call;
     const refused = guard.check(request);
@@ -58,22 +58,22 @@ export const unary =
       callback(null, { refused });
       return;
     }
-    const leftMs = Number(call.getDeadline()) - Date.now();
-    const run = async () => handle(request, reply => callback(null, reply), leftMs);
+    const remainingMs = Number(call.getDeadline()) - Date.now();
+    const run = async () => handle(request, reply => callback(null, reply), remainingMs);
     run().catch(error => callback(failCall(guard, error)));
   };
 
 /** Wraps a server-streaming handler. `toFinalReply` turns a rejection into the last message. */
 export const streaming =
-  <Request extends Addressed, Reply>(
+  <Request extends ClusterRequest, Reply>(
     guard: Guard,
     handle: Streaming<Request, Reply>,
-    last: (refused: Refused) => Reply,
+    toFinalReply: (refused: Refused) => Reply,
   ): handleServerStreamingCall<Request, Reply> =>
   call => {
     const refused = guard.check(call.request);
     try {
-      if (refused !== undefined) endWith(call, last(refused));
+      if (refused !== undefined) endWith(call, toFinalReply(refused));
       else handle(call);
     } catch (error) {
       call.emit('error', failCall(guard, error));
@@ -81,19 +81,19 @@ export const streaming =
   };
 
 /** Wraps a bidirectional handler. The server ends its side when the client ends its own. */
-export const conversing =
-  <Request extends Addressed, Reply>(
+export const bidiStreaming =
+  <Request extends ClusterRequest, Reply>(
     guard: Guard,
-    open: (call: ServerDuplexStream<Request, Reply>) => Conversation<Request>,
+    open: (call: ServerDuplexStream<Request, Reply>) => StreamHandler<Request>,
   ): handleBidiStreamingCall<Request, Reply> =>
   call => {
-    const conversation = open(call);
+    const handler = open(call);
     call.on('end', () => call.end());
     call.on('data', (request: Request) => {
       const refused = guard.check(request);
       try {
-        if (refused !== undefined) conversation.refuse(request, refused);
-        else conversation.take(request);
+        if (refused !== undefined) handler.reject(request, refused);
+        else handler.handle(request);
       } catch (error) {
         call.emit('error', failCall(guard, error));
       }

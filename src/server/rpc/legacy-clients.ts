@@ -5,14 +5,14 @@ import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { GrpcService } from '../../transport/grpc/grpc-server.ts';
 import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
 import { endWith } from './end-stream.ts';
-import type { Addressed, Streaming } from './handlers.ts';
+import type { ClusterRequest, Streaming } from './handlers.ts';
 import { refused } from './rejections.ts';
 
 /** A 0.1 gateway retries many times per second. */
 const warningIntervalMs = 60_000;
 
 /** Release 0.1 sent the cluster's name in `cluster_id` and had no `cluster_name`. */
-export const isLegacyRequest = (own: ClusterReference, request: Addressed): boolean =>
+export const isLegacyRequest = (own: ClusterReference, request: ClusterRequest): boolean =>
   request.clusterName === '' && request.clusterId === own.clusterName;
 
 /**

@@ -7,8 +7,8 @@ import type { QueriesRequest__Output as QueriesRequest } from '../../transport/g
 import type { QueryReply } from '../../transport/generated/gossipraft/QueryReply.ts';
 import { CountedWriter } from '../../transport/grpc/counted-writer.ts';
 import type { ServerContext } from '../core/server-context.ts';
-import type { Conversation } from './handlers.ts';
-import { findAnswer } from './query.ts';
+import type { StreamHandler } from './handlers.ts';
+import { executeQuery } from './query.ts';
 import { refused } from './rejections.ts';
 
 type Call = ServerDuplexStream<QueriesRequest, QueriesReply>;
@@ -18,7 +18,7 @@ const backlogMaxBytes = 16 * mebibyte;
 /** Size of the responses encoded per event-loop iteration, so that heartbeats are not delayed. */
 const messageMaxBytes = mebibyte;
 /** Maximum number of in-flight queries per stream. Queries can wait for an entry to be applied. */
-const underWayMax = 10_000;
+const inFlightMax = 10_000;
 const replyOverheadBytes = 64;
 
 /**
@@ -27,54 +27,58 @@ const replyOverheadBytes = 64;
  */
 export const queries =
   (context: ServerContext) =>
-  (call: Call): Conversation<QueriesRequest> => {
-    const answers = new Answers(call);
+  (call: Call): StreamHandler<QueriesRequest> => {
+    const responses = new ResponseBatcher(call);
     call.on('error', () => undefined);
     return {
-      take: ({ queries: asked }) => {
-        for (const one of asked) answer(context, one, answers);
+      handle: ({ queries: batch }) => {
+        for (const request of batch) handleQuery(context, request, responses);
       },
-      refuse: ({ queries: asked }, refusal) => {
+      reject: ({ queries: batch }, refusal) => {
         const nowMs = performance.now();
-        for (const { id, leftMs } of asked) {
-          answers.add(id, nowMs + leftMs, () => ({ refused: refusal }));
+        for (const { id, leftMs } of batch) {
+          responses.add(id, nowMs + leftMs, () => ({ refused: refusal }));
         }
       },
     };
   };
 
-function answer(context: ServerContext, { id, leftMs, query }: NumberedQuery, answers: Answers) {
-  const endsAtMs = performance.now() + leftMs;
+function handleQuery(
+  context: ServerContext,
+  { id, leftMs, query }: NumberedQuery,
+  responses: ResponseBatcher,
+) {
+  const deadlineMs = performance.now() + leftMs;
   if (query === null) {
     const refusal = refused('REFUSAL_INVALID', 'the request contains no query');
-    answers.add(id, endsAtMs, () => ({ refused: refusal }));
-  } else if (answers.underWay >= underWayMax) {
-    const text = `this client already has the maximum of ${underWayMax} queries in flight`;
-    answers.add(id, endsAtMs, () => ({ refused: refused('REFUSAL_OVERLOADED', text) }));
+    responses.add(id, deadlineMs, () => ({ refused: refusal }));
+  } else if (responses.inFlight >= inFlightMax) {
+    const text = `this client already has the maximum of ${inFlightMax} queries in flight`;
+    responses.add(id, deadlineMs, () => ({ refused: refused('REFUSAL_OVERLOADED', text) }));
   } else {
-    answers.underWay += 1;
-    const tell = (make: Found['make']): void => {
-      answers.underWay -= 1;
-      answers.add(id, endsAtMs, make);
+    responses.inFlight += 1;
+    const onResult = (encode: PendingResponse['encode']): void => {
+      responses.inFlight -= 1;
+      responses.add(id, deadlineMs, encode);
     };
-    void findAnswer(context, query, leftMs).then(tell);
+    void executeQuery(context, query, leftMs).then(onResult);
   }
 }
 
-type Found = {
+type PendingResponse = {
   readonly id: number;
   /** The client's deadline, in `performance.now()` time. A later response is dropped. */
-  readonly endsAtMs: number;
+  readonly deadlineMs: number;
   /** Encodes the response. */
-  readonly make: () => QueryReply;
+  readonly encode: () => QueryReply;
 };
 
 /** Batches the responses to one client and applies backpressure. */
-class Answers {
-  underWay = 0;
+class ResponseBatcher {
+  inFlight = 0;
   readonly #call: Call;
   readonly #writer: CountedWriter<QueriesReply>;
-  #found: Found[] = [];
+  #pending: PendingResponse[] = [];
   #isScheduled = false;
 
   constructor(call: Call) {
@@ -82,13 +86,13 @@ class Answers {
     this.#writer = new CountedWriter(call);
   }
 
-  add(id: number, endsAtMs: number, make: Found['make']): void {
-    this.#found.push({ id, endsAtMs, make });
+  add(id: number, deadlineMs: number, encode: PendingResponse['encode']): void {
+    this.#pending.push({ id, deadlineMs, encode });
     this.#sendSoon();
   }
 
   #sendSoon(): void {
-    if (this.#isScheduled || this.#found.length === 0) return;
+    if (this.#isScheduled || this.#pending.length === 0) return;
     if (this.#writer.waitingBytes > backlogMaxBytes) return;
     this.#isScheduled = true;
     setImmediate(() => {
@@ -101,11 +105,11 @@ class Answers {
     const nowMs = performance.now();
     const replies: NumberedReply[] = [];
     let [sizeBytes, count] = [0, 0];
-    for (const { id, endsAtMs, make } of this.#found) {
+    for (const { id, deadlineMs, encode } of this.#pending) {
       if (sizeBytes >= messageMaxBytes) break;
       count += 1;
-      if (endsAtMs <= nowMs) continue;
-      const reply = make();
+      if (deadlineMs <= nowMs) continue;
+      const reply = encode();
       const replyBytes = replyOverheadBytes + (reply.answer?.fields?.length ?? 0);
       // A large response travels alone: together with others it could exceed the gRPC limit.
       if (replyBytes > messageMaxBytes) {
@@ -115,7 +119,7 @@ class Answers {
       replies.push({ id, reply });
       sizeBytes += replyBytes;
     }
-    this.#found = count === this.#found.length ? [] : this.#found.slice(count);
+    this.#pending = count === this.#pending.length ? [] : this.#pending.slice(count);
     if (replies.length > 0) this.#write(replies, sizeBytes);
     this.#sendSoon();
   }

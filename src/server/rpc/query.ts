@@ -1,11 +1,11 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
-import { decodeQuery, encodeAnswer, queryText } from '../../machines/runtime/query.ts';
-import type { QueryAnswer, QueryFields, QueryName } from '../../machines/runtime/registry.ts';
+import { decodeQuery, encodeQueryResult, formatQuery } from '../../machines/runtime/query.ts';
+import type { QueryFields, QueryName, QueryResult } from '../../machines/runtime/registry.ts';
 import type { QueryReply } from '../../transport/generated/gossipraft/QueryReply.ts';
 import type { QueryRequest__Output as QueryRequest } from '../../transport/generated/gossipraft/QueryRequest.ts';
 import { messageMaxBytes } from '../../transport/grpc/channel-options.ts';
 import { readConsistency, writeConsistency } from '../../transport/wire/consistency.ts';
-import { written } from '../../transport/wire/validate.ts';
+import { asWireMessage } from '../../transport/wire/validate.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import type { Unary } from './handlers.ts';
 import { refused, refusedByHost } from './rejections.ts';
@@ -22,21 +22,21 @@ const responseMaxBytes = messageMaxBytes - 1024;
 /** Handles Query: reads from one state machine and reports the consistency achieved. */
 export const query =
   (context: ServerContext): Unary<QueryRequest, QueryReply> =>
-  async (request, reply, leftMs) =>
-    reply((await findAnswer(context, request, leftMs))());
+  async (request, reply, remainingMs) =>
+    reply((await executeQuery(context, request, remainingMs))());
 
 /**
  * Runs a query within the client's remaining time and returns a function that encodes the reply.
  * The result shares memory with the state, while its encoding may take megabytes, so the caller
  * encodes it only when it can be sent.
  */
-export async function findAnswer(
+export async function executeQuery(
   context: ServerContext,
   request: QueryRequest,
-  leftMs: number,
+  remainingMs: number,
 ): Promise<() => QueryReply> {
   try {
-    const encode = await runQuery(context, request, leftMs);
+    const encode = await runQuery(context, request, remainingMs);
     return () => {
       try {
         return encode();
@@ -53,31 +53,37 @@ export async function findAnswer(
 async function runQuery(
   context: ServerContext,
   request: QueryRequest,
-  leftMs: number,
+  remainingMs: number,
 ): Promise<() => QueryReply> {
-  const asked = understand(request, waitShare * leftMs);
-  if ('refused' in asked) return () => asked;
-  const { name, fields, demand } = asked;
-  tellOfRequest(context, name, fields);
+  const parsed = parseRequest(request, waitShare * remainingMs);
+  if ('refused' in parsed) return () => parsed;
+  const { name, fields, options } = parsed;
+  mirrorRequest(context, name, fields);
   const { requestTimes } = context;
-  const askedAtMs = requestTimes === undefined ? 0 : performance.now();
-  const found = await context.queries.ask(name, fields, demand);
-  const { answer } = found;
-  if (answer === undefined) return () => ({ refused: refusedByHost(found.refused) });
+  const receivedAtMs = requestTimes === undefined ? 0 : performance.now();
+  const result = await context.queries.run(name, fields, options);
+  const { answer } = result;
+  if (answer === undefined) return () => ({ refused: refusedByHost(result.refused) });
   if (name === 'services.duties') {
-    requestTimes?.answered(answer as QueryAnswer<'services.duties'>, askedAtMs);
+    requestTimes?.onAgentPolled(answer as QueryResult<'services.duties'>, receivedAtMs);
   }
-  const { leaseRemainingMs, staleMs } = found.warrant;
-  const consistency = writeConsistency(found.warrant.consistency);
-  const view = viewAt(context, found.index);
+  const { leaseRemainingMs, staleMs } = result.guarantee;
+  const consistency = writeConsistency(result.guarantee.consistency);
+  const view = viewAt(context, result.index);
   return () => {
-    const bytes = encodeAnswer(name, answer);
+    const bytes = encodeQueryResult(name, answer);
     if (bytes.length > responseMaxBytes) {
       const detail = `the response has ${bytes.length} bytes, the limit is ${responseMaxBytes}`;
       return { refused: refused('REFUSAL_TOO_LARGE', `${detail}; request a smaller page`) };
     }
     return {
-      answer: written<WireAnswer>({ fields: bytes, view, consistency, leaseRemainingMs, staleMs }),
+      answer: asWireMessage<WireAnswer>({
+        fields: bytes,
+        view,
+        consistency,
+        leaseRemainingMs,
+        staleMs,
+      }),
     };
   };
 }
@@ -85,32 +91,32 @@ async function runQuery(
 /** Describes how current this server is, for a result read at `appliedIndex`. */
 function viewAt({ host, nodeId }: ServerContext, appliedIndex: number): WireView {
   const { term, leader, knownCommitIndex } = host.view();
-  return written<WireView>({ server: nodeId, term, appliedIndex, knownCommitIndex, leader });
+  return asWireMessage<WireView>({ server: nodeId, term, appliedIndex, knownCommitIndex, leader });
 }
 
-function understand(
+function parseRequest(
   { name, fields, consistency, maxStalenessMs, minIndex }: QueryRequest,
   waitMaxMs: number,
 ) {
-  const known = readConsistency(consistency);
+  const level = readConsistency(consistency);
   try {
-    if (known === undefined) throw new MalformedBytes('unknown consistency level');
+    if (level === undefined) throw new MalformedBytes('unknown consistency level');
     if (!Number.isSafeInteger(minIndex))
       throw new MalformedBytes('minIndex must be a safe integer');
     const query = decodeQuery(name as QueryName, fields);
-    const demand = { consistency: known, maxStalenessMs, minIndex, waitMaxMs };
-    return { name: name as QueryName, fields: query, demand };
+    const options = { consistency: level, maxStalenessMs, minIndex, waitMaxMs };
+    return { name: name as QueryName, fields: query, options };
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
     return { refused: refused('REFUSAL_INVALID', error.message) };
   }
 }
 
-function tellOfRequest(
-  { textRecords, host }: ServerContext,
+function mirrorRequest(
+  { textMirror, host }: ServerContext,
   name: QueryName,
   fields: QueryFields<QueryName>,
 ): void {
-  if (textRecords === undefined || host.view().role !== 'leader') return;
-  textRecords.tell({ type: 'requestReceived', operation: queryText(name, fields) });
+  if (textMirror === undefined || host.view().role !== 'leader') return;
+  textMirror.emit({ type: 'requestReceived', operation: formatQuery(name, fields) });
 }

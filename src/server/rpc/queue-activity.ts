@@ -28,14 +28,14 @@ export function describeQueues({ meter, dispatcher, applyLoop, clock }: Sources)
   ]);
   const nowMs = clock.wallNow();
   const queues = [...names].slice(0, reportedQueuesMax).map(queue => {
-    const lines = table.queue(queue);
-    const oldestMs = (lines && oldestReadyAtMs(table, lines)) ?? nowMs;
+    const queueState = table.queue(queue);
+    const oldestMs = (queueState && oldestReadyAtMs(table, queueState)) ?? nowMs;
     return {
       ...active.get(queue),
       queue,
       oldestReadyAgeMs: Math.max(0, nowMs - oldestMs),
       waitingWorkers: dispatcher.waitingFor(queue),
-      depths: Object.fromEntries(jobStates.map(state => [state, lines?.countOf(state) ?? 0])),
+      depths: Object.fromEntries(jobStates.map(state => [state, queueState?.countOf(state) ?? 0])),
     };
   });
   return { queues, omittedQueues: names.size - queues.length };

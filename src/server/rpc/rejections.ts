@@ -1,13 +1,13 @@
 import { assert, unreachable } from '../../common/assert.ts';
 import { type ClusterReference, isSameCluster } from '../../consensus/state/cluster-identity.ts';
-import type { ClusterId, NodeId, RequestAnswer } from '../../consensus/state/types.ts';
-import type { NotAdmitted } from '../../host/core/admission.ts';
-import { type HostRefusal, notLeader as hostNotLeader } from '../../host/core/rejection.ts';
-import { upgradeRefusal } from '../../host/core/upgrading.ts';
+import type { ClusterId, NodeId, RequestResult } from '../../consensus/state/types.ts';
+import type { AdmissionRejection } from '../../host/core/admission.ts';
+import { notLeader as hostNotLeader, type ReadRejection } from '../../host/core/rejection.ts';
+import { rejectIfUpgrading } from '../../host/core/upgrading.ts';
 import type { Refusal } from '../../transport/generated/gossipraft/Refusal.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { ServerContext } from '../core/server-context.ts';
-import type { Addressed } from './handlers.ts';
+import type { ClusterRequest } from './handlers.ts';
 
 const retryAfterMs = 100;
 
@@ -28,10 +28,10 @@ const wireReasons = {
   tooLarge: 'REFUSAL_TOO_LARGE',
   unreadable: 'REFUSAL_UNREADABLE',
   level: 'REFUSAL_LEVEL',
-} as const satisfies Readonly<Record<HostRefusal['reason'], Refusal>>;
+} as const satisfies Readonly<Record<ReadRejection['reason'], Refusal>>;
 
 /** Converts a read rejection of the host to its wire form. */
-export const refusedByHost = ({ reason, detail, leader, oldest }: HostRefusal): Refused => ({
+export const refusedByHost = ({ reason, detail, leader, oldest }: ReadRejection): Refused => ({
   ...refused(wireReasons[reason], detail, leader),
   ...(oldest === undefined ? {} : { oldest }),
 });
@@ -40,31 +40,31 @@ export const notLeader = (leader: NodeId | undefined): Refused =>
   refusedByHost(hostNotLeader(leader));
 
 /** Rejects a request that is addressed to a different cluster. */
-export function wrongCluster(own: ClusterReference, request: Addressed): Refused | undefined {
+export function wrongCluster(own: ClusterReference, request: ClusterRequest): Refused | undefined {
   const clusterId = (request.clusterId || undefined) as ClusterId | undefined;
-  const asked = { clusterId, clusterName: request.clusterName };
-  if (isSameCluster(own, asked)) return undefined;
-  const detail = `this is the cluster ${clusterText(own)}, not ${clusterText(asked)}`;
+  const requested = { clusterId, clusterName: request.clusterName };
+  if (isSameCluster(own, requested)) return undefined;
+  const detail = `this is the cluster ${formatCluster(own)}, not ${formatCluster(requested)}`;
   const refusal = refused('REFUSAL_WRONG_CLUSTER', detail);
   return own.clusterId === undefined ? refusal : { ...refusal, clusterId: own.clusterId };
 }
 
-const clusterText = ({ clusterId, clusterName }: ClusterReference): string =>
+const formatCluster = ({ clusterId, clusterName }: ClusterReference): string =>
   JSON.stringify(clusterName.slice(0, 64)) +
   (clusterId === undefined ? '' : ` (${clusterId.slice(0, 64)})`);
 
-const reasonsOfAdmission = {
+const admissionReasons = {
   level: 'REFUSAL_LEVEL',
   // Clients treat this like a leadership transfer: they retry shortly.
   raising: 'REFUSAL_TRANSFERRING',
   idempotencyFull: 'REFUSAL_IDEMPOTENCY_FULL',
-} as const satisfies Readonly<Record<NotAdmitted['reason'], Refusal>>;
+} as const satisfies Readonly<Record<AdmissionRejection['reason'], Refusal>>;
 
 /** Converts an admission rejection to its wire form. */
-export const refusedAdmission = (found: NotAdmitted | undefined): Refused | undefined =>
-  found && {
-    ...refused(reasonsOfAdmission[found.reason], found.detail),
-    transactions: [...found.places],
+export const refusedAdmission = (rejection: AdmissionRejection | undefined): Refused | undefined =>
+  rejection && {
+    ...refused(admissionReasons[rejection.reason], rejection.detail),
+    transactions: [...rejection.indexes],
   };
 
 /** Rejects writes on a leader with a full disk. A follower redirects to the leader instead. */
@@ -76,7 +76,7 @@ export const refusedByDisk = ({
 
 /** Rejects writes on the leader until all members have been upgraded from version 0.1. */
 export function refusedByUpgrade(context: ServerContext): Refused | undefined {
-  const refusal = context.host.view().role === 'leader' ? upgradeRefusal(context) : undefined;
+  const refusal = context.host.view().role === 'leader' ? rejectIfUpgrading(context) : undefined;
   return refusal && refusedByHost(refusal);
 }
 
@@ -86,21 +86,21 @@ const diskFull: Refused = refused(
 );
 
 /** Converts a rejection of the consensus core to its wire form. */
-export function refusedByCore(answer: RequestAnswer): Refused {
-  assert(answer.type === 'refused', 'expected a rejection from the consensus core');
-  switch (answer.reason) {
+export function refusedByCore(result: RequestResult): Refused {
+  assert(result.type === 'refused', 'expected a rejection from the consensus core');
+  switch (result.reason) {
     case 'notLeader':
     case 'deposed':
-      return notLeader(answer.leader);
+      return notLeader(result.leader);
     case 'transferring':
       return refused('REFUSAL_TRANSFERRING', 'the leadership is being transferred');
     case 'overloaded':
       return refused('REFUSAL_OVERLOADED', 'the leader has too much uncommitted data');
     case 'noTransfer':
-      return refused('REFUSAL_NO_TRANSFER', answer.problem);
+      return refused('REFUSAL_NO_TRANSFER', result.problem);
     case 'unsafeChange':
-      return refused('REFUSAL_UNSAFE', answer.problem);
+      return refused('REFUSAL_UNSAFE', result.problem);
     default:
-      return unreachable(answer);
+      return unreachable(result);
   }
 }

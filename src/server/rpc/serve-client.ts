@@ -1,11 +1,11 @@
 import type { ServerUnaryCall, ServiceDefinition, sendUnaryData } from '@grpc/grpc-js';
-import { bytesOf, endOfKey, utf8BytesOf } from '../../common/codec/byte-string.ts';
+import { encodeUtf8, endOfKey, toBuffer } from '../../common/codec/byte-string.ts';
 import { parseQuotaError } from '../../common/errors/quota-error.ts';
-import { OwnSession } from '../../host/core/internal-session.ts';
+import { InternalSession } from '../../host/core/internal-session.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
 import { isReserved } from '../../machines/kv/reserved.ts';
-import { only } from '../../machines/runtime/transaction.ts';
+import { singleOperation } from '../../machines/runtime/transaction.ts';
 import type { ServeClientArgs__Output as Args } from '../../transport/generated/raft/ServeClientArgs.ts';
 import type { ServeClientReply as Reply } from '../../transport/generated/raft/ServeClientReply.ts';
 import type { GrpcService } from '../../transport/grpc/grpc-server.ts';
@@ -13,7 +13,7 @@ import { Raft } from '../../transport/grpc/proto-definitions.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { refusedByDisk, refusedByUpgrade } from './rejections.ts';
 
-type StudentReply = { readonly data: string; readonly isDone: boolean };
+type CommandResult = { readonly data: string; readonly isDone: boolean };
 
 /** Existing clients use different package and service names for the same messages. */
 const serviceNames = ['raft.Raft', 'Raft', 'raft.RaftService', 'RaftService'];
@@ -27,11 +27,11 @@ export function serveClient(
   context: ServerContext,
   { bodyMaxBytes: valueMaxBytes }: { readonly bodyMaxBytes: number },
 ): readonly GrpcService[] {
-  const session = new OwnSession(context);
-  const { path: _, ...rule } = Raft.service.ServeClient;
+  const session = new InternalSession(context);
+  const { path: _, ...method } = Raft.service.ServeClient;
   const implementation = {
     ServeClient: (call: ServerUnaryCall<Args, Reply>, callback: sendUnaryData<Reply>) => {
-      carryOut({ context, session, valueMaxBytes }, call.request.Request).then(
+      executeLine({ context, session, valueMaxBytes }, call.request.Request).then(
         ({ data, isDone }) =>
           callback(null, {
             Data: data,
@@ -43,24 +43,24 @@ export function serveClient(
     },
   };
   return serviceNames.map(name => ({
-    definition: { ServeClient: { ...rule, path: `/${name}/ServeClient` } } as ServiceDefinition,
+    definition: { ServeClient: { ...method, path: `/${name}/ServeClient` } } as ServiceDefinition,
     implementation,
   }));
 }
 
-type ExerciseDoor = {
+type CommandContext = {
   readonly context: ServerContext;
-  readonly session: OwnSession;
+  readonly session: InternalSession;
   readonly valueMaxBytes: number;
 };
 
-function carryOut(
-  { context, session, valueMaxBytes }: ExerciseDoor,
+function executeLine(
+  { context, session, valueMaxBytes }: CommandContext,
   line: string,
-): Promise<StudentReply> {
+): Promise<CommandResult> {
   const [name, key, ...rest] = line.trim().split(/\s+/);
   if (key === undefined) return refused(usage);
-  const { length } = utf8BytesOf(key);
+  const { length } = encodeUtf8(key);
   if (length > keyMaxBytes || isReserved(key))
     return refused(`a key must have 1 to ${keyMaxBytes} bytes and must not start with a NUL byte`);
   if (context.host.view().role !== 'leader') return refused('');
@@ -68,41 +68,41 @@ function carryOut(
   if (name !== 'SET' || rest.length === 0) return refused(usage);
   // The value is the rest of the line, including spaces.
   const value = line.trim().replace(/^\S+\s+\S+\s+/, '');
-  return utf8BytesOf(value).length > valueMaxBytes
+  return encodeUtf8(value).length > valueMaxBytes
     ? refused(`a value must have at most ${valueMaxBytes} bytes`)
     : set(context, session, key, value);
 }
 
-const refused = (data: string): Promise<StudentReply> => Promise.resolve({ data, isDone: false });
+const refused = (data: string): Promise<CommandResult> => Promise.resolve({ data, isDone: false });
 
-async function get({ queries }: ServerContext, key: string): Promise<StudentReply> {
-  const start = utf8BytesOf(key);
+async function get({ queries }: ServerContext, key: string): Promise<CommandResult> {
+  const start = encodeUtf8(key);
   const range = keyRange({ start, end: endOfKey(start), limit: 1 });
-  const demand = { consistency: 'lease', maxStalenessMs: 0, minIndex: 0 } as const;
-  const found = await queries.ask('keys.range', range, demand);
-  if (found.answer === undefined) return { data: found.refused.detail, isDone: false };
-  const value = found.answer.items[0]?.value;
-  return { data: value === undefined ? '' : bytesOf(value).toString(), isDone: true };
+  const options = { consistency: 'lease', maxStalenessMs: 0, minIndex: 0 } as const;
+  const result = await queries.run('keys.range', range, options);
+  if (result.answer === undefined) return { data: result.refused.detail, isDone: false };
+  const value = result.answer.items[0]?.value;
+  return { data: value === undefined ? '' : toBuffer(value).toString(), isDone: true };
 }
 
 async function set(
   context: ServerContext,
-  session: OwnSession,
+  session: InternalSession,
   key: string,
   value: string,
-): Promise<StudentReply> {
+): Promise<CommandResult> {
   const refusal = refusedByDisk(context) ?? refusedByUpgrade(context);
   if (refusal !== undefined) return { data: refusal.detail ?? '', isDone: false };
   const put = {
     op: 'keys.put',
-    key: utf8BytesOf(key),
-    value: utf8BytesOf(value),
+    key: encodeUtf8(key),
+    value: encodeUtf8(value),
     type: 'text/plain',
     ttlMs: undefined,
     lease: undefined,
     wantsPrevious: false,
   } as const;
-  const result = await session.transact(only(put));
+  const result = await session.transact(singleOperation(put));
   if (result?.type === 'done') return { data: '', isDone: true };
   const reason =
     result?.type === 'aborted' ? result.reason : 'the write may or may not have been committed';

@@ -1,5 +1,5 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
-import { cutText } from '../../common/codec/byte-string.ts';
+import { truncateUtf8 } from '../../common/codec/byte-string.ts';
 import {
   type Command,
   decodeCommand,
@@ -35,25 +35,25 @@ export function readTransactions(commands: readonly Uint8Array[]): readonly Tran
     throw new MalformedMessage(`expected 1 to ${commandsPerRequestMax} commands, got ${length}`);
   }
   let itemCount = 0;
-  const read = commands.map((bytes, place) => {
-    const command = decoded(bytes, place, itemCount);
+  const transactions = commands.map((bytes, commandIndex) => {
+    const command = decodeOrThrow(bytes, commandIndex, itemCount);
     // Only servers may propose the other command types.
     if (command.type !== 'transact') {
-      throw new MalformedMessage(`command ${place} is not a transaction`);
+      throw new MalformedMessage(`command ${commandIndex} is not a transaction`);
     }
     itemCount += command.items.length;
     return command;
   });
-  assertValid(read);
-  return read;
+  assertValid(transactions);
+  return transactions;
 }
 
-function decoded(bytes: Uint8Array, place: number, itemsBefore: number): Command {
+function decodeOrThrow(bytes: Uint8Array, commandIndex: number, itemsBefore: number): Command {
   try {
     return decodeCommand(bytes);
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
-    const detail = `command ${place} cannot be read: ${error.message}`;
+    const detail = `command ${commandIndex} cannot be read: ${error.message}`;
     const index = findUndecodableItem(bytes);
     if (index === undefined) throw new MalformedMessage(detail);
     throw new InvalidTransactions(detail, [itemsBefore + index]);
@@ -67,7 +67,7 @@ function assertValid(commands: readonly TransactCommand[]): void {
     const violation = validateTransaction(transaction);
     if (violation === undefined) continue;
     indexes.push(index);
-    violations.push(cutText(violation, violationMaxBytes));
+    violations.push(truncateUtf8(violation, violationMaxBytes));
   }
   const [first] = violations;
   if (first !== undefined) throw new InvalidTransactions(first, indexes, violations);

@@ -1,7 +1,7 @@
 import type { ServerWritableStream } from '@grpc/grpc-js';
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { MachineWatch, type Watcher } from '../../host/core/machine-watch.ts';
-import { upgradeRefusal } from '../../host/core/upgrading.ts';
+import { rejectIfUpgrading } from '../../host/core/upgrading.ts';
 import { decodeFilter, encodeChange } from '../../machines/runtime/query.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
@@ -23,21 +23,21 @@ export const watch = (context: ServerContext) => (call: Call) => {
     if (call.writableEnded) return;
     endWith(call, { ended: reason });
   };
-  const refusal = upgradeRefusal(context);
+  const refusal = rejectIfUpgrading(context);
   if (refusal !== undefined) {
     end(refusedByHost(refusal));
     return;
   }
   const name = call.request.machine as WatchName;
   try {
-    follow(context, call, { name, filter: decodeFilter(name, call.request.filter), end });
+    streamChanges(context, call, { name, filter: decodeFilter(name, call.request.filter), end });
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
     end(refused('REFUSAL_INVALID', error.message));
   }
 };
 
-function follow<Name extends WatchName>(
+function streamChanges<Name extends WatchName>(
   context: ServerContext,
   call: Call,
   watch: { readonly name: Name; readonly filter: WatchFilter<Name>; end(reason: Refused): void },
@@ -46,46 +46,46 @@ function follow<Name extends WatchName>(
   const { name, filter, end } = watch;
   const writer = new CountedWriter<WatchReply>(call);
   const watcher: Watcher<WatchChange<Name>> = {
-    get isGone() {
+    get isClosed() {
       return call.writableEnded;
     },
     get waitingBytes() {
       return writer.waitingBytes;
     },
-    tell: (changes, through) => {
+    send: (changes, through) => {
       const encoded = changes.map(change => encodeChange(name, change));
-      writer.write({ changes: encoded, through }, sizeOf(encoded), advance);
+      writer.write({ changes: encoded, through }, estimateBytes(encoded), advance);
     },
     end: refusal => end(refusedByHost(refusal)),
   };
   const { after } = call.request;
   const source = { state: applyLoop.state, view: () => queries.view() };
-  const watching = new MachineWatch(watcher, source, { name, filter, after });
+  const machineWatch = new MachineWatch(watcher, source, { name, filter, after });
   const advance = (): void => {
     try {
-      watching.advance();
+      machineWatch.advance();
     } catch (error) {
       end(reportFailure(context, error));
     }
   };
   const unsubscribe = requests.onAdvance(advance);
   // A server without a leader sends no pings, so that its clients time out and fail over.
-  const pinging = setInterval(() => {
-    if (host.view().leader !== undefined) watching.ping();
+  const pingTimer = setInterval(() => {
+    if (host.view().leader !== undefined) machineWatch.ping();
   }, pingIntervalMs);
   const stop = (): void => {
-    clearInterval(pinging);
+    clearInterval(pingTimer);
     unsubscribe();
   };
   call.on('cancelled', stop);
   call.on('error', stop);
   call.on('close', stop);
   // The initial empty message gives the client its starting cursor.
-  watching.ping();
+  machineWatch.ping();
   advance();
   // Report at once that the watch has caught up, even if no change matched its filter.
-  watching.ping();
+  machineWatch.ping();
 }
 
-const sizeOf = (changes: readonly Uint8Array[]): number =>
+const estimateBytes = (changes: readonly Uint8Array[]): number =>
   changes.reduce((sum, { length }) => sum + length, 64);

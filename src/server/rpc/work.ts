@@ -2,15 +2,15 @@ import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { decode } from '../../common/codec/codec.ts';
 import { mebibyte } from '../../common/types.ts';
-import type { Desk } from '../../host/jobs/dispatcher.ts';
-import { takerShape } from '../../machines/jobs/worker-operations.ts';
-import { answerQuery, encodeAnswer } from '../../machines/runtime/query.ts';
+import type { DispatcherConnection } from '../../host/jobs/dispatcher.ts';
+import { claimRequestCodec } from '../../machines/jobs/worker-operations.ts';
+import { encodeQueryResult, executeQuery } from '../../machines/runtime/query.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { WorkReply } from '../../transport/generated/gossipraft/WorkReply.ts';
 import type { WorkRequest__Output as WorkRequest } from '../../transport/generated/gossipraft/WorkRequest.ts';
 import { CountedWriter } from '../../transport/grpc/counted-writer.ts';
 import type { ServerContext } from '../core/server-context.ts';
-import type { Conversation } from './handlers.ts';
+import type { StreamHandler } from './handlers.ts';
 import { notLeader, refused } from './rejections.ts';
 
 type Call = ServerDuplexStream<WorkRequest, WorkReply>;
@@ -24,7 +24,7 @@ const replyOverheadBytes = 64;
 /** Handles Work: one stream that carries the claim requests of all workers of a client. */
 export const work =
   (context: ServerContext) =>
-  (call: Call): Conversation<WorkRequest> => {
+  (call: Call): StreamHandler<WorkRequest> => {
     const end = (ended: Refused): void => {
       if (call.writableEnded || call.cancelled) return;
       // `call.end(message)` would not send the message.
@@ -33,27 +33,31 @@ export const work =
     };
     // Connect on the first message, which may be an empty handshake: only then has the guard
     // checked the cluster.
-    let desk: Desk | undefined;
+    let connection: DispatcherConnection | undefined;
     return {
-      take: request => {
-        desk ??= openDesk(context, call, end);
-        const problem = obey(desk, request);
+      handle: request => {
+        connection ??= connectToDispatcher(context, call, end);
+        const problem = handleRequest(connection, request);
         if (problem !== undefined) end(refused('REFUSAL_INVALID', problem));
       },
-      refuse: (_, refusal) => end(refusal),
+      reject: (_, refusal) => end(refusal),
     };
   };
 
-function openDesk(context: ServerContext, call: Call, end: (ended: Refused) => void): Desk {
+function connectToDispatcher(
+  context: ServerContext,
+  call: Call,
+  end: (ended: Refused) => void,
+): DispatcherConnection {
   const writer = new CountedWriter<WorkReply>(call);
   const write = (reply: WorkReply): void => {
     if (writer.waitingBytes > backlogMaxBytes) call.end();
     else writer.write(reply, replyOverheadBytes + (reply.jobs?.length ?? 0));
   };
-  const desk = context.dispatcher.open({
-    handed: id => {
+  const connection = context.dispatcher.open({
+    claimed: id => {
       try {
-        write({ id, jobs: jobsOf(context, id) });
+        write({ id, jobs: encodeClaimedJobs(context, id) });
       } catch (error) {
         // Other workers share the stream. These jobs are retried when their leases expire.
         context.onRequestError(error);
@@ -63,32 +67,35 @@ function openDesk(context: ServerContext, call: Call, end: (ended: Refused) => v
     empty: id => write({ id }),
     ended: leader => end(notLeader(leader)),
   });
-  const pinging = setInterval(() => write({}), pingIntervalMs);
+  const pingTimer = setInterval(() => write({}), pingIntervalMs);
   const stop = (): void => {
-    clearInterval(pinging);
-    desk.close();
+    clearInterval(pingTimer);
+    connection.close();
   };
   for (const event of ['cancelled', 'error', 'close', 'end'] as const) call.on(event, stop);
   const { role, leader } = context.host.view();
   if (role === 'leader') write({});
   else end(notLeader(leader));
-  return desk;
+  return connection;
 }
 
 /** Passes a request to the dispatcher. Returns an error message if the request is malformed. */
-function obey(desk: Desk, { want, settle }: WorkRequest): string | undefined {
+function handleRequest(
+  connection: DispatcherConnection,
+  { want, settle }: WorkRequest,
+): string | undefined {
   try {
-    if (want !== undefined) desk.want(decode(takerShape, want));
+    if (want !== undefined) connection.claim(decode(claimRequestCodec, want));
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
     return error.message;
   }
-  if (settle !== undefined) desk.settle(settle);
+  if (settle !== undefined) connection.stopWaiting(settle);
   return undefined;
 }
 
-function jobsOf({ applyLoop, queries }: ServerContext, claim: string): Buffer {
+function encodeClaimedJobs({ applyLoop, queries }: ServerContext, claim: string): Buffer {
   const { states } = applyLoop.state;
-  const answer = answerQuery(states, 'jobs.claimed', { claim }, queries.view());
-  return encodeAnswer('jobs.claimed', answer);
+  const result = executeQuery(states, 'jobs.claimed', { claim }, queries.view());
+  return encodeQueryResult('jobs.claimed', result);
 }

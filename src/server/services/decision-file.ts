@@ -3,21 +3,22 @@ import { statSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { makeFolder } from '../../common/platform/make-directory.ts';
+import { makeDirectories } from '../../common/platform/make-directory.ts';
 import { type Decision, numberKey, type ServicesState } from '../../machines/services/state.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 
 /** Minimum interval between writes of the file. */
-const pauseMs = 500;
+const writeIntervalMs = 500;
 /** Delay before retrying a failed write, for example on a full disk. */
 const retryMs = 60_000;
 /** Lines formatted per write. The event loop runs between writes. */
-const linesPerPart = 250;
+const linesPerChunk = 250;
 
 /** Returns `path`, or `<path>/<server>.json` if `path` is a directory. */
 export function decisionPath(path: string, server: string): string {
-  const isFolder = path.endsWith('/') || statSync(path, { throwIfNoEntry: false })?.isDirectory();
-  return isFolder === true ? join(path, `${server}.json`) : path;
+  const isDirectory =
+    path.endsWith('/') || statSync(path, { throwIfNoEntry: false })?.isDirectory();
+  return isDirectory === true ? join(path, `${server}.json`) : path;
 }
 
 export type DecisionFileOptions = {
@@ -25,7 +26,7 @@ export type DecisionFileOptions = {
   readonly server: string;
   readonly state: () => ServicesState;
   /** Called after each write, with the number of the last decision in the file. */
-  readonly written: (decided: number, tookMs: number) => void;
+  readonly written: (decided: number, durationMs: number) => void;
   readonly failed: (error: Error) => void;
 };
 
@@ -73,47 +74,49 @@ export class DecisionFile {
         },
       );
       this.#isOutdated ||= !isWritten && !signal.aborted;
-      await wait(isWritten ? pauseMs : retryMs, undefined, { signal }).catch(() => undefined);
+      await wait(isWritten ? writeIntervalMs : retryMs, undefined, { signal }).catch(
+        () => undefined,
+      );
     }
   }
 
   async #write(state: ServicesState): Promise<void> {
     const { path, server, written } = this.#options;
     const startedAt = performance.now();
-    makeFolder(dirname(path));
+    makeDirectories(dirname(path));
     // Include the server's name, because servers on one machine may share the path.
-    const next = `${path}.${server}.new`;
-    const file = await open(next, 'w', 0o600);
+    const tempPath = `${path}.${server}.new`;
+    const file = await open(tempPath, 'w', 0o600);
     try {
-      for (const part of this.#partsOf(state)) await file.write(part);
+      for (const chunk of this.#formatChunks(state)) await file.write(chunk);
       await file.sync();
     } finally {
       await file.close();
     }
-    await nodeFileSystem.inBackground.rename(next, path);
+    await nodeFileSystem.inBackground.rename(tempPath, path);
     await nodeFileSystem.inBackground.syncDirectory(dirname(path));
     written(state.decided, performance.now() - startedAt);
   }
 
-  *#partsOf(state: ServicesState): Generator<string> {
+  *#formatChunks(state: ServicesState): Generator<string> {
     let lines: string[] = [];
-    let before = '{\n';
+    let prefix = '{\n';
     for (const [, decision] of state.decisions.entries()) {
-      lines.push(this.#lineOf(decision, state));
-      if (lines.length < linesPerPart) continue;
-      yield before + lines.join(',\n');
-      before = ',\n';
+      lines.push(this.#formatLine(decision, state));
+      if (lines.length < linesPerChunk) continue;
+      yield prefix + lines.join(',\n');
+      prefix = ',\n';
       lines = [];
     }
-    yield lines.length === 0 && before !== '{\n' ? '\n}\n' : `${before}${lines.join(',\n')}\n}\n`;
+    yield lines.length === 0 && prefix !== '{\n' ? '\n}\n' : `${prefix}${lines.join(',\n')}\n}\n`;
   }
 
-  #lineOf(decision: Decision, { leaders }: ServicesState): string {
-    const known = this.#lines.get(decision);
-    if (known !== undefined) return known;
+  #formatLine(decision: Decision, { leaders }: ServicesState): string {
+    const cached = this.#lines.get(decision);
+    if (cached !== undefined) return cached;
     const { number, term, driver, instance, to = null, atMs } = decision;
     const leader = leaders.get(numberKey(term))?.node;
-    const told = {
+    const record = {
       Term: term,
       Command: { ServiceID: instance, Type: `${driver.charAt(0).toUpperCase()}${driver.slice(1)}` },
       Chosen: to,
@@ -122,9 +125,9 @@ export class DecisionFile {
     // The hash excludes the leader, which may be recorded up to a second later: keys must be
     // stable.
     const key = createHash('sha256')
-      .update(`${number} ${JSON.stringify(told)}`)
+      .update(`${number} ${JSON.stringify(record)}`)
       .digest('hex');
-    const line = `"${key}": ${JSON.stringify({ ...told, Leader: leader ?? null })}`;
+    const line = `"${key}": ${JSON.stringify({ ...record, Leader: leader ?? null })}`;
     if (leader !== undefined) this.#lines.set(decision, line);
     return line;
   }

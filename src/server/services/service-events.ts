@@ -1,4 +1,4 @@
-import { textOf } from '../../common/codec/byte-string.ts';
+import { decodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import type { Instance } from '../../machines/services/instance.ts';
 import { type Decision, numberKey, type ServicesState } from '../../machines/services/state.ts';
@@ -10,8 +10,8 @@ export function serviceEvents(before: ServicesState, after: ServicesState): Clus
   );
   return [
     ...lost.map(node => ({ type: 'nodeLost' as const, node })),
-    ...endedBetween(before, after),
-    ...decisionsSince(before, after).map(decisionEvent),
+    ...findEndedInstances(before, after),
+    ...decisionsSince(before, after).map(toDecisionEvent),
   ];
 }
 
@@ -25,35 +25,35 @@ export function decisionsSince(before: ServicesState, after: ServicesState): Dec
 }
 
 /** Converts a placement decision to a log event. */
-export function decisionEvent(
+export function toDecisionEvent(
   decision: Pick<Decision, 'unit' | 'from' | 'to' | 'why' | 'scores'>,
 ): ClusterEvent {
   const { unit: service, from, to, why, scores } = decision;
   // A decision without scores did not search for a node: the instance stays where it is.
   if (scores.length === 0 && to !== undefined) return { type: 'serviceStays', service, why };
   if (to !== undefined) return { type: 'servicePlaced', service, from, to, why };
-  const reasons = scores.map(({ node, why: against }) => `${node}: ${against}`);
+  const reasons = scores.map(({ node, why: nodeReason }) => `${node}: ${nodeReason}`);
   const reason = reasons.join('; ') || 'no server runs services';
   return { type: 'servicePlaced', service, from, to, why: reason };
 }
 
 /** Returns events for ended instances, except for those in a move, which is logged separately. */
-function endedBetween(before: ServicesState, after: ServicesState): ClusterEvent[] {
+function findEndedInstances(before: ServicesState, after: ServicesState): ClusterEvent[] {
   if (after.instances === before.instances) return [];
   const changes = [...after.instances.differences(before.instances)];
   const replaced = new Set(changes.map(change => change.before?.replaces));
-  return changes.flatMap(({ before: old, after: now }) => {
+  return changes.flatMap(({ before: old, after: current }) => {
     if (old === undefined) return [];
-    if (now === undefined) {
+    if (current === undefined) {
       const isMoved = replaced.has(old.id) || old.replaces !== undefined;
-      return isMoved || old.node === undefined ? [] : [ended(old, 'it is no longer needed')];
+      return isMoved || old.node === undefined ? [] : [toEndedEvent(old, 'it is no longer needed')];
     }
-    const hasEnded = now.state === 'failed' || now.state === 'stopped';
-    const [how = ''] = textOf(now.message).split('\n');
-    return hasEnded && now.state !== old.state ? [ended(now, how)] : [];
+    const hasEnded = current.state === 'failed' || current.state === 'stopped';
+    const [reason = ''] = decodeUtf8(current.message).split('\n');
+    return hasEnded && current.state !== old.state ? [toEndedEvent(current, reason)] : [];
   });
 }
 
-const ended = ({ unit: service, node }: Instance, why: string): ClusterEvent => ({
+const toEndedEvent = ({ unit: service, node }: Instance, why: string): ClusterEvent => ({
   ...{ type: 'serviceEnded', service, node, why },
 });

@@ -8,26 +8,26 @@ import { DecisionFile, decisionPath } from './decision-file.ts';
 import { decisionsSince, serviceEvents } from './service-events.ts';
 
 /** Reports service activity as log events, in the decision file and as request timings. */
-export class ServiceRecords {
+export class ServiceReporter {
   /** Undefined if request timing is disabled. */
   readonly times: RequestTimes | undefined;
   readonly #state: ReplicatedState;
   readonly #eventLog: EventLog;
   /** Last log index at startup. Events of replayed entries are not logged again. */
-  readonly #toldIndex: number;
+  readonly #replayEndIndex: number;
   readonly #file: DecisionFile | undefined;
-  #known: ServicesState;
+  #lastSeen: ServicesState;
 
   constructor(
     { settings: { logPath, hasTimes }, dataRoot, nodeId }: ServerOptions,
     state: ReplicatedState,
-    toldIndex: number,
+    replayEndIndex: number,
     eventLog: EventLog,
   ) {
     this.#state = state;
     this.#eventLog = eventLog;
-    this.#toldIndex = toldIndex;
-    this.#known = this.#now;
+    this.#replayEndIndex = replayEndIndex;
+    this.#lastSeen = this.#current;
     this.times = hasTimes
       ? new RequestTimes(resolveOutputRoot(dataRoot, nodeId), nodeId)
       : undefined;
@@ -36,28 +36,28 @@ export class ServiceRecords {
     this.#file = new DecisionFile({
       path,
       server: nodeId,
-      state: () => this.#now,
-      written: (decided, tookMs) => this.times?.written(decided, tookMs),
-      failed: ({ message }) => eventLog.say('warn', `${path} cannot be written: ${message}`),
+      state: () => this.#current,
+      written: (decided, durationMs) => this.times?.written(decided, durationMs),
+      failed: ({ message }) => eventLog.log('warn', `${path} cannot be written: ${message}`),
     });
   }
 
-  get #now(): ServicesState {
+  get #current(): ServicesState {
     return this.#state.states[servicesSlot.name] as ServicesState;
   }
 
   /** Reports the changes made by the entry at `index`. */
   applied(index: number): void {
-    const before = this.#known;
-    const now = this.#follow();
-    this.times?.applied(index, decisionsSince(before, now), this.#loadAgeMs(now));
-    if (now === before || index <= this.#toldIndex) return;
-    for (const event of serviceEvents(before, now)) this.#eventLog.tell(event);
+    const before = this.#lastSeen;
+    const current = this.#refresh();
+    this.times?.applied(index, decisionsSince(before, current), this.#loadAgeMs(current));
+    if (current === before || index <= this.#replayEndIndex) return;
+    for (const event of serviceEvents(before, current)) this.#eventLog.emit(event);
   }
 
   /** Adopts the state of an installed snapshot without logging events for it. */
   skipped(): void {
-    this.#follow();
+    this.#refresh();
   }
 
   async close(): Promise<void> {
@@ -65,12 +65,12 @@ export class ServiceRecords {
     await this.times?.close();
   }
 
-  #follow(): ServicesState {
-    const { decided, leaders } = this.#known;
-    this.#known = this.#now;
-    const isNews = this.#known.decided !== decided || this.#known.leaders !== leaders;
-    if (isNews) this.#file?.changed();
-    return this.#known;
+  #refresh(): ServicesState {
+    const { decided, leaders } = this.#lastSeen;
+    this.#lastSeen = this.#current;
+    const hasChanged = this.#lastSeen.decided !== decided || this.#lastSeen.leaders !== leaders;
+    if (hasChanged) this.#file?.changed();
+    return this.#lastSeen;
   }
 
   /** Returns the mean age of the nodes' load reports, in log time. */

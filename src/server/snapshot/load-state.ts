@@ -6,14 +6,14 @@ import {
   type ReplicatedState,
 } from '../../machines/runtime/replicated-state.ts';
 import { StateBuilder } from '../../machines/runtime/snapshot-records.ts';
-import { knownLevel } from '../../machines/runtime/transaction.ts';
+import { supportedLevel } from '../../machines/runtime/transaction.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
-import { DamagedFile } from '../../storage/fs/frames.ts';
+import { CorruptFileError } from '../../storage/fs/frames.ts';
 import {
   isFetched,
   readSnapshot,
+  readSnapshotHeader,
   type SnapshotHeader,
-  snapshotHeader,
   snapshotPaths,
 } from '../../storage/snapshot/snapshot-file.ts';
 
@@ -31,7 +31,7 @@ export type LoadedState = {
   readonly damaged: readonly string[];
 };
 
-const nothing = { term: 0 as Term, index: 0 as LogIndex };
+const zeroPosition = { term: 0 as Term, index: 0 as LogIndex };
 
 /**
  * Loads the newest readable snapshot. Falling back to an older one only means a longer replay if
@@ -46,13 +46,13 @@ export async function loadState(
     try {
       return { ...(await readState(path)), isFetched: isFetched(path), damaged };
     } catch (error) {
-      if (!(error instanceof DamagedFile)) throw error;
+      if (!(error instanceof CorruptFileError)) throw error;
       warn(`${error.message}; skipping this snapshot and replaying the log from an earlier index`);
       damaged.push(path);
     }
   }
   const state = createReplicatedState();
-  return { state, position: nothing, sizeBytes: 0, isFetched: false, damaged };
+  return { state, position: zeroPosition, sizeBytes: 0, isFetched: false, damaged };
 }
 
 /**
@@ -65,20 +65,20 @@ export async function readState(
   const builder = new StateBuilder();
   try {
     const header = await readSnapshot(nodeFileSystem, path, record => builder.add(record));
-    demandLevel(path, header.commandLevel);
+    requireSupportedLevel(path, header.commandLevel);
     return { ...header, state: builder.finish() };
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
-    demandLevel(path, (await snapshotHeader(nodeFileSystem, path)).commandLevel);
-    throw new DamagedFile(`${path} has invalid contents: ${error.message}`);
+    requireSupportedLevel(path, (await readSnapshotHeader(nodeFileSystem, path)).commandLevel);
+    throw new CorruptFileError(`${path} has invalid contents: ${error.message}`);
   }
 }
 
 /** Throws a StartupError if a file was written at a feature level that this version lacks. */
-export function demandLevel(path: string, commandLevel: number): void {
-  if (commandLevel <= knownLevel) return;
+export function requireSupportedLevel(path: string, commandLevel: number): void {
+  if (commandLevel <= supportedLevel) return;
   throw new StartupError(
     `${path} was written at feature level ${commandLevel}, but this version supports only ` +
-      `up to level ${knownLevel}: use a version at least as new as the one that wrote it`,
+      `up to level ${supportedLevel}: use a version at least as new as the one that wrote it`,
   );
 }

@@ -4,74 +4,74 @@ import { unreachable } from '../../common/assert.ts';
 import type { LogIndex } from '../../common/types.ts';
 import type { NodeId } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
-import { gapBeforeLog, type JournalSources } from '../../host/core/journal-reader.ts';
+import { findJournalGap, type JournalSources } from '../../host/core/journal-reader.ts';
 import type { SeqRange } from '../../storage/archive/archive-manifest.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
-import type { LogDamage } from '../../storage/log/check-log.ts';
-import { type CheckedFiles, checkFiles, type FoundDamage } from './verify-files.ts';
+import type { LogCorruption } from '../../storage/log/check-log.ts';
+import { type CheckedFiles, type Corruption, verifyFiles } from './verify-files.ts';
 
-const healEveryMs = 5000;
-const checkEveryMs = 24 * 60 * 60 * 1000;
+const repairIntervalMs = 5000;
+const scrubIntervalMs = 24 * 60 * 60 * 1000;
 
-export type FileKeeperOptions = CheckedFiles & {
+export type ScrubberOptions = CheckedFiles & {
   readonly sources: Pick<JournalSources, 'state' | 'log' | 'archive'>;
   readonly bytesPerSecond: number;
   /** Returns the peers from which missing data can be fetched. */
-  readonly others: () => readonly NodeId[];
+  readonly peers: () => readonly NodeId[];
   /** Downloads a range of journal entries from a peer and passes them to `store`. */
   readonly fill: (
     source: NodeId,
     gap: SeqRange,
-    keep: (batches: AsyncIterable<ArchivedBatch>) => Promise<void>,
+    store: (batches: AsyncIterable<ArchivedBatch>) => Promise<void>,
   ) => Promise<void>;
   /** Compacts the log up to `index`. Returns false unless snapshot and archive cover it. */
   readonly dropLogBefore: (index: LogIndex) => Promise<boolean>;
-  readonly say: (level: 'info' | 'warn', text: string) => void;
+  readonly report: (level: 'info' | 'warn', text: string) => void;
 };
 
 /**
  * Detects silent corruption by reading all data files once a day. It restores lost archive entries
  * from peers, repairs other files where possible, and reports the rest.
  */
-export class FileKeeper {
-  readonly #options: FileKeeperOptions;
+export class Scrubber {
+  readonly #options: ScrubberOptions;
   readonly #stopping = new AbortController();
-  readonly #damagedSnapshots = new Set<string>();
-  #damagedLog: LogDamage[] = [];
-  #damagedMetadata: string[] = [];
-  readonly #told = new Set<string>();
+  readonly #corruptSnapshots = new Set<string>();
+  #corruptSegments: LogCorruption[] = [];
+  #corruptMetadata: string[] = [];
+  readonly #warned = new Set<string>();
   #running: Promise<unknown> = Promise.resolve();
-  #healing: Promise<void> | undefined;
+  #repairing: Promise<void> | undefined;
 
-  constructor(options: FileKeeperOptions) {
+  constructor(options: ScrubberOptions) {
     this.#options = options;
   }
 
   /** Names of the files that are corrupt or missing. */
   get damagedFiles(): readonly string[] {
     const { archive, log, sources } = this.#options;
-    const gap = gapBeforeLog(sources);
-    const there = log.files.map(file => file.path);
+    const gap = findJournalGap(sources);
+    const existing = log.files.map(file => file.path);
     return [
       ...archive.damagedFiles,
       ...(gap === undefined ? [] : [`entries-*-${gap.firstSeq}-${gap.lastSeq}-*.jrn`]),
-      ...this.#damagedLog.map(({ path }) => path).filter(path => there.includes(path)),
+      ...this.#corruptSegments.map(({ path }) => path).filter(path => existing.includes(path)),
       ...this.#unreadableSnapshots(),
-      ...this.#damagedMetadata,
+      ...this.#corruptMetadata,
     ].map(path => basename(path));
   }
 
   /** Returns the corrupt snapshots that have not been replaced by newer ones yet. */
   #unreadableSnapshots(): string[] {
-    if (this.#damagedSnapshots.size === 0) return [];
+    if (this.#corruptSnapshots.size === 0) return [];
     const names = nodeFileSystem.list(this.#options.directory);
-    return [...this.#damagedSnapshots].filter(path => names.includes(basename(path)));
+    return [...this.#corruptSnapshots].filter(path => names.includes(basename(path)));
   }
 
   start(): void {
     this.#running = Promise.all([
-      this.#repeat(healEveryMs, () => this.#heal()),
-      this.#repeat(checkEveryMs, () => this.#check()),
+      this.#repeat(repairIntervalMs, () => this.#repair()),
+      this.#repeat(scrubIntervalMs, () => this.#check()),
     ]);
   }
 
@@ -81,15 +81,15 @@ export class FileKeeper {
   }
 
   /** Starts `run` every `intervalMs`, or immediately if the previous pass took longer. */
-  async #repeat(everyMs: number, run: () => Promise<void>): Promise<void> {
+  async #repeat(intervalMs: number, run: () => Promise<void>): Promise<void> {
     const { signal } = this.#stopping;
     while (!signal.aborted) {
       const startedAt = performance.now();
       await run().catch(({ message }: Error) => {
-        if (!signal.aborted) this.#tellOnce(message);
+        if (!signal.aborted) this.#warnOnce(message);
       });
-      const restMs = Math.max(0, everyMs - (performance.now() - startedAt));
-      await this.#wait(restMs).catch(() => undefined);
+      const delayMs = Math.max(0, intervalMs - (performance.now() - startedAt));
+      await this.#wait(delayMs).catch(() => undefined);
     }
   }
 
@@ -98,70 +98,70 @@ export class FileKeeper {
     return after(ms, undefined, { ref: false, signal: this.#stopping.signal });
   }
 
-  #tellOnce(text: string): void {
-    if (this.#told.has(text)) return;
-    this.#told.add(text);
-    this.#options.say('warn', text);
+  #warnOnce(text: string): void {
+    if (this.#warned.has(text)) return;
+    this.#warned.add(text);
+    this.#options.report('warn', text);
   }
 
   /** Runs a repair pass, or joins the one in progress so that nothing is restored twice. */
-  #heal(): Promise<void> {
-    this.#healing ??= this.#mendAll().finally(() => {
-      this.#healing = undefined;
+  #repair(): Promise<void> {
+    this.#repairing ??= this.#repairAll().finally(() => {
+      this.#repairing = undefined;
     });
-    return this.#healing;
+    return this.#repairing;
   }
 
-  async #mendAll(): Promise<void> {
+  async #repairAll(): Promise<void> {
     const { archive, sources } = this.#options;
     for (const gap of archive.missing) {
       if (this.#stopping.signal.aborted) return;
       await this.#fill(gap, batches => archive.fill(gap, batches));
     }
-    const gap = gapBeforeLog(sources);
+    const gap = findJournalGap(sources);
     if (gap !== undefined) await this.#fill(gap, batches => archive.extend(gap, batches));
-    await this.#dropDamagedLog();
+    await this.#dropCorruptSegments();
   }
 
   async #fill(
     gap: SeqRange,
-    keep: (batches: AsyncIterable<ArchivedBatch>) => Promise<void>,
+    store: (batches: AsyncIterable<ArchivedBatch>) => Promise<void>,
   ): Promise<void> {
-    const { others, fill, say } = this.#options;
+    const { peers, fill, report } = this.#options;
     const { firstSeq, lastSeq } = gap;
-    this.#tellOnce(
+    this.#warnOnce(
       `journal entries ${firstSeq} to ${lastSeq} are missing; fetching them from peers`,
     );
-    for (const source of others()) {
+    for (const source of peers()) {
       // A download that was cancelled by shutdown must not be retried on the next peer.
       if (this.#stopping.signal.aborted) return;
-      const isFilled = await fill(source, gap, keep).then(
+      const isFilled = await fill(source, gap, store).then(
         () => true,
         () => false,
       );
       if (!isFilled) continue;
-      say('info', `restored journal entries ${firstSeq} to ${lastSeq} from ${source}`);
+      report('info', `restored journal entries ${firstSeq} to ${lastSeq} from ${source}`);
       return;
     }
   }
 
   /** Discards corrupt log segments that a readable snapshot and the archive cover. */
-  async #dropDamagedLog(): Promise<void> {
-    const isHeld = this.#unreadableSnapshots().length === 0;
-    for (const damage of this.#damagedLog) {
-      const { path, why, nextFirstIndex } = damage;
+  async #dropCorruptSegments(): Promise<void> {
+    const hasValidSnapshot = this.#unreadableSnapshots().length === 0;
+    for (const segment of this.#corruptSegments) {
+      const { path, why, nextFirstIndex } = segment;
       const isDropped =
-        isHeld &&
+        hasValidSnapshot &&
         nextFirstIndex !== undefined &&
         (await this.#options.dropLogBefore(nextFirstIndex as LogIndex));
       if (isDropped) {
-        this.#damagedLog = this.#damagedLog.filter(one => one !== damage);
-        this.#options.say(
+        this.#corruptSegments = this.#corruptSegments.filter(other => other !== segment);
+        this.#options.report(
           'info',
           `discarded the corrupt log file ${path}: the snapshot covers all its entries`,
         );
       } else {
-        this.#tellOnce(
+        this.#warnOnce(
           `the log file ${path} is corrupt: ${why}. Nothing is lost as long as the peers ` +
             'have these entries: restart this server to fetch its log from them',
         );
@@ -171,39 +171,39 @@ export class FileKeeper {
 
   async #check(): Promise<void> {
     const { bytesPerSecond } = this.#options;
-    this.#damagedSnapshots.clear();
-    this.#damagedLog = [];
-    for await (const found of checkFiles(this.#options, bytesPerSecond, ms => this.#wait(ms))) {
-      this.#note(found);
-      await this.#heal();
+    this.#corruptSnapshots.clear();
+    this.#corruptSegments = [];
+    for await (const finding of verifyFiles(this.#options, bytesPerSecond, ms => this.#wait(ms))) {
+      this.#handleFinding(finding);
+      await this.#repair();
     }
   }
 
-  #note(found: FoundDamage): void {
-    switch (found.type) {
+  #handleFinding(finding: Corruption): void {
+    switch (finding.type) {
       case 'archive':
-        this.#tellOnce(found.text);
+        this.#warnOnce(finding.text);
         break;
       case 'snapshot':
-        this.#damagedSnapshots.add(found.path);
-        this.#tellOnce(`${found.text}; the next snapshot will replace it`);
+        this.#corruptSnapshots.add(finding.path);
+        this.#warnOnce(`${finding.text}; the next snapshot will replace it`);
         break;
       case 'log':
-        this.#damagedLog.push(found.damage);
+        this.#corruptSegments.push(finding.damage);
         break;
       case 'metadata':
-        this.#mendMetadata(found.path, found.text);
+        this.#rewriteMetadata(finding.path, finding.text);
         break;
       default:
-        unreachable(found);
+        unreachable(finding);
     }
   }
 
   /** Rewrites the metadata file from the in-memory copy, which equals what was last persisted. */
-  #mendMetadata(path: string, why: string): void {
-    this.#damagedMetadata = [path];
-    this.#options.say('warn', `${path}: ${why}; rewriting it from memory`);
+  #rewriteMetadata(path: string, why: string): void {
+    this.#corruptMetadata = [path];
+    this.#options.report('warn', `${path}: ${why}; rewriting it from memory`);
     this.#options.metadata.update({});
-    this.#damagedMetadata = [];
+    this.#corruptMetadata = [];
   }
 }

@@ -3,9 +3,13 @@ import { status } from '@grpc/grpc-js';
 import { isSamePosition } from '../../consensus/state/position.ts';
 import type { Envelope, Identity, Position } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
-import { batchesFrom, firstKeptSeq, type JournalSources } from '../../host/core/journal-reader.ts';
+import {
+  firstRetainedSeq,
+  type JournalSources,
+  readBatches,
+} from '../../host/core/journal-reader.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
-import { snapshotHeader, snapshotPaths } from '../../storage/snapshot/snapshot-file.ts';
+import { readSnapshotHeader, snapshotPaths } from '../../storage/snapshot/snapshot-file.ts';
 import type { FetchSnapshotReply } from '../../transport/generated/gossipraft/FetchSnapshotReply.ts';
 import type { FetchSnapshotRequest__Output as FetchSnapshotRequest } from '../../transport/generated/gossipraft/FetchSnapshotRequest.ts';
 import { write } from '../../transport/grpc/backpressure.ts';
@@ -55,7 +59,7 @@ export class SnapshotSource {
     const { afterSeq, throughSeq } = request;
     if (throughSeq > 0) {
       // The peer is repairing its archive and needs only a range of journal entries.
-      for await (const batch of batchesFrom(this.#sources, afterSeq + 1, throughSeq)) {
+      for await (const batch of readBatches(this.#sources, afterSeq + 1, throughSeq)) {
         await sendBatch(call, batch, request);
       }
       await write(call, { isComplete: true });
@@ -65,8 +69,8 @@ export class SnapshotSource {
     if (path === undefined) throw new Error('there is no snapshot yet');
     const position = await this.#sendFile(call, path, request);
     // Skip entries that retention has already dropped. The peer treats them as dropped too.
-    const fromSeq = Math.max(afterSeq + 1, firstKeptSeq(this.#sources));
-    for await (const batch of batchesFrom(this.#sources, fromSeq)) {
+    const fromSeq = Math.max(afterSeq + 1, firstRetainedSeq(this.#sources));
+    for await (const batch of readBatches(this.#sources, fromSeq)) {
       if (batch.index > position.index || call.cancelled) break;
       await sendBatch(call, batch, request);
     }
@@ -79,7 +83,7 @@ export class SnapshotSource {
     path: string,
     { known, offset: knownBytes }: TransferRequest,
   ): Promise<Position> {
-    const { position } = await snapshotHeader(nodeFileSystem, path);
+    const { position } = await readSnapshotHeader(nodeFileSystem, path);
     const isSame = known !== undefined && isSamePosition(known, position);
     const file = await nodeFileSystem.openToRead(path);
     try {

@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import type { JournalArchive } from '../../storage/archive/journal-archive.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
-import { DamagedFile } from '../../storage/fs/frames.ts';
-import { Pace, paced } from '../../storage/fs/read-throttle.ts';
-import type { LogDamage } from '../../storage/log/check-log.ts';
+import { CorruptFileError } from '../../storage/fs/frames.ts';
+import { ReadThrottle, withReadThrottle } from '../../storage/fs/read-throttle.ts';
+import type { LogCorruption } from '../../storage/log/check-log.ts';
 import type { WriteAheadLog } from '../../storage/log/write-ahead-log.ts';
 import type { Metadata } from '../../storage/metadata/metadata.ts';
 import { readSnapshot, snapshotPaths } from '../../storage/snapshot/snapshot-file.ts';
@@ -18,10 +18,10 @@ export type CheckedFiles = {
   readonly metadata: Metadata;
 };
 
-export type FoundDamage =
+export type Corruption =
   /** Needs no path, because the archive tracks its own missing ranges. */
   | { readonly type: 'archive'; readonly text: string }
-  | { readonly type: 'log'; readonly damage: LogDamage }
+  | { readonly type: 'log'; readonly damage: LogCorruption }
   | { readonly type: 'snapshot'; readonly path: string; readonly text: string }
   | { readonly type: 'metadata'; readonly path: string; readonly text: string };
 
@@ -29,38 +29,39 @@ export type FoundDamage =
  * Reads every data file once and yields any corruption found. Reads are throttled to
  * `bytesPerSecond`, or faster if the pass would otherwise exceed `passMaxSeconds`.
  */
-export async function* checkFiles(
+export async function* verifyFiles(
   files: CheckedFiles,
   bytesPerSecond: number,
   wait: (ms: number) => Promise<unknown>,
-): AsyncGenerator<FoundDamage> {
+): AsyncGenerator<Corruption> {
   const { archive, directory, log, metadata } = files;
-  const pace = new Pace(bytesPerSecond, wait);
-  const fileSystem = paced(nodeFileSystem, pace);
+  const throttle = new ReadThrottle(bytesPerSecond, wait);
+  const fileSystem = withReadThrottle(nodeFileSystem, throttle);
   const snapshots = snapshotPaths(nodeFileSystem, directory);
-  const totalBytes = archive.sizeBytes + sumOf(log.files) + (await sizeOf(snapshots));
-  pace.bytesPerSecond = Math.max(bytesPerSecond, totalBytes / passMaxSeconds);
-  const why = metadata.damage;
-  if (why !== undefined) {
-    yield { type: 'metadata', path: join(directory, 'metadata.json'), text: why };
+  const totalBytes =
+    archive.sizeBytes + sumSegmentBytes(log.files) + (await sumFileBytes(snapshots));
+  throttle.bytesPerSecond = Math.max(bytesPerSecond, totalBytes / passMaxSeconds);
+  const metadataError = metadata.corruption;
+  if (metadataError !== undefined) {
+    yield { type: 'metadata', path: join(directory, 'metadata.json'), text: metadataError };
   }
   // Check snapshots first: a corrupt log segment may be discarded only if they are intact.
   for (const path of snapshots) {
-    const text = await damageIn(readSnapshot(fileSystem, path, () => undefined));
+    const text = await catchCorruption(readSnapshot(fileSystem, path, () => undefined));
     if (text !== undefined) yield { type: 'snapshot', path, text };
   }
-  for await (const damage of log.findDamage(fileSystem)) yield { type: 'log', damage };
+  for await (const damage of log.findCorruption(fileSystem)) yield { type: 'log', damage };
   // Iterate over a copy, because retention may drop files during the pass.
   for (const file of [...archive.files]) {
-    const text = await damageIn(readToEnd(archive.readFile(file, fileSystem)));
+    const text = await catchCorruption(readToEnd(archive.readFile(file, fileSystem)));
     if (text !== undefined) yield { type: 'archive', text };
   }
 }
 
-const sumOf = (files: readonly { readonly endOffset: number }[]): number =>
+const sumSegmentBytes = (files: readonly { readonly endOffset: number }[]): number =>
   files.reduce((sum, { endOffset }) => sum + endOffset, 0);
 
-async function sizeOf(paths: readonly string[]): Promise<number> {
+async function sumFileBytes(paths: readonly string[]): Promise<number> {
   let bytes = 0;
   for (const path of paths) {
     const file = await nodeFileSystem.openToRead(path);
@@ -75,11 +76,11 @@ async function readToEnd(items: AsyncIterable<unknown>): Promise<void> {
 }
 
 /** Returns the corruption message of a read, if any. A file deleted since listing is ignored. */
-const damageIn = (reading: Promise<unknown>): Promise<string | undefined> =>
+const catchCorruption = (reading: Promise<unknown>): Promise<string | undefined> =>
   reading.then(
     () => undefined,
     (error: Error) => {
-      if (error instanceof DamagedFile) return error.message;
+      if (error instanceof CorruptFileError) return error.message;
       if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
       throw error;
     },

@@ -1,9 +1,9 @@
-import { textOf } from '../../common/codec/byte-string.ts';
+import { decodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { addressesMax } from '../../machines/services/instance.ts';
 import type { Unit } from '../../machines/services/unit.ts';
 import { composeName } from '../../orchestrator/spec/field-rules.ts';
-import { type ServiceWork, unitWorkShape } from '../../orchestrator/spec/unit-spec.ts';
+import { type ServiceSpec, unitSpecSchema } from '../../orchestrator/spec/unit-spec.ts';
 import { invalidValue, type Violation, validateEach, validateJson } from './fields.ts';
 import { validateRuntime } from './service.ts';
 
@@ -24,7 +24,7 @@ const validateUnit = (unit: Unit): Violation =>
   validateContent(unit);
 
 function validateContent(unit: Unit): Violation {
-  const parsed = unitWorkShape.safeParse(JSON.parse(textOf(unit.content)));
+  const parsed = unitSpecSchema.safeParse(JSON.parse(decodeUtf8(unit.content)));
   if (!parsed.success) {
     const [issue] = parsed.error.issues;
     return `${['content', ...(issue?.path ?? [])].join('.')} is invalid: ${issue?.message}`;
@@ -48,14 +48,14 @@ function validateContent(unit: Unit): Violation {
   );
 }
 
-const validateService = ({ name, after, mounts }: ServiceWork, unit: Unit): Violation =>
+const validateService = ({ name, after, mounts }: ServiceSpec, unit: Unit): Violation =>
   validateReference('name', name, unit) ??
   validateEach('after', after, ({ service }) => validateReference('service', service, unit)) ??
   validateEach('mounts', mounts, ({ kind, source }) =>
     kind === 'volume' ? validateNames('source', [source]) : undefined,
   );
 
-function validateStartOrder(services: readonly ServiceWork[]): Violation {
+function validateStartOrder(services: readonly ServiceSpec[]): Violation {
   let waiting = services;
   while (waiting.length > 0) {
     const names = new Set(waiting.map(({ name }) => name));

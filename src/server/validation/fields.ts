@@ -1,4 +1,4 @@
-import { type ByteString, bytesOf } from '../../common/codec/byte-string.ts';
+import { type ByteString, toBuffer } from '../../common/codec/byte-string.ts';
 import { scanJson } from '../../common/codec/scan-json.ts';
 
 /** A message that starts with the path of the invalid field; undefined if the input is valid. */
@@ -27,6 +27,6 @@ export const invalidJson = (field: string, errorOffset: number): string =>
 
 export function validateJson(field: string, json: ByteString | undefined): Violation {
   if (json === undefined) return undefined;
-  const scan = scanJson(bytesOf(json));
+  const scan = scanJson(toBuffer(json));
   return scan.isValid ? undefined : invalidJson(field, scan.errorOffset);
 }

@@ -1,20 +1,20 @@
-import { isTimezone, peoplesCalendar } from '../../common/platform/calendar.ts';
+import { cronCalendar, isTimezone } from '../../common/platform/calendar.ts';
 import {
   dateMaxMs,
-  everyMinMs,
+  findNameProblem,
+  findStringProblem,
   isReservedId,
-  keepMax,
-  problemOfName,
-  problemOfText,
+  retainedJobsMax,
+  scheduleIntervalMinMs,
 } from '../../machines/contract/input-rules.ts';
 import type { NewJob } from '../../machines/jobs/add.ts';
 import {
+  customIdMaxBytes,
   nameMaxBytes,
-  numberOfId,
-  ownIdMaxBytes,
-  type RulesGiven,
+  parseJobNumber,
+  type RuleOverrides,
 } from '../../machines/jobs/job.ts';
-import type { TakerWanting } from '../../machines/jobs/worker-operations.ts';
+import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Recurrence } from '../../machines/schedules/schedule.ts';
 import { invalidValue, type Violation, validateJson } from './fields.ts';
@@ -28,8 +28,8 @@ export function validateNewJob(job: NewJob): Violation {
   return validateJobId(job.name) ?? validateTemplate(job);
 }
 
-export function validateClaim({ worker }: TakerWanting): Violation {
-  const rule = problemOfText(worker, 2 * nameMaxBytes);
+export function validateClaim({ worker }: ClaimRequest): Violation {
+  const rule = findStringProblem(worker, 2 * nameMaxBytes);
   return rule && invalidValue('worker', worker, rule);
 }
 
@@ -42,8 +42,8 @@ export function validateQueueSettings({ queue, settings }: Input<'jobs.configure
   // Clearing settings must also work for a queue that was stored under an invalid name.
   if (Object.values(settings).every(value => value === undefined)) return undefined;
   for (const [state, count] of Object.entries(settings.keep ?? {})) {
-    if (count > keepMax) {
-      return invalidValue(`settings.keep.${state}`, count, `expected at most ${keepMax}`);
+    if (count > retainedJobsMax) {
+      return invalidValue(`settings.keep.${state}`, count, `expected at most ${retainedJobsMax}`);
     }
   }
   return validateName('queue', queue) ?? validateRules('settings.rules', settings.rules);
@@ -54,14 +54,18 @@ export const validateSchedule = (schedule: Input<'schedules.put'>): Violation =>
 
 function validateTiming(timing: Recurrence): Violation {
   if (timing.type === 'every') {
-    if (timing.everyMs >= everyMinMs) return undefined;
-    return invalidValue('timing.everyMs', timing.everyMs, `expected at least ${everyMinMs}`);
+    if (timing.everyMs >= scheduleIntervalMinMs) return undefined;
+    return invalidValue(
+      'timing.everyMs',
+      timing.everyMs,
+      `expected at least ${scheduleIntervalMinMs}`,
+    );
   }
   const { pattern, timezone } = timing;
   if (!isTimezone(timezone)) {
     return invalidValue('timing.timezone', timezone, 'expected a time zone such as "Europe/Rome"');
   }
-  if (peoplesCalendar.next(pattern, timezone, Date.now()) !== undefined) return undefined;
+  if (cronCalendar.next(pattern, timezone, Date.now()) !== undefined) return undefined;
   return invalidValue('timing.pattern', pattern, 'expected a cron pattern with a future run');
 }
 
@@ -78,17 +82,17 @@ function validateTemplate(job: NewJob | Input<'schedules.put'>): Violation {
 
 function validateJobId(id: string | undefined): Violation {
   // Apply aborts IDs such as "j-17" with `reservedId`, and callers rely on that result.
-  if (id === undefined || numberOfId(id) !== undefined) return undefined;
+  if (id === undefined || parseJobNumber(id) !== undefined) return undefined;
   if (isReservedId(id)) return invalidValue('name', id, 'which is reserved');
-  return validateName('name', id, ownIdMaxBytes);
+  return validateName('name', id, customIdMaxBytes);
 }
 
 function validateName(field: string, name: string, maxBytes = nameMaxBytes): Violation {
-  const rule = problemOfName(name, maxBytes);
+  const rule = findNameProblem(name, maxBytes);
   return rule && invalidValue(field, name, rule);
 }
 
-function validateRules(field: string, rules: RulesGiven | undefined): Violation {
+function validateRules(field: string, rules: RuleOverrides | undefined): Violation {
   const backoff = rules?.backoff;
   if (backoff === undefined || backoff.maxMs >= backoff.ms) return undefined;
   return invalidValue(`${field}.backoff.maxMs`, backoff.maxMs, `expected at least ${backoff.ms}`);

@@ -1,10 +1,14 @@
 import { constants } from 'node:os';
-import { absolutePath, decidingNames, holdsEngine } from '../../orchestrator/spec/field-rules.ts';
-import type { ServiceWork } from '../../orchestrator/spec/unit-spec.ts';
+import {
+  absolutePath,
+  exposesEngineSocket,
+  unsafeVariablePattern,
+} from '../../orchestrator/spec/field-rules.ts';
+import type { ServiceSpec } from '../../orchestrator/spec/unit-spec.ts';
 import { invalidValue, type Violation, validateEach } from './fields.ts';
 
 /** Applies the rules for a service in a Compose file to the form that its driver receives. */
-export function validateRuntime(service: ServiceWork, driver: string): Violation {
+export function validateRuntime(service: ServiceSpec, driver: string): Violation {
   const { stopSignal, environment } = service;
   if (!Object.hasOwn(constants.signals, stopSignal)) {
     return invalidValue('stopSignal', stopSignal, 'expected a signal such as "SIGTERM"');
@@ -18,9 +22,9 @@ export function validateRuntime(service: ServiceWork, driver: string): Violation
   return driver === 'mock' ? undefined : validateContainer(service);
 }
 
-function validateProcess({ command, environment, workingFolder = '.' }: ServiceWork): Violation {
+function validateProcess({ command, environment, workingFolder = '.' }: ServiceSpec): Violation {
   if (command.length === 0) return 'command is empty, expected a program and its arguments';
-  const variable = Object.keys(environment).find(name => decidingNames.test(name));
+  const variable = Object.keys(environment).find(name => unsafeVariablePattern.test(name));
   if (variable !== undefined) {
     return `environment.${variable} is not allowed for a process: it changes which code runs`;
   }
@@ -28,7 +32,7 @@ function validateProcess({ command, environment, workingFolder = '.' }: ServiceW
   return invalidValue('workingFolder', workingFolder, 'expected a relative path without ".."');
 }
 
-function validateContainer({ image, mounts, files }: ServiceWork): Violation {
+function validateContainer({ image, mounts, files }: ServiceSpec): Violation {
   if (image === undefined) return 'image is missing, expected a container image';
   return (
     validateEach('mounts', mounts, validateMount) ??
@@ -36,10 +40,11 @@ function validateContainer({ image, mounts, files }: ServiceWork): Violation {
   );
 }
 
-function validateMount({ kind, source, target }: ServiceWork['mounts'][number]): Violation {
+function validateMount({ kind, source, target }: ServiceSpec['mounts'][number]): Violation {
   const violation = validatePath('target', target);
   if (violation !== undefined || kind === 'volume') return violation;
-  if (holdsEngine(source)) return invalidValue('source', source, 'which exposes an engine socket');
+  if (exposesEngineSocket(source))
+    return invalidValue('source', source, 'which exposes an engine socket');
   return validatePath('source', source);
 }
 

@@ -1,5 +1,5 @@
 import type { Fact, NodeId, Position } from '../../consensus/state/types.ts';
-import { demand } from '../core/failure.ts';
+import { assertInvariant } from '../core/failure.ts';
 
 /** The state that is currently on a server's disk. */
 export type DurableState = {
@@ -11,14 +11,17 @@ export type DurableState = {
 /**
  * Asserts that the log position, term and vote a server gossips are on its disk (rules 1 and 2).
  */
-export function demandDurable(disk: DurableState, fact: Fact): void {
+export function assertDurable(disk: DurableState, fact: Fact): void {
   const { durableVote } = disk;
   const { owner, durable, term, vote } = fact;
   const isHeld = durable.index === 0 || disk.holdsDurably(durable);
-  demand(
+  assertInvariant(
     isHeld,
     `rule 1: ${owner} reports entry ${durable.index} as durable, but it is not on disk`,
   );
   const isDurable = durableVote.term === term && durableVote.vote === vote;
-  demand(isDurable, `rule 2: ${owner} sent term ${term} and vote ${vote} before persisting them`);
+  assertInvariant(
+    isDurable,
+    `rule 2: ${owner} sent term ${term} and vote ${vote} before persisting them`,
+  );
 }

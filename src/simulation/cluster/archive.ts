@@ -22,7 +22,7 @@ export class SimulatedArchive implements Archive {
   async add(batches: AsyncIterable<ArchivedBatch>, throughIndex: number): Promise<void> {
     const added: ArchivedBatch[] = [];
     for await (const batch of batches) added.push(batch);
-    this.#keep(added, throughIndex);
+    this.#append(added, throughIndex);
   }
 
   drop(): Promise<void> {
@@ -46,18 +46,18 @@ export class SimulatedArchive implements Archive {
   /** Returns an independent copy of the current contents. */
   copy(): SimulatedArchive {
     const copy = new SimulatedArchive();
-    copy.#keep(this.#batches, this.#throughIndex);
+    copy.#append(this.#batches, this.#throughIndex);
     return copy;
   }
 
   /** Copies the missing batches from another server's archive, up to `throughIndex`. */
-  takeOver(other: SimulatedArchive, throughIndex: number): void {
-    const isNews = ({ index, firstSeq }: ArchivedBatch): boolean =>
+  copyFrom(other: SimulatedArchive, throughIndex: number): void {
+    const isMissing = ({ index, firstSeq }: ArchivedBatch): boolean =>
       firstSeq > this.lastSeq && index <= throughIndex;
-    this.#keep(other.#batches.filter(isNews), throughIndex);
+    this.#append(other.#batches.filter(isMissing), throughIndex);
   }
 
-  #keep(added: readonly ArchivedBatch[], throughIndex: number): void {
+  #append(added: readonly ArchivedBatch[], throughIndex: number): void {
     if (throughIndex <= this.#throughIndex) return;
     this.#batches = [...this.#batches, ...added];
     this.#throughIndex = throughIndex;

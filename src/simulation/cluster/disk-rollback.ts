@@ -1,73 +1,73 @@
-import type { Surroundings } from './environment.ts';
+import type { Environment } from './environment.ts';
 
 /** A server must detect its rolled-back disk within this many election timeouts. */
-const findingTimeouts = 20;
+const detectionTimeouts = 20;
 
 /**
  * Tracks whether a server's data directory is unusable and must be replaced. After a rollback to an
  * older copy, the server runs with stale state until its peers reveal the rollback. With corrupt
  * metadata, it refuses to start.
  */
-export class DiskAge {
+export class DiskHealth {
   readonly #owner: string;
-  readonly #around: Surroundings;
-  #is: 'intact' | 'undetected' | 'detected' | 'corrupt' = 'intact';
+  readonly #env: Environment;
+  #status: 'intact' | 'undetected' | 'detected' | 'corrupt' = 'intact';
 
-  constructor(owner: string, around: Surroundings) {
+  constructor(owner: string, env: Environment) {
     this.#owner = owner;
-    this.#around = around;
+    this.#env = env;
   }
 
   /** Whether the directory is rolled back or corrupt, even if the server has not detected it. */
-  get isOlder(): boolean {
-    return this.#is !== 'intact';
+  get isUnusable(): boolean {
+    return this.#status !== 'intact';
   }
 
-  get isUnknown(): boolean {
-    return this.#is === 'undetected';
+  get isUndetected(): boolean {
+    return this.#status === 'undetected';
   }
 
   /** Whether the server has detected the problem and stopped. */
-  get isFound(): boolean {
-    return this.#is === 'detected' || this.#is === 'corrupt';
+  get isDetected(): boolean {
+    return this.#status === 'detected' || this.#status === 'corrupt';
   }
 
-  get isRefused(): boolean {
-    return this.#is === 'corrupt';
+  get isCorrupt(): boolean {
+    return this.#status === 'corrupt';
   }
 
-  refused(): void {
-    this.#is = 'corrupt';
-    this.#around.marks.note('corrupt metadata rejected');
+  markCorrupt(): void {
+    this.#status = 'corrupt';
+    this.#env.coverage.increment('corrupt metadata rejected');
   }
 
-  putBack(): void {
-    this.#is = 'undetected';
+  markRolledBack(): void {
+    this.#status = 'undetected';
   }
 
-  wiped(): void {
-    this.#is = 'intact';
+  markWiped(): void {
+    this.#status = 'intact';
   }
 
   /**
    * Requires the server to detect the rollback and halt after every start. Its peers are reachable.
    */
-  started(): void {
-    if (!this.isOlder) return;
-    this.#is = 'undetected';
-    const { queue, now, options, fail } = this.#around;
-    queue.push(now() + findingTimeouts * options.timings.electionTimeoutMs, () => {
-      if (this.isUnknown) fail(`${this.#owner} keeps running on a rolled-back data directory`);
+  onStart(): void {
+    if (!this.isUnusable) return;
+    this.#status = 'undetected';
+    const { queue, now, options, fail } = this.#env;
+    queue.push(now() + detectionTimeouts * options.timings.electionTimeoutMs, () => {
+      if (this.isUndetected) fail(`${this.#owner} keeps running on a rolled-back data directory`);
     });
   }
 
-  halted(reason: string): void {
-    const { marks, fail } = this.#around;
-    if (!this.isOlder) {
+  onHalt(reason: string): void {
+    const { coverage, fail } = this.#env;
+    if (!this.isUnusable) {
       fail(`${this.#owner} halted unexpectedly: ${reason}`);
       return;
     }
-    this.#is = 'detected';
-    marks.note('disk rollback detected');
+    this.#status = 'detected';
+    coverage.increment('disk rollback detected');
   }
 }

@@ -1,4 +1,4 @@
-import { createReplica, nothingRemembered } from '../../consensus/index.ts';
+import { createReplica, emptyMetadata } from '../../consensus/index.ts';
 import { nextIncarnation } from '../../consensus/state/incarnation.ts';
 import { noPosition } from '../../consensus/state/position.ts';
 import type { Replica } from '../../consensus/state/replica.ts';
@@ -18,8 +18,8 @@ import {
   stateLimits,
 } from '../../machines/runtime/replicated-state.ts';
 import { StateBuilder } from '../../machines/runtime/snapshot-records.ts';
-import { emptyLog, type LogContent, recoveredFrom } from '../../storage/log/memory-store.ts';
-import type { DurableFacts, MetadataStore, RecoveredLog } from '../../storage/log-store.ts';
+import { emptyLog, type LogContent, toRecoveredLog } from '../../storage/log/memory-store.ts';
+import type { HardState, MetadataStore, RecoveredLog } from '../../storage/log-store.ts';
 import type { SimulationOptions } from '../core/options.ts';
 import type { Random } from '../core/random.ts';
 import { SimulatedArchive } from './archive.ts';
@@ -42,7 +42,7 @@ export type DiskContent = {
 type DirectoryCopy = {
   readonly directoryId: DirectoryId;
   readonly incarnation: number;
-  readonly facts: DurableFacts;
+  readonly facts: HardState;
   readonly log: LogContent;
   readonly archive: SimulatedArchive;
   readonly snapshot: SimulatedSnapshot | undefined;
@@ -50,11 +50,11 @@ type DirectoryCopy = {
 /** The number of directory copies kept for rollback faults, one per server start. */
 const copiesMax = 2;
 
-const noFacts: DurableFacts = {
+const initialMetadata: HardState = {
   term: 0 as Term,
   vote: undefined,
   config: undefined,
-  ...nothingRemembered,
+  ...emptyMetadata,
 };
 
 /** Holds the state that survives a server crash and simulates write latency. */
@@ -64,7 +64,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
   log: LogContent = emptyLog;
   archive = new SimulatedArchive();
   /** Multiplier for the write latency. */
-  slowness = 1;
+  latencyFactor = 1;
   wipeCount = 0;
   readonly #owner: NodeId;
   readonly #name: string;
@@ -72,7 +72,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
   readonly #random: Random;
   #busyUntilMs = 0;
   #snapshot: SimulatedSnapshot | undefined;
-  #facts = noFacts;
+  #metadata = initialMetadata;
   /** Copies of the directory taken before each start, newest first. */
   #copies: readonly DirectoryCopy[] = [];
 
@@ -90,43 +90,43 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
   }
 
   get term(): Term {
-    return this.#facts.term;
+    return this.#metadata.term;
   }
 
   get vote(): NodeId | undefined {
-    return this.#facts.vote;
+    return this.#metadata.vote;
   }
 
   get config(): Config | undefined {
-    return this.#facts.config;
+    return this.#metadata.config;
   }
 
   get leaseOwedMs(): number | undefined {
-    return this.#facts.leaseOwedMs;
+    return this.#metadata.leaseOwedMs;
   }
 
   get isDeparted(): boolean {
-    return this.#facts.isDeparted;
+    return this.#metadata.isDeparted;
   }
 
   get isRecovering(): boolean {
-    return this.#facts.isRecovering;
+    return this.#metadata.isRecovering;
   }
 
   get knownBoots(): readonly KnownBoot[] {
-    return this.#facts.knownBoots;
+    return this.#metadata.knownBoots;
   }
 
   get isOutdated(): boolean {
-    return this.#facts.isOutdated;
+    return this.#metadata.isOutdated;
   }
 
   get committed(): Position | undefined {
-    return this.#facts.committed;
+    return this.#metadata.committed;
   }
 
   get removedFrom(): Position | undefined {
-    return this.#facts.removedFrom;
+    return this.#metadata.removedFrom;
   }
 
   persistVote(term: Term, vote: NodeId | undefined): void {
@@ -137,15 +137,15 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     this.update({ config });
   }
 
-  update(patch: Partial<DurableFacts>): void {
-    this.#facts = { ...this.#facts, ...patch };
+  update(patch: Partial<HardState>): void {
+    this.#metadata = { ...this.#metadata, ...patch };
   }
 
   /** Schedules a write and returns its completion time. Writes complete in order. */
-  finishesAt(nowMs: number): number {
+  scheduleWrite(nowMs: number): number {
     const { latencyMs, jitterMs } = this.#timing;
-    const takesMs = (latencyMs + this.#random.next() * jitterMs) * this.slowness;
-    this.#busyUntilMs = Math.max(nowMs + takesMs, this.#busyUntilMs);
+    const durationMs = (latencyMs + this.#random.next() * jitterMs) * this.latencyFactor;
+    this.#busyUntilMs = Math.max(nowMs + durationMs, this.#busyUntilMs);
     return this.#busyUntilMs;
   }
 
@@ -174,8 +174,8 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
   }
 
   /** Restores the state from the snapshot, or creates an empty state if there is no snapshot. */
-  load(knownLevel: number): ReplicatedState {
-    const limits = { ...stateLimits, knownLevel };
+  load(supportedLevel: number): ReplicatedState {
+    const limits = { ...stateLimits, supportedLevel };
     if (this.#snapshot === undefined) return createReplicatedState(limits);
     const builder = new StateBuilder(limits);
     for (const record of this.#snapshot.records) builder.add(record);
@@ -184,11 +184,14 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
 
   /** Saves a snapshot atomically. */
   save(position: Position, records: Iterable<Uint8Array>): void {
-    this.keep({ position, records: Array.from(records, record => Uint8Array.from(record)) });
+    this.storeSnapshot({
+      position,
+      records: Array.from(records, record => Uint8Array.from(record)),
+    });
   }
 
   /** Replaces the stored snapshot if the given one is newer. */
-  keep(snapshot: SimulatedSnapshot): void {
+  storeSnapshot(snapshot: SimulatedSnapshot): void {
     if (snapshot.position.index > (this.#snapshot?.position.index ?? 0)) this.#snapshot = snapshot;
   }
 
@@ -199,7 +202,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     { seed, now, commandLevel }: { seed: number; now: MonotonicMs; commandLevel: number },
   ): Replica {
     const { directoryId, incarnation } = this;
-    const { term, vote, config, ...remembered } = this.#facts;
+    const { term, vote, config, ...remembered } = this.#metadata;
     return createReplica({
       identity: {
         clusterName: 'simulated',
@@ -217,7 +220,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
         config,
         remembered,
         applied: this.snapshotPosition,
-        log: this.#recovered(),
+        log: this.#recoverLog(),
       },
       timings,
       limits,
@@ -229,11 +232,11 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
   /**
    * Mimics real log recovery, where only the snapshot has the term that precedes the first entry.
    */
-  #recovered(): RecoveredLog {
-    const recovered = recoveredFrom(this.log);
+  #recoverLog(): RecoveredLog {
+    const recovered = toRecoveredLog(this.log);
     const [first] = this.log.entries;
-    const isCut = recovered.base.index > 0 && first !== undefined;
-    if (!isCut || first.index > (this.#snapshot?.position.index ?? 0)) return recovered;
+    const isCompacted = recovered.base.index > 0 && first !== undefined;
+    if (!isCompacted || first.index > (this.#snapshot?.position.index ?? 0)) return recovered;
     return { ...recovered, base: { term: first.term, index: first.index } };
   }
 
@@ -244,9 +247,9 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     const { base, entries } = this.log;
     const { index } = this.snapshotPosition;
     // Keep entries that are not archived yet, or they would have to be fetched from a peer.
-    const needed = this.archive.throughIndex < index ? index - base.index : 0;
-    const kept = chance < 0.3 ? 0 : Math.floor(this.#random.next() * entries.length);
-    this.log = { base, entries: entries.slice(0, Math.max(needed, kept)) };
+    const minCount = this.archive.throughIndex < index ? index - base.index : 0;
+    const keptCount = chance < 0.3 ? 0 : Math.floor(this.#random.next() * entries.length);
+    this.log = { base, entries: entries.slice(0, Math.max(minCount, keptCount)) };
     this.update({ isRecovering: true });
   }
 
@@ -268,7 +271,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
   copy(): void {
     const { directoryId, incarnation, log } = this;
     const archive = this.archive.copy();
-    const facts = this.#facts;
+    const facts = this.#metadata;
     const copy = { directoryId, incarnation, facts, log, archive, snapshot: this.#snapshot };
     this.#copies = [copy, ...this.#copies].slice(0, copiesMax);
   }
@@ -280,16 +283,16 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
   }
 
   /** Persists the next incarnation number. Must run before the server sends any message. */
-  beginIncarnation(draw: number): void {
-    this.incarnation = nextIncarnation(this.incarnation, draw);
+  beginIncarnation(randomValue: number): void {
+    this.incarnation = nextIncarnation(this.incarnation, randomValue);
   }
 
-  putBack(boots: number): void {
+  rollBack(boots: number): void {
     const copy = this.#copies[boots - 1];
     if (copy === undefined) return;
     const { facts, snapshot, archive, incarnation, log } = copy;
     Object.assign(this, { incarnation, log, archive: archive.copy() });
-    this.#facts = facts;
+    this.#metadata = facts;
     this.#snapshot = snapshot;
   }
 
@@ -298,7 +301,7 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     this.wipeCount += 1;
     this.directoryId = `${this.#name}-${this.wipeCount}` as DirectoryId;
     this.incarnation = 0;
-    this.#facts = noFacts;
+    this.#metadata = initialMetadata;
     this.log = emptyLog;
     this.archive = new SimulatedArchive();
     this.#snapshot = undefined;

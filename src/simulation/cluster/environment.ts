@@ -1,32 +1,32 @@
 import type { NodeId } from '../../consensus/state/types.ts';
-import type { Oracle } from '../checkers/invariant-checker.ts';
-import type { Marks } from '../core/coverage.ts';
+import type { InvariantChecker } from '../checkers/invariant-checker.ts';
+import type { Coverage } from '../core/coverage.ts';
 import type { EventQueue } from '../core/event-queue.ts';
 import type { Network } from '../core/network.ts';
 import type { SimulationOptions } from '../core/options.ts';
 import type { DiskContent } from './disk.ts';
 
 /** The simulation services shared by servers and clients. */
-export type Surroundings = {
+export type Environment = {
   readonly options: SimulationOptions;
   readonly queue: EventQueue;
   readonly network: Network;
-  readonly oracle: Oracle;
-  readonly marks: Marks;
+  readonly checker: InvariantChecker;
+  readonly coverage: Coverage;
   /** Prefix for directory IDs. It is empty except in the foreign cluster. */
-  readonly clan: string;
+  readonly directoryPrefix: string;
   now(): number;
   /** Returns the snapshot and archive of a server, or undefined if the server is down. */
-  served(id: NodeId): DiskContent | undefined;
+  getPeerData(id: NodeId): DiskContent | undefined;
   /**
    * Starts misrouting a server's messages to and from the foreign cluster. Returns an undo
    * function.
    */
-  mixUp(id: NodeId): (() => void) | undefined;
+  misroute(id: NodeId): (() => void) | undefined;
   /** Reports a power loss, which stops everything on the server's machine. */
   powerLost(id: NodeId): void;
   /** Makes the simulator let pending promise callbacks run before the next event. */
-  awaitRest(): void;
+  flushPromises(): void;
   /** Reports a violation from a context in which a thrown error would be lost. */
   fail(violation: string): void;
   /** Writes a trace line. Undefined when tracing is off. */
@@ -34,12 +34,12 @@ export type Surroundings = {
 };
 
 /** Schedules work within one process lifetime. Pending work is dropped when the process exits. */
-export type Life = {
-  readonly isOver: boolean;
+export type ProcessLifetime = {
+  readonly hasExited: boolean;
   after(delayMs: number, run: () => void): void;
   /** Resolves after `delayMs`, or never if the process has exited by then. */
   resolveAfter<T>(delayMs: number, value: () => T): Promise<T>;
 };
 
 /** The result of an operation whose process has exited. It never settles. */
-export const never = new Promise<never>(() => undefined);
+export const neverSettles = new Promise<never>(() => undefined);

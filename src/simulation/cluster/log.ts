@@ -4,16 +4,16 @@ import type { MemoryStore } from '../../storage/log/memory-store.ts';
 import type { LogStore } from '../../storage/log-store.ts';
 import type { Random } from '../core/random.ts';
 import type { SimulatedDisk } from './disk.ts';
-import { type Life, never, type Surroundings } from './environment.ts';
+import { type Environment, neverSettles, type ProcessLifetime } from './environment.ts';
 
 /** The probability that a log read is served from memory, without disk latency. */
-const memoryHits = 0.7;
+const cacheHitRate = 0.7;
 
 export type SimulatedLogOptions = {
-  readonly life: Life;
+  readonly lifetime: ProcessLifetime;
   readonly disk: SimulatedDisk;
   readonly random: Random;
-  readonly around: Surroundings;
+  readonly env: Environment;
   readonly owner: { appended(entries: readonly Entry[]): void };
 };
 
@@ -52,26 +52,26 @@ export class SimulatedLog implements CompactableLog {
   }
 
   read(range: Parameters<LogStore['read']>[0]): ReturnType<LogStore['read']> {
-    const { life, random, around } = this.#options;
-    around.awaitRest();
-    if (random.chance(memoryHits)) return this.#store.read(range);
-    return life.resolveAfter(around.options.disk.latencyMs, () => this.#store.readNow(range));
+    const { lifetime, random, env } = this.#options;
+    env.flushPromises();
+    if (random.chance(cacheHitRate)) return this.#store.read(range);
+    return lifetime.resolveAfter(env.options.disk.latencyMs, () => this.#store.readNow(range));
   }
 
   /**
    * Compacts the log but may keep a few entries, as the real log deletes only complete segments.
    */
   compact(throughIndex: LogIndex): Promise<LogIndex | undefined> {
-    const { life, around } = this.#options;
-    const { compactionKeeps } = around.options;
-    if (life.isOver) return never;
+    const { lifetime, env } = this.#options;
+    const { compactionKeeps } = env.options;
+    if (lifetime.hasExited) return neverSettles;
     if (compactionKeeps === undefined) return Promise.resolve(undefined);
     const baseIndex = (throughIndex - compactionKeeps) as LogIndex;
     const { base, entries } = this.#store.durable;
-    const isThere = baseIndex > base.index && baseIndex <= base.index + entries.length;
-    if (!isThere || baseIndex < this.#store.firstIndex) return Promise.resolve(undefined);
+    const isDurable = baseIndex > base.index && baseIndex <= base.index + entries.length;
+    if (!isDurable || baseIndex < this.#store.firstIndex) return Promise.resolve(undefined);
     this.#store.compact(baseIndex);
-    around.marks.note('log compacted');
+    env.coverage.increment('log compacted');
     return Promise.resolve(baseIndex);
   }
 
@@ -81,9 +81,9 @@ export class SimulatedLog implements CompactableLog {
 
   /** Schedules the completion of `count` writes. A slow write delays all later ones. */
   #write(count: number): void {
-    const { life, disk, around } = this.#options;
-    around.queue.push(disk.finishesAt(around.now()), () => {
-      if (!life.isOver) this.#store.completeWrites(count);
+    const { lifetime, disk, env } = this.#options;
+    env.queue.push(disk.scheduleWrite(env.now()), () => {
+      if (!lifetime.hasExited) this.#store.completeWrites(count);
     });
   }
 }

@@ -1,22 +1,22 @@
 import type { NodeId } from '../../consensus/state/types.ts';
-import type { NotAdmitted } from '../../host/core/admission.ts';
+import type { AdmissionRejection } from '../../host/core/admission.ts';
 import type { Acknowledgement } from '../../host/core/pending-requests.ts';
-import type { Warrant } from '../../host/core/read-barrier.ts';
-import type { QueryDemand } from '../../host/queries.ts';
-import type { QueryAnswer } from '../../machines/runtime/registry.ts';
-import type { Shown } from '../checkers/state-checker.ts';
+import type { ReadGuarantee } from '../../host/core/read-barrier.ts';
+import type { ReadOptions } from '../../host/queries.ts';
+import type { QueryResult } from '../../machines/runtime/registry.ts';
+import type { ObservedRead } from '../checkers/state-checker.ts';
 
 /** The outcome of a proposed command. A new session's ID is the index of its log entry. */
 export type ProposalOutcome =
   | { readonly type: 'acknowledged'; readonly ack: Acknowledgement }
   | { readonly type: 'opened'; readonly session: number }
   /** Admission control rejected the command, so it was not appended. */
-  | { readonly type: 'notAdmitted'; readonly reason: NotAdmitted['reason'] }
+  | { readonly type: 'notAdmitted'; readonly reason: AdmissionRejection['reason'] }
   | { readonly type: 'refused'; readonly leader: NodeId | undefined };
 
 /** The result of reading one key, with its consistency guarantee. */
-export type KeyAnswer = Shown & {
-  readonly warrant: Warrant;
+export type KeyReadResult = ObservedRead & {
+  readonly guarantee: ReadGuarantee;
   /**
    * The time at which the read barrier released the result. Staleness is checked as of this time.
    */
@@ -24,26 +24,26 @@ export type KeyAnswer = Shown & {
 };
 
 /** A query and its required consistency. */
-export type Asked = {
+export type QueryRequest = {
   readonly name: string;
   readonly query: object;
-  readonly demand: QueryDemand;
+  readonly demand: ReadOptions;
 };
 
 /** A query result that reflects the log up to `index`. */
-export type QueryAnswered = {
+export type QuerySuccess = {
   readonly answer: unknown;
   readonly index: number;
   readonly fromMs: number;
 };
 
 /** Claimed jobs as delivered to a worker. */
-export type HandedJobs = QueryAnswer<'jobs.claimed'>['jobs'];
+export type ClaimedJobs = QueryResult<'jobs.claimed'>['jobs'];
 
 /** Receives claimed jobs from a server until that server loses leadership. */
-export type HandedListener = {
+export type ClaimListener = {
   /** Delivers the jobs for a claim request. The list is empty if the request ended without any. */
-  handed(id: string, jobs: HandedJobs): void;
+  onClaimed(id: string, jobs: ClaimedJobs): void;
   ended(): void;
 };
 

@@ -8,62 +8,62 @@ import type {
   Position,
 } from '../../consensus/state/types.ts';
 import type { LeasesState } from '../../machines/leases/lease-table.ts';
-import type { Witness } from '../checkers/invariant-checker.ts';
+import type { ObservedServer } from '../checkers/invariant-checker.ts';
 import { SimulatedClock } from '../core/clock.ts';
-import type { Station } from '../core/network.ts';
-import { levelIn } from '../core/options.ts';
+import type { NetworkNode } from '../core/network.ts';
+import { getInitialLevel } from '../core/options.ts';
 import { mix, Random } from '../core/random.ts';
 import { type DiskContent, SimulatedDisk } from './disk.ts';
-import { DiskAge } from './disk-rollback.ts';
-import type { Surroundings } from './environment.ts';
+import { DiskHealth } from './disk-rollback.ts';
+import type { Environment } from './environment.ts';
 import { type ProcessOwner, SimulatedProcess } from './process.ts';
-import { ServerDoor } from './server-endpoint.ts';
+import { ServerEndpoint } from './server-endpoint.ts';
 
 /** A simulated server. It owns the clock and the disk, which outlive its successive processes. */
-export class SimulatedServer implements Witness, ProcessOwner, Station {
+export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNode {
   readonly id: NodeId;
-  life = 0;
+  startCount = 0;
   stepCount = 0;
-  readonly #around: Surroundings;
+  readonly #env: Environment;
   readonly #random: Random;
   readonly #clock: SimulatedClock;
   readonly #disk: SimulatedDisk;
-  #listed: readonly NodeId[];
+  #listedServers: readonly NodeId[];
   #process: SimulatedProcess | undefined;
   #hasLeft = false;
   #hasPower = true;
   /** Starts at or after this time run the upgraded server version. */
   readonly #upgradedAtMs: number;
-  readonly diskAge: DiskAge;
+  readonly diskHealth: DiskHealth;
   /** Supplies the random digits of incarnation numbers. */
-  readonly #draws: Random;
+  readonly #incarnationRandom: Random;
   /** The API that simulated clients call. */
-  readonly door: ServerDoor;
+  readonly endpoint: ServerEndpoint;
 
-  constructor(place: number, listed: readonly NodeId[], around: Surroundings) {
-    const { seed, clockDrift } = around.options;
-    this.id = `n${place}` as NodeId;
-    this.#around = around;
-    this.#listed = listed;
-    this.diskAge = new DiskAge(this.id, around);
-    this.#draws = new Random(mix(seed, 22, place));
-    this.#upgradedAtMs = around.options.upgradesAtMs[place] ?? Number.POSITIVE_INFINITY;
-    this.#random = new Random(mix(seed, 4, place));
-    this.#clock = new SimulatedClock(clockDrift, this.#random, new Random(mix(seed, 16, place)));
-    this.door = new ServerDoor(this, around, {
+  constructor(index: number, listedServers: readonly NodeId[], env: Environment) {
+    const { seed, clockDrift } = env.options;
+    this.id = `n${index}` as NodeId;
+    this.#env = env;
+    this.#listedServers = listedServers;
+    this.diskHealth = new DiskHealth(this.id, env);
+    this.#incarnationRandom = new Random(mix(seed, 22, index));
+    this.#upgradedAtMs = env.options.upgradesAtMs[index] ?? Number.POSITIVE_INFINITY;
+    this.#random = new Random(mix(seed, 4, index));
+    this.#clock = new SimulatedClock(clockDrift, this.#random, new Random(mix(seed, 16, index)));
+    this.endpoint = new ServerEndpoint(this, env, {
       long: this.#random,
-      unseen: new Random(mix(seed, 31, place)),
+      unseen: new Random(mix(seed, 31, index)),
     });
-    around.network.join(this);
-    const name = `${around.clan}${this.id}`;
-    this.#disk = new SimulatedDisk(this.id, around.options.disk, this.#random, name);
+    env.network.join(this);
+    const name = `${env.directoryPrefix}${this.id}`;
+    this.#disk = new SimulatedDisk(this.id, env.options.disk, this.#random, name);
   }
 
   get replica(): Replica | undefined {
     return this.#process?.replica;
   }
 
-  get refuses(): boolean {
+  get refusesConnections(): boolean {
     return this.#process === undefined && this.#hasPower;
   }
 
@@ -84,12 +84,12 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
 
   /** The feature level that the server will support at its next start. It never decreases. */
   get commandLevel(): number {
-    const level = levelIn(this.#around.options);
-    return this.#around.now() < this.#upgradedAtMs ? level : level + 1;
+    const level = getInitialLevel(this.#env.options);
+    return this.#env.now() < this.#upgradedAtMs ? level : level + 1;
   }
 
-  get lifeName(): string {
-    return `${this.id} (start ${this.life})`;
+  get processName(): string {
+    return `${this.id} (start ${this.startCount})`;
   }
 
   /** The current process, or undefined while the server is down. */
@@ -112,11 +112,11 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
 
   /** Whether the server has lost data and has not yet caught up with the committed log. */
   get isRecovering(): boolean {
-    return this.#disk.isRecovering || this.diskAge.isOlder;
+    return this.#disk.isRecovering || this.diskHealth.isUnusable;
   }
 
   /** Whether the server cannot count towards a majority because it has lost data. */
-  get isImpaired(): boolean {
+  get hasLostData(): boolean {
     return this.isWiped || this.isRecovering;
   }
 
@@ -139,7 +139,7 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
   }
 
   /** The snapshot and archive that peers can fetch, or undefined while the server is down. */
-  get served(): DiskContent | undefined {
+  get peerData(): DiskContent | undefined {
     return this.#process === undefined ? undefined : this.#disk;
   }
 
@@ -156,24 +156,24 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
   }
 
   start(): void {
-    if (this.#process !== undefined || this.diskAge.isRefused) return;
+    if (this.#process !== undefined || this.diskHealth.isCorrupt) return;
     this.#hasLeft = false;
-    if (this.#around.options.faultKinds.includes('olderDisk')) this.#disk.copy();
-    this.diskAge.started();
-    this.life += 1;
-    this.#disk.beginIncarnation(this.#draws.next());
+    if (this.#env.options.faultKinds.includes('olderDisk')) this.#disk.copy();
+    this.diskHealth.onStart();
+    this.startCount += 1;
+    this.#disk.beginIncarnation(this.#incarnationRandom.next());
     this.#process = new SimulatedProcess({
       id: this.id,
-      life: this.life,
+      startCount: this.startCount,
       disk: this.#disk,
       clock: this.#clock,
       random: this.#random,
-      around: this.#around,
-      listed: this.#listed,
+      env: this.#env,
+      listedServers: this.#listedServers,
       owner: this,
       commandLevel: this.commandLevel,
     });
-    this.#around.trace?.(`${this.id} starts (boot ${this.#disk.incarnation})`);
+    this.#env.trace?.(`${this.id} starts (boot ${this.#disk.incarnation})`);
     this.#process.start();
   }
 
@@ -184,25 +184,25 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
     this.#hasPower = hasPower;
     const { pendingCount } = process.store;
     const surviving = hasPower ? pendingCount : this.#random.below(pendingCount + 1);
-    if (surviving < pendingCount) this.#around.marks.note('unsynced writes lost');
+    if (surviving < pendingCount) this.#env.coverage.increment('unsynced writes lost');
     process.end(surviving);
-    this.#clock.wakeUp(this.#around.now());
+    this.#clock.resume(this.#env.now());
     if (!hasPower) this.#clock.reboot();
     this.#process = undefined;
-    if (!hasPower) this.#around.powerLost(this.id);
-    this.#around.trace?.(`${this.id} crashes${hasPower ? '' : ' (power loss)'}`);
+    if (!hasPower) this.#env.powerLost(this.id);
+    this.#env.trace?.(`${this.id} crashes${hasPower ? '' : ' (power loss)'}`);
   }
 
   /** Schedules a crash between two effects of a step. See `SimulatedProcess.scheduleCrash`. */
-  crashSoon(chance: number | undefined): void {
-    this.#process?.crashSoon(chance);
+  scheduleCrash(chance: number | undefined): void {
+    this.#process?.scheduleCrash(chance);
   }
 
   /** Restarts the server with the upgraded version. */
   upgrade(): void {
     if (this.#process === undefined) return;
     this.crash(true);
-    const { queue, now, options } = this.#around;
+    const { queue, now, options } = this.#env;
     queue.push(now() + 0.1 * options.timings.electionTimeoutMs, () => this.start());
   }
 
@@ -210,12 +210,12 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
    * Kills the process, empties its data directory and optionally changes its configured server
    * list.
    */
-  wipe(listed = this.#listed): void {
-    this.#listed = listed;
+  wipe(listedServers = this.#listedServers): void {
+    this.#listedServers = listedServers;
     this.crash(true);
     this.#disk.wipe();
-    this.diskAge.wiped();
-    this.#around.trace?.(`${this.id} is wiped`);
+    this.diskHealth.markWiped();
+    this.#env.trace?.(`${this.id} is wiped`);
   }
 
   hasCopy(boots: number): boolean {
@@ -223,41 +223,41 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
   }
 
   /** Returns whether this server has received gossip from the peer's current incarnation. */
-  knowsBootOf({ id, directoryId, replica }: SimulatedServer): boolean {
+  knowsIncarnationOf({ id, directoryId, replica }: SimulatedServer): boolean {
     const fact = this.replica?.facts.get(id)?.fact;
     const isSame = fact?.directoryId === directoryId;
     return isSame && fact.incarnation === replica?.identity.incarnation;
   }
 
   /** Kills the process and rolls its data directory back by `boots` starts. */
-  putBack(boots: number): void {
+  rollBack(boots: number): void {
     this.crash(true);
-    this.#disk.putBack(boots);
-    this.diskAge.putBack();
-    this.#around.trace?.(`${this.id} is rolled back to incarnation ${this.#disk.incarnation}`);
+    this.#disk.rollBack(boots);
+    this.diskHealth.markRolledBack();
+    this.#env.trace?.(`${this.id} is rolled back to incarnation ${this.#disk.incarnation}`);
   }
 
   /** Kills the process and deletes a suffix of its log, or the entire log. */
   loseLog(chance: number): void {
     this.crash(true);
     this.#disk.loseLog(chance);
-    this.#around.trace?.(`${this.id} has lost a part of its log`);
+    this.#env.trace?.(`${this.id} has lost a part of its log`);
   }
 
   /** Kills the process and makes its snapshot unreadable. */
   loseSnapshot(): void {
     this.crash(true);
-    if (this.#disk.loseSnapshot()) this.#around.marks.note('a snapshot was lost');
+    if (this.#disk.loseSnapshot()) this.#env.coverage.increment('a snapshot was lost');
   }
 
   /** Kills the process and makes its metadata, including the vote, unreadable. */
   loseMetadata(): void {
     this.crash(true);
-    this.diskAge.refused();
+    this.diskHealth.markCorrupt();
   }
 
   slowDown(factor: number): void {
-    this.#disk.slowness = factor;
+    this.#disk.latencyFactor = factor;
   }
 
   pause(): void {
@@ -265,15 +265,15 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
   }
 
   resume(): void {
-    this.#clock.wakeUp(this.#around.now());
+    this.#clock.resume(this.#env.now());
     this.#process?.resume();
   }
 
   /** Suspends the machine, which pauses the process and stops the monotonic clock. */
-  fallAsleep(): void {
+  suspend(): void {
     if (this.#process === undefined || this.isPaused) return;
     this.pause();
-    this.#clock.fallAsleep(this.#around.now());
+    this.#clock.suspend(this.#env.now());
   }
 
   setWallClock(): void {
@@ -281,62 +281,62 @@ export class SimulatedServer implements Witness, ProcessOwner, Station {
   }
 
   receive(message: Message): void {
-    this.#live(({ host }) => host.host.dispatch({ type: 'message', message }));
+    this.#runIfAlive(({ host }) => host.host.dispatch({ type: 'message', message }));
   }
 
   connected(peer: NodeId): void {
-    this.#live(({ host }) => host.host.dispatch({ type: 'connected', peer }));
+    this.#runIfAlive(({ host }) => host.host.dispatch({ type: 'connected', peer }));
   }
 
   connectionRefused(peer: NodeId): void {
-    this.#around.marks.note('a connection was refused');
-    this.#live(({ host }) => host.host.dispatch({ type: 'connectionRefused', peer }));
+    this.#env.coverage.increment('a connection was refused');
+    this.#runIfAlive(({ host }) => host.host.dispatch({ type: 'connectionRefused', peer }));
   }
 
   changeMembers(changes: readonly MemberChange[]): void {
-    this.#live(({ host }) => host.requests.changeMembers(changes, () => undefined));
+    this.#runIfAlive(({ host }) => host.requests.changeMembers(changes, () => undefined));
   }
 
   transferLeadership(): void {
-    this.#live(({ host }) => host.requests.transferLeadership(undefined, () => undefined));
+    this.#runIfAlive(({ host }) => host.requests.transferLeadership(undefined, () => undefined));
   }
 
-  turning(): void {
+  beforeEffects(): void {
     this.stepCount += 1;
   }
 
-  turned(wasInterrupted: boolean): void {
+  afterEffects(wasInterrupted: boolean): void {
     if (wasInterrupted) {
-      this.#around.marks.note('crashed between effects');
+      this.#env.coverage.increment('crashed between effects');
       this.crash(false);
-      const { queue, now, options } = this.#around;
+      const { queue, now, options } = this.#env;
       queue.push(now() + options.timings.electionTimeoutMs, () => this.start());
-    } else this.#around.oracle.stepped(this);
-    if (this.#hasLeft || this.diskAge.isFound) this.crash(true);
+    } else this.#env.checker.checkStep(this);
+    if (this.#hasLeft || this.diskHealth.isDetected) this.crash(true);
   }
 
   appended(entries: readonly Entry[]): void {
     const { replica } = this;
-    if (replica !== undefined) this.#around.oracle.appended(this, replica, entries);
+    if (replica !== undefined) this.#env.checker.checkAppend(this, replica, entries);
   }
 
-  said({ envelope }: Message): void {
-    const [own] = envelope.facts;
-    if (own !== undefined) this.#around.oracle.said(this, own.fact);
+  onSend({ envelope }: Message): void {
+    const [ownFact] = envelope.facts;
+    if (ownFact !== undefined) this.#env.checker.checkGossip(this, ownFact.fact);
   }
 
   removed(): void {
     const { replica } = this;
     this.#hasLeft = true;
-    if (replica !== undefined) this.#around.oracle.departed(this, replica);
+    if (replica !== undefined) this.#env.checker.checkRemoval(this, replica);
   }
 
   halted(reason: string): void {
-    this.diskAge.halted(reason);
+    this.diskHealth.onHalt(reason);
   }
 
-  #live(run: (process: SimulatedProcess) => void): void {
+  #runIfAlive(run: (process: SimulatedProcess) => void): void {
     const process = this.#process;
-    process?.live(() => run(process));
+    process?.runIfAlive(() => run(process));
   }
 }

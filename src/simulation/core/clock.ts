@@ -3,7 +3,7 @@ import type { Random } from './random.ts';
 
 const dayMs = 24 * 60 * 60 * 1000;
 /** A shorter suspend cannot be distinguished from the delay between two clock readings. */
-const noticeableMs = 15;
+const minSuspendMs = 15;
 
 /** A machine's monotonic and wall clocks, with random offsets and drift. */
 export class SimulatedClock {
@@ -11,17 +11,17 @@ export class SimulatedClock {
   readonly #random: Random;
   #offsetMs: number;
   #wallOffsetMs: number;
-  #sleepsSinceMs: number | undefined;
+  #suspendedAtMs: number | undefined;
 
   /**
    * Wall-clock offsets and reboots use the second random stream, so they do not affect the first.
    */
-  constructor(driftMax: number, random: Random, later: Random) {
+  constructor(driftMax: number, random: Random, offsetRandom: Random) {
     // Prefer the maximum drift, which is the most likely to expose bugs.
     this.#rate = 1 + random.pick([-1, 1, random.between(-1, 1)]) * driftMax;
     this.#offsetMs = random.between(0, 1e6);
-    this.#random = later;
-    this.#wallOffsetMs = this.#anyWallOffset();
+    this.#random = offsetRandom;
+    this.#wallOffsetMs = this.#randomWallOffset();
   }
 
   at(trueMs: number): MonotonicMs {
@@ -40,27 +40,27 @@ export class SimulatedClock {
 
   /** Makes the wall clock jump to a random time. */
   set(): void {
-    this.#wallOffsetMs = this.#anyWallOffset();
+    this.#wallOffsetMs = this.#randomWallOffset();
   }
 
   /** Starts a system suspend, during which the monotonic clock does not advance. */
-  fallAsleep(trueMs: number): void {
-    this.#sleepsSinceMs ??= trueMs;
+  suspend(trueMs: number): void {
+    this.#suspendedAtMs ??= trueMs;
   }
 
-  wakeUp(trueMs: number): void {
-    const sleptMs = trueMs - (this.#sleepsSinceMs ?? trueMs);
-    this.#sleepsSinceMs = undefined;
-    if (sleptMs > noticeableMs) this.#offsetMs -= this.#rate * sleptMs;
+  resume(trueMs: number): void {
+    const sleptMs = trueMs - (this.#suspendedAtMs ?? trueMs);
+    this.#suspendedAtMs = undefined;
+    if (sleptMs > minSuspendMs) this.#offsetMs -= this.#rate * sleptMs;
   }
 
   /** Resets the monotonic clock to a random origin, as a reboot does. */
   reboot(): void {
-    this.#sleepsSinceMs = undefined;
+    this.#suspendedAtMs = undefined;
     this.#offsetMs = this.#random.between(0, 1e6);
   }
 
-  #anyWallOffset(): number {
+  #randomWallOffset(): number {
     return this.#random.between(-3, 3) * dayMs;
   }
 }

@@ -1,15 +1,15 @@
 /**
  * Counts how often each situation occurred, so that tests can verify that rare paths were reached.
  */
-export class Marks {
+export class Coverage {
   readonly #counts = new Map<string, number>();
 
-  note(name: string, count = 1): void {
+  increment(name: string, count = 1): void {
     this.#counts.set(name, (this.#counts.get(name) ?? 0) + count);
   }
 
-  add(other: Marks): void {
-    for (const [name, count] of other.#counts) this.note(name, count);
+  add(other: Coverage): void {
+    for (const [name, count] of other.#counts) this.increment(name, count);
   }
 
   count(name: string): number {

@@ -3,6 +3,6 @@ export class SimulationFailure extends Error {
   override readonly name = 'SimulationFailure';
 }
 
-export function demand(condition: boolean, invariant: string): asserts condition {
+export function assertInvariant(condition: boolean, invariant: string): asserts condition {
   if (!condition) throw new SimulationFailure(invariant);
 }

@@ -6,11 +6,11 @@ import { mix, Random } from './random.ts';
 type Link = {
   readonly random: Random;
   /** The number of active faults that block this link. */
-  cuts: number;
+  blockCount: number;
   extraLoss: number;
   extraDelayMs: number;
   /** Whether the link drops messages that carry log entries. Other messages pass. */
-  isNarrow: boolean;
+  dropsEntries: boolean;
   /** Incremented on each connection reset, which drops the messages in flight. */
   connection: number;
   /** Whether the destination refused a connection and has not accepted one since. */
@@ -20,18 +20,18 @@ type Link = {
 };
 
 /** A server as seen by the network. */
-export type Station = {
+export type NetworkNode = {
   readonly id: NodeId;
   /** Whether the machine is up but the process is down, so that connections are refused. */
-  readonly refuses: boolean;
+  readonly refusesConnections: boolean;
   connectionRefused(peer: NodeId): void;
 };
 
 /** Maximum loss rate in the liveness phase. It models resets, the only way gRPC loses messages. */
-const calmLossMax = 0.02;
+const stableLossMax = 0.02;
 
 /** The probability that a message may overtake earlier ones when reordering is enabled. */
-const overtaking = 0.1;
+const reorderProbability = 0.1;
 
 export type NetworkTotals = { sent: number; lost: number; duplicated: number };
 
@@ -45,8 +45,8 @@ export class Network {
   readonly #queue: EventQueue;
   readonly #deliver: (message: Message) => void;
   readonly #links = new Map<string, Link>();
-  readonly #stations = new Map<NodeId, Station>();
-  #isCalm = false;
+  readonly #nodes = new Map<NodeId, NetworkNode>();
+  #isStable = false;
 
   constructor(options: SimulationOptions, queue: EventQueue, deliver: (message: Message) => void) {
     this.#options = options;
@@ -54,88 +54,88 @@ export class Network {
     this.#deliver = deliver;
   }
 
-  join(station: Station): void {
-    this.#stations.set(station.id, station);
+  join(node: NetworkNode): void {
+    this.#nodes.set(node.id, node);
   }
 
-  get isCalm(): boolean {
-    return this.#isCalm;
+  get isStable(): boolean {
+    return this.#isStable;
   }
 
   /** Stops reordering and limits message loss. Liveness depends on this, but safety does not. */
-  calmDown(): void {
-    this.#isCalm = true;
+  stabilize(): void {
+    this.#isStable = true;
   }
 
   send(nowMs: number, message: Message): void {
     const { from, to } = message.envelope;
     const link = this.#link(from, to);
     const { duplication } = this.#options.network;
-    const loss = Math.min(this.#options.network.loss, this.#isCalm ? calmLossMax : 1);
+    const loss = Math.min(this.#options.network.loss, this.#isStable ? stableLossMax : 1);
     this.totals.sent += 1;
     const isTooLarge =
-      link.isNarrow && 'entries' in message.body && message.body.entries.length > 0;
-    if (link.cuts > 0 || isTooLarge || link.random.chance(loss + link.extraLoss)) {
+      link.dropsEntries && 'entries' in message.body && message.body.entries.length > 0;
+    if (link.blockCount > 0 || isTooLarge || link.random.chance(loss + link.extraLoss)) {
       this.totals.lost += 1;
       return;
     }
-    this.#carry(nowMs, link, message);
+    this.#transmit(nowMs, link, message);
     if (!link.random.chance(duplication)) return;
     this.totals.duplicated += 1;
-    this.#carry(nowMs, link, message);
+    this.#transmit(nowMs, link, message);
   }
 
-  cut(from: NodeId, to: NodeId): void {
+  block(from: NodeId, to: NodeId): void {
     const link = this.#link(from, to);
-    link.cuts += 1;
+    link.blockCount += 1;
     link.connection += 1;
   }
 
-  mend(from: NodeId, to: NodeId): void {
-    this.#link(from, to).cuts -= 1;
+  unblock(from: NodeId, to: NodeId): void {
+    this.#link(from, to).blockCount -= 1;
   }
 
-  isCut(from: NodeId, to: NodeId): boolean {
-    return this.#link(from, to).cuts > 0;
+  isBlocked(from: NodeId, to: NodeId): boolean {
+    return this.#link(from, to).blockCount > 0;
   }
 
   reset(from: NodeId, to: NodeId): void {
     this.#link(from, to).connection += 1;
   }
 
-  disturb(from: NodeId, to: NodeId, extra: { loss: number; delayMs: number }): void {
+  degrade(from: NodeId, to: NodeId, extra: { loss: number; delayMs: number }): void {
     const link = this.#link(from, to);
     link.extraLoss = extra.loss;
     link.extraDelayMs = extra.delayMs;
   }
 
-  narrow(from: NodeId, to: NodeId, isNarrow: boolean): void {
-    this.#link(from, to).isNarrow = isNarrow;
+  setDropsEntries(from: NodeId, to: NodeId, dropsEntries: boolean): void {
+    this.#link(from, to).dropsEntries = dropsEntries;
   }
 
-  #carry(nowMs: number, link: Link, message: Message): void {
+  #transmit(nowMs: number, link: Link, message: Message): void {
     const { delayMs, jitterMs, isOrdered } = this.#options.network;
-    const wayMs = delayMs + link.extraDelayMs + link.random.next() * jitterMs;
+    const latencyMs = delayMs + link.extraDelayMs + link.random.next() * jitterMs;
     const { connection } = link;
     const { type } = message.body;
-    const keepsPlace = isOrdered || this.#isCalm || !link.random.chance(overtaking);
-    const earliestMs = keepsPlace ? (link.lastArrivalMs.get(type) ?? 0) : 0;
-    const arrivalMs = Math.max(nowMs + wayMs, earliestMs);
-    if (keepsPlace) link.lastArrivalMs.set(type, arrivalMs);
+    const keepsOrder = isOrdered || this.#isStable || !link.random.chance(reorderProbability);
+    const earliestMs = keepsOrder ? (link.lastArrivalMs.get(type) ?? 0) : 0;
+    const arrivalMs = Math.max(nowMs + latencyMs, earliestMs);
+    if (keepsOrder) link.lastArrivalMs.set(type, arrivalMs);
     this.#queue.push(arrivalMs, () => {
       if (link.connection === connection) {
-        this.#knock(message, link, arrivalMs + wayMs);
+        this.#notifyIfRefused(message, link, arrivalMs + latencyMs);
         this.#deliver(message);
       } else this.totals.lost += 1;
     });
   }
 
   /** Notifies the sender once if the destination refuses connections. */
-  #knock({ envelope: { from, to } }: Message, link: Link, answeredMs: number): void {
-    const isRefused = this.#stations.get(to)?.refuses === true;
-    if (isRefused && !link.isRefused && !this.isCut(to, from)) {
+  #notifyIfRefused({ envelope: { from, to } }: Message, link: Link, answeredMs: number): void {
+    const isRefused = this.#nodes.get(to)?.refusesConnections === true;
+    if (isRefused && !link.isRefused && !this.isBlocked(to, from)) {
       this.#queue.push(answeredMs, () => {
-        if (link.isRefused) this.#stations.get(from)?.connectionRefused(to);
+        if (link.isRefused) this.#nodes.get(from)?.connectionRefused(to);
       });
     }
     link.isRefused = isRefused;
@@ -143,15 +143,15 @@ export class Network {
 
   #link(from: NodeId, to: NodeId): Link {
     const key = `${from} ${to}`;
-    const known = this.#links.get(key);
-    if (known !== undefined) return known;
-    const place = (id: NodeId): number => Number(id.slice(1));
+    const existing = this.#links.get(key);
+    if (existing !== undefined) return existing;
+    const serverIndex = (id: NodeId): number => Number(id.slice(1));
     const link: Link = {
-      random: new Random(mix(this.#options.seed, 3, place(from), place(to))),
-      cuts: 0,
+      random: new Random(mix(this.#options.seed, 3, serverIndex(from), serverIndex(to))),
+      blockCount: 0,
       extraLoss: 0,
       extraDelayMs: 0,
-      isNarrow: false,
+      dropsEntries: false,
       connection: 0,
       isRefused: false,
       lastArrivalMs: new Map(),

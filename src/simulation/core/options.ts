@@ -1,11 +1,12 @@
 import type { Limits, NodeId, Timings } from '../../consensus/state/types.ts';
 import { jobs } from '../../machines/jobs/machine.ts';
-import { knownLevel } from '../../machines/runtime/transaction.ts';
+import { supportedLevel } from '../../machines/runtime/transaction.ts';
 import { mix, Random } from './random.ts';
 
 /** Returns the feature level that servers support initially. An upgrade adds one level. */
-export const levelIn = ({ workload: { hasJobs, hasServices } }: SimulationOptions): number =>
-  hasJobs || hasServices ? knownLevel : jobs.since - 1;
+export const getInitialLevel = ({
+  workload: { hasJobs, hasServices },
+}: SimulationOptions): number => (hasJobs || hasServices ? supportedLevel : jobs.since - 1);
 
 /** The kinds of injected fault. Each seed enables a random subset. */
 export const faultKinds = [
@@ -36,13 +37,13 @@ export type FaultKind = (typeof faultKinds)[number];
 
 export const clockKinds: readonly FaultKind[] = ['sleep', 'setClock'];
 /** Fault kinds enabled by separate random streams, so that they do not affect the other options. */
-export const drawnApart: readonly FaultKind[] = [
+export const independentKinds: readonly FaultKind[] = [
   ...(['changeMembers', 'loseLog', 'mixUp', 'olderDisk', 'loseSnapshot'] as const),
   ...clockKinds,
 ];
 
 /** Rare fault kinds that are added to a plan a few times, on top of the regular faults. */
-export const addedKinds: readonly FaultKind[] = ['olderDisk', 'loseSnapshot'];
+export const rareKinds: readonly FaultKind[] = ['olderDisk', 'loseSnapshot'];
 
 /** Client activity in addition to journal appends and key writes. */
 export type Workload = {
@@ -121,13 +122,13 @@ export type SimulationOptions = {
 };
 
 /** Returns the options that a server is configured with for the given start. */
-export function settingsAt(
+export function getServerOptions(
   options: SimulationOptions,
   id: NodeId,
-  life: number,
+  startCount: number,
 ): SimulationOptions {
   if (!options.hasUnequalLeases) return options;
-  const random = new Random(mix(options.seed, 9, Number(id.slice(1)), life));
+  const random = new Random(mix(options.seed, 9, Number(id.slice(1)), startCount));
   const leaseMs = options.timings.leaseMs * random.pick([0.5, 1, 2, 4] as const);
   return { ...options, timings: { ...options.timings, leaseMs } };
 }

@@ -3,5 +3,5 @@ import { keyRange } from '../../machines/kv/key-range.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 
 /** Builds a range query for one key at `revision`, where 0 means the latest revision. */
-export const queryOfKey = (key: ByteString, revision: number): QueryFields<'keys.range'> =>
+export const createKeyQuery = (key: ByteString, revision: number): QueryFields<'keys.range'> =>
   keyRange({ start: key, end: endOfKey(key), limit: 1, revision });

@@ -46,7 +46,7 @@ export class Random {
   }
 
   /** Returns a delay that is usually below 1 ms, and up to `longMs` in 10% of calls. */
-  moment(longMs: number): number {
+  delay(longMs: number): number {
     return this.chance(0.1) ? this.between(0, longMs) : this.next();
   }
 }

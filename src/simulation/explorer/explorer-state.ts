@@ -1,9 +1,9 @@
-import { createReplica, nothingRemembered, step } from '../../consensus/index.ts';
+import { createReplica, emptyMetadata, step } from '../../consensus/index.ts';
 import {
-  landmarksOf,
-  regressionsBetween,
+  findRegressions,
+  findViolations,
+  sampleReplica,
   termAt,
-  violationsOf,
 } from '../../consensus/invariants.ts';
 import { noPosition } from '../../consensus/state/position.ts';
 import type { Replica } from '../../consensus/state/replica.ts';
@@ -23,9 +23,9 @@ import type {
   Term,
   Timings,
 } from '../../consensus/state/types.ts';
-import { recoveredFrom } from '../../storage/log/memory-store.ts';
-import { demandDurable } from '../checkers/durability-checker.ts';
-import { demand, SimulationFailure } from '../core/failure.ts';
+import { toRecoveredLog } from '../../storage/log/memory-store.ts';
+import { assertDurable } from '../checkers/durability-checker.ts';
+import { assertInvariant, SimulationFailure } from '../core/failure.ts';
 
 /** One server in an explored state. It is immutable because states share it. */
 export type ExploredServer = {
@@ -67,15 +67,15 @@ const limits = {
   depthMax: 3,
 };
 const ids = ['n0', 'n1', 'n2'] as NodeId[];
-const directoryOf = (id: NodeId): DirectoryId => `disk-${id}` as DirectoryId;
-const founded: Config = {
+const toDirectoryId = (id: NodeId): DirectoryId => `disk-${id}` as DirectoryId;
+const initialConfig: Config = {
   clusterId: 'explored' as ClusterId,
   id: { term: 0 as Term, version: 1 },
   members: ids.map(id => ({
     id,
     address: id,
     hasMoved: false,
-    directoryId: directoryOf(id),
+    directoryId: toDirectoryId(id),
     isVoter: true,
     isLeaving: false,
   })),
@@ -85,7 +85,7 @@ const founded: Config = {
 export function initialState(): ExploredState {
   const vote = { term: 0 as Term, vote: undefined };
   const servers = ids.map(id =>
-    boot(id, { incarnation: 1, vote, config: founded, durable: [] }, 0),
+    boot(id, { incarnation: 1, vote, config: initialConfig, durable: [] }, 0),
   );
   return {
     nowMs: 0,
@@ -106,7 +106,7 @@ export function boot(
       clusterName: 'explored',
       proposedClusterId: 'of-explored' as ClusterId,
       id,
-      directoryId: directoryOf(id),
+      directoryId: toDirectoryId(id),
       incarnation: disk.incarnation,
       listedServers: ids.map(listed => ({ id: listed, address: listed })),
       membersHash: 'three',
@@ -116,9 +116,9 @@ export function boot(
       ...disk.vote,
       config: disk.config,
       // With leases disabled, there is no additional metadata to restore.
-      remembered: nothingRemembered,
+      remembered: emptyMetadata,
       applied: noPosition,
-      log: recoveredFrom({ base: noPosition, entries: disk.durable }),
+      log: toRecoveredLog({ base: noPosition, entries: disk.durable }),
     },
     timings,
     limits,
@@ -136,43 +136,43 @@ export type StateDraft = {
   history: ExploredHistory;
 };
 
-export const draftOf = (state: ExploredState): StateDraft => ({
+export const createDraft = (state: ExploredState): StateDraft => ({
   ...state,
   servers: [...state.servers],
   inFlight: [...state.inFlight],
 });
 
 /** Delivers an event to a server and returns its outgoing messages without enqueuing them. */
-export function hear(
+export function dispatch(
   draft: StateDraft,
-  place: number,
+  serverIndex: number,
   event: Event,
   prepare: (replica: Replica) => void = () => undefined,
 ): Message[] {
-  const server = draft.servers[place];
+  const server = draft.servers[serverIndex];
   if (server === undefined) return [];
   const replica = structuredClone(server.replica);
   // Keep links alive and timers from firing, unless `prepare` overrides this.
   for (const peer of replica.peers.values()) peer.confirmedAt = draft.nowMs as MonotonicMs;
   replica.heartbeatDeadline = (draft.nowMs + 1) as MonotonicMs;
   prepare(replica);
-  const before = landmarksOf(server.replica);
+  const before = sampleReplica(server.replica);
   const effects = step(replica, event, draft.nowMs as MonotonicMs);
   const next = { ...server, replica };
   const messages: Message[] = [];
   const disk = { vote: server.vote, config: server.config, log: server.log };
-  for (const effect of effects) carryOut(draft, { ...next, ...disk }, effect, disk, messages);
-  draft.servers[place] = { ...next, ...disk };
+  for (const effect of effects) runEffect(draft, { ...next, ...disk }, effect, disk, messages);
+  draft.servers[serverIndex] = { ...next, ...disk };
   const [violation] = [
-    ...violationsOf(replica),
-    ...regressionsBetween(before, landmarksOf(replica)),
+    ...findViolations(replica),
+    ...findRegressions(before, sampleReplica(replica)),
   ];
-  demand(violation === undefined, `${replica.identity.id}: ${violation}`);
-  draft.history = remember(draft.history, { ...next, ...disk }, before.commit.index);
+  assertInvariant(violation === undefined, `${replica.identity.id}: ${violation}`);
+  draft.history = recordHistory(draft.history, { ...next, ...disk }, before.commit.index);
   return messages;
 }
 
-function carryOut(
+function runEffect(
   draft: StateDraft,
   server: ExploredServer,
   effect: Effect,
@@ -194,7 +194,7 @@ function carryOut(
       break;
     case 'send':
       messages.push(effect.message);
-      judgeFact(draft, { ...server, ...disk }, effect.message.envelope.facts[0]?.fact);
+      checkGossip(draft, { ...server, ...disk }, effect.message.envelope.facts[0]?.fact);
       break;
     case 'halt':
       throw new SimulationFailure(`${server.replica.identity.id} halted: ${effect.reason}`);
@@ -204,21 +204,24 @@ function carryOut(
 }
 
 /** Checks that the state a server gossips is durable and that it votes once per term (I10). */
-function judgeFact(draft: StateDraft, server: ExploredServer, fact: Fact | undefined): void {
+function checkGossip(draft: StateDraft, server: ExploredServer, fact: Fact | undefined): void {
   if (fact === undefined) return;
   const holdsDurably = ({ term, index }: Position): boolean =>
     server.durable[index - 1]?.term === term;
-  demandDurable({ holdsDurably, durableVote: server.vote }, fact);
+  assertDurable({ holdsDurably, durableVote: server.vote }, fact);
   const { owner, term, vote } = fact;
   if (vote === undefined) return;
   const key = `${owner} ${term}`;
   const other = draft.history.votes.get(key);
-  demand(other === undefined || other === vote, `I10: ${owner} votes twice in term ${term}`);
+  assertInvariant(
+    other === undefined || other === vote,
+    `I10: ${owner} votes twice in term ${term}`,
+  );
   if (other !== undefined) return;
   draft.history = { ...draft.history, votes: new Map(draft.history.votes).set(key, vote) };
 }
 
-function remember(
+function recordHistory(
   history: ExploredHistory,
   server: ExploredServer,
   committedBefore: number,
@@ -227,44 +230,50 @@ function remember(
   const committed = [...history.committed];
   for (let index = committedBefore + 1; index <= replica.commit.index; index += 1) {
     const entry = log[index - 1];
-    const known = committed[index - 1];
-    demand(
+    const previous = committed[index - 1];
+    assertInvariant(
       entry !== undefined,
       `I7: ${replica.identity.id} committed an entry missing from its log`,
     );
-    const isSame = known === undefined || sameEntry(known, entry);
-    demand(isSame, `I6: two different entries are committed at ${index}`);
+    const isSame = previous === undefined || sameEntry(previous, entry);
+    assertInvariant(isSame, `I6: two different entries are committed at ${index}`);
     committed[index - 1] = entry;
   }
-  const leaders = rememberLeader(history, replica, committed);
+  const leaders = recordLeader(history, replica, committed);
   return { ...history, leaders, committed };
 }
 
-function rememberLeader(
+function recordLeader(
   { leaders }: ExploredHistory,
   replica: Replica,
   committed: readonly Entry[],
 ): ExploredHistory['leaders'] {
   if (replica.role !== 'leader') return leaders;
   const { term, identity, log } = replica;
-  const known = leaders.get(term);
-  demand(known === undefined || known === identity.id, `I1: term ${term} has two leaders`);
+  const previous = leaders.get(term);
+  assertInvariant(
+    previous === undefined || previous === identity.id,
+    `I1: term ${term} has two leaders`,
+  );
   for (const entry of committed) {
-    const isThere = entry.term >= term || termAt(log, entry.index) === entry.term;
-    demand(isThere, `I5: ${identity.id} leads term ${term} without committed entry ${entry.index}`);
+    const hasEntry = entry.term >= term || termAt(log, entry.index) === entry.term;
+    assertInvariant(
+      hasEntry,
+      `I5: ${identity.id} leads term ${term} without committed entry ${entry.index}`,
+    );
   }
-  return known === undefined ? new Map(leaders).set(term, identity.id) : leaders;
+  return previous === undefined ? new Map(leaders).set(term, identity.id) : leaders;
 }
 
 const sameEntry = (a: Entry, b: Entry): boolean =>
   a.term === b.term && a.kind === b.kind && a.payload[0] === b.payload[0];
 
 /** Completes all pending disk writes of a server. */
-export function sync(draft: StateDraft, place: number): Message[] {
-  const server = draft.servers[place];
+export function sync(draft: StateDraft, serverIndex: number): Message[] {
+  const server = draft.servers[serverIndex];
   if (server === undefined) return [];
-  draft.servers[place] = { ...server, durable: server.log };
+  draft.servers[serverIndex] = { ...server, durable: server.log };
   const { generation } = server.replica.log;
   const index = server.log.length as LogIndex;
-  return hear(draft, place, { type: 'persisted', logGeneration: generation, index });
+  return dispatch(draft, serverIndex, { type: 'persisted', logGeneration: generation, index });
 }

@@ -2,10 +2,10 @@ import type { ConfigId, Fact, Message, MonotonicMs, WallMs } from '../../consens
 import { SimulationFailure } from '../core/failure.ts';
 import {
   boot,
-  draftOf,
+  createDraft,
+  dispatch,
   type ExploredServer,
   type ExploredState,
-  hear,
   initialState,
   type StateDraft,
   sync,
@@ -53,8 +53,8 @@ type Action = {
 
 /** Explores breadth-first, so that a counterexample is as short as possible. */
 export function explore(bounds: ExplorerBounds, start: readonly string[] = []): ExplorerReport {
-  const root = follow(start, bounds);
-  const seen = new Set([keyOf(root.state, root.budget)]);
+  const root = replay(start, bounds);
+  const seen = new Set([stateKey(root.state, root.budget)]);
   let frontier: Visited[] = [root];
   let depth = 0;
   while (frontier.length > 0 && seen.size < bounds.statesMax) {
@@ -75,15 +75,22 @@ export function explore(bounds: ExplorerBounds, start: readonly string[] = []): 
 /**
  * Returns the state after the named actions, without using budget. Throws if one is not enabled.
  */
-function follow(names: readonly string[], bounds: ExplorerBounds): Visited {
-  const plenty = { timeouts: 9, proposals: 9, crashes: 9, gossips: 9 };
-  let visited: Visited = { state: initialState(), budget: plenty, parent: undefined, action: '' };
+function replay(names: readonly string[], bounds: ExplorerBounds): Visited {
+  const ampleBudget = { timeouts: 9, proposals: 9, crashes: 9, gossips: 9 };
+  let visited: Visited = {
+    state: initialState(),
+    budget: ampleBudget,
+    parent: undefined,
+    action: '',
+  };
   for (const name of names) {
-    const action = actionsIn(visited.state, plenty).find(one => one.name === name);
+    const action = listActions(visited.state, ampleBudget).find(
+      candidate => candidate.name === name,
+    );
     if (action === undefined) throw new SimulationFailure(`action "${name}" is not enabled`);
     const outcome = attempt(visited, action, bounds);
     if ('violation' in outcome) throw new SimulationFailure(outcome.violation);
-    visited = { ...outcome, budget: plenty };
+    visited = { ...outcome, budget: ampleBudget };
   }
   return { ...visited, budget: bounds, parent: undefined };
 }
@@ -95,12 +102,12 @@ function expand(
   seen: Set<string>,
   next: Visited[],
 ): ExplorerReport['violation'] {
-  for (const action of actionsIn(visited.state, visited.budget)) {
+  for (const action of listActions(visited.state, visited.budget)) {
     const outcome = attempt(visited, action, bounds);
     if ('violation' in outcome) {
       return { text: outcome.violation, path: [...pathTo(visited), action.name] };
     }
-    const key = keyOf(outcome.state, outcome.budget);
+    const key = stateKey(outcome.state, outcome.budget);
     if (seen.has(key)) continue;
     seen.add(key);
     next.push(outcome);
@@ -113,22 +120,22 @@ function attempt(
   action: Action,
   { inFlightMax }: ExplorerBounds,
 ): Visited | { violation: string } {
-  const draft = draftOf(parent.state);
+  const draft = createDraft(parent.state);
   draft.nowMs += 1;
   try {
-    const sent = action.run(draft).filter(({ body }) => !isGreeting(body.type));
+    const sent = action.run(draft).filter(({ body }) => !isHeartbeatTraffic(body.type));
     draft.inFlight = [...draft.inFlight, ...sent].slice(-inFlightMax);
     return { state: draft, budget: action.budget, parent, action: action.name };
   } catch (error) {
-    const isFound =
+    const isViolation =
       error instanceof SimulationFailure || (error as Error).name === 'InvariantViolation';
-    if (!isFound) throw error;
+    if (!isViolation) throw error;
     return { violation: (error as Error).message };
   }
 }
 
 /** Heartbeats are separate actions. If kept in flight, they would displace the other messages. */
-const isGreeting = (type: Message['body']['type']): boolean =>
+const isHeartbeatTraffic = (type: Message['body']['type']): boolean =>
   type === 'heartbeat' || type === 'heartbeatReply' || type === 'updatePositionReply';
 
 function pathTo(visited: Visited): string[] {
@@ -139,88 +146,88 @@ function pathTo(visited: Visited): string[] {
   return path;
 }
 
-function actionsIn(state: ExploredState, budget: Budget): Action[] {
+function listActions(state: ExploredState, budget: Budget): Action[] {
   const actions: Action[] = [];
-  for (const [place, message] of state.inFlight.entries())
-    actions.push(deliver(place, message, budget));
-  for (const [place, server] of state.servers.entries()) {
-    actions.push(...actionsOf(place, server, state, budget));
+  for (const [index, message] of state.inFlight.entries())
+    actions.push(deliver(index, message, budget));
+  for (const [index, server] of state.servers.entries()) {
+    actions.push(...listServerActions(index, server, state, budget));
   }
   return actions;
 }
 
-function actionsOf(
-  place: number,
+function listServerActions(
+  index: number,
   server: ExploredServer,
   { servers }: ExploredState,
   budget: Budget,
 ): Action[] {
   const { role } = server.replica;
-  const others = servers.map((_, other) => other).filter(other => other !== place);
+  const others = servers.map((_, other) => other).filter(other => other !== index);
   const actions: Action[] = [];
   if (server.log !== server.durable) {
-    actions.push({ name: `sync ${place}`, budget, run: draft => sync(draft, place) });
+    actions.push({ name: `sync ${index}`, budget, run: draft => sync(draft, index) });
   }
   if (budget.timeouts > 0 && role !== 'leader') {
-    actions.push(...others.map(other => campaign(place, other, budget)));
+    actions.push(...others.map(other => campaign(index, other, budget)));
   }
-  if (budget.proposals > 0 && role === 'leader') actions.push(propose(place, budget));
-  if (budget.crashes > 0) actions.push(crash(place, budget));
-  if (budget.gossips > 0) actions.push(...others.map(other => gossip(place, other, budget)));
+  if (budget.proposals > 0 && role === 'leader') actions.push(propose(index, budget));
+  if (budget.crashes > 0) actions.push(crash(index, budget));
+  if (budget.gossips > 0) actions.push(...others.map(other => gossip(index, other, budget)));
   return actions;
 }
 
-function deliver(place: number, message: Message, budget: Budget): Action {
+function deliver(index: number, message: Message, budget: Budget): Action {
   const { from, to } = message.envelope;
   return {
     name: `deliver ${message.body.type} ${from} > ${to}`,
     budget,
     run: draft => {
-      draft.inFlight.splice(place, 1);
-      return hear(draft, Number(to.slice(1)), { type: 'message', message });
+      draft.inFlight.splice(index, 1);
+      return dispatch(draft, Number(to.slice(1)), { type: 'message', message });
     },
   };
 }
 
 /** Runs a pre-vote with one peer atomically. The actual vote messages are delivered separately. */
-function campaign(place: number, helper: number, budget: Budget): Action {
+function campaign(index: number, voter: number, budget: Budget): Action {
   return {
-    name: `n${place} times out, n${helper} grants a pre-vote`,
+    name: `n${index} times out, n${voter} grants a pre-vote`,
     budget: { ...budget, timeouts: budget.timeouts - 1 },
     run: draft => {
       draft.nowMs += 10 * timings.electionTimeoutMs;
-      const asked = hear(draft, place, { type: 'tick' }, replica => {
+      const requests = dispatch(draft, index, { type: 'tick' }, replica => {
         replica.election.deadline = draft.nowMs as MonotonicMs;
       });
-      const request = asked.find(({ envelope }) => envelope.to === `n${helper}`);
+      const request = requests.find(({ envelope }) => envelope.to === `n${voter}`);
       if (request === undefined) return [];
-      const replies = hear(draft, helper, { type: 'message', message: request });
+      const replies = dispatch(draft, voter, { type: 'message', message: request });
       return replies.flatMap(message =>
         message.body.type === 'requestVoteReply'
-          ? hear(draft, place, { type: 'message', message })
+          ? dispatch(draft, index, { type: 'message', message })
           : [],
       );
     },
   };
 }
 
-const propose = (place: number, budget: Budget): Action => ({
-  name: `n${place} receives a proposal`,
+const propose = (index: number, budget: Budget): Action => ({
+  name: `n${index} receives a proposal`,
   budget: { ...budget, proposals: budget.proposals - 1 },
   run: draft => {
     const proposals = [{ id: budget.proposals, payload: new Uint8Array([budget.proposals]) }];
-    return hear(draft, place, { type: 'propose', proposals, wallMs: 0 as WallMs });
+    return dispatch(draft, index, { type: 'propose', proposals, wallMs: 0 as WallMs });
   },
 });
 
-const crash = (place: number, budget: Budget): Action => ({
-  name: `n${place} crashes and restarts`,
+const crash = (index: number, budget: Budget): Action => ({
+  name: `n${index} crashes and restarts`,
   budget: { ...budget, crashes: budget.crashes - 1 },
   run: draft => {
-    const server = draft.servers[place];
+    const server = draft.servers[index];
     if (server === undefined) return [];
     const incarnation = server.incarnation + 1;
-    draft.servers[place] = boot(
+    draft.servers[index] = boot(
       server.replica.identity.id,
       { incarnation, vote: server.vote, config: server.config, durable: server.durable },
       draft.nowMs,
@@ -235,10 +242,10 @@ const gossip = (from: number, to: number, budget: Budget): Action => ({
   run: draft => {
     const peer = draft.servers[to]?.replica.identity.id;
     if (peer === undefined) return [];
-    const sent = hear(draft, from, { type: 'connected', peer });
+    const sent = dispatch(draft, from, { type: 'connected', peer });
     return sent.flatMap(message =>
       message.body.type === 'heartbeat' && message.envelope.to === peer
-        ? hear(draft, to, { type: 'message', message })
+        ? dispatch(draft, to, { type: 'message', message })
         : [message],
     );
   },
@@ -261,11 +268,11 @@ function serverKey({ replica, log, durable, vote, config }: ExploredServer): str
     entries.map(({ term, payload }) => `${term}${payload[0] ?? ''}`).join();
   return [
     `${replica.identity.incarnation} ${configKey(config.id)}`,
-    `${vote.term} ${vote.vote} ${replica.role} ${replica.leader} ${replica.election.support}`,
+    `${vote.term} ${vote.vote} ${replica.role} ${replica.leader} ${replica.election.preVote}`,
     terms(log),
     terms(durable),
     `${positionKey(replica.commit)} ${positionKey(replica.pendingCommit)} ${replica.durableIndex}`,
-    `${pull?.source} ${pull?.isMatched} ${pull === undefined ? '' : positionKey(pull.askedPrev)}`,
+    `${pull?.source} ${pull?.isMatched} ${pull === undefined ? '' : positionKey(pull.requestedPrev)}`,
     [...replica.pullers.values()].map(puller => `${puller.id} ${positionKey(puller.sent)}`).join(),
     [...replica.election.tally].join(),
     [...replica.facts.values()].map(({ fact }) => factKey(fact)).join(),
@@ -273,12 +280,12 @@ function serverKey({ replica, log, durable, vote, config }: ExploredServer): str
 }
 
 /** Returns a key for deduplicating states. It ignores times and gossip sequence numbers. */
-function keyOf({ servers, inFlight }: ExploredState, budget: Budget): string {
+function stateKey({ servers, inFlight }: ExploredState, budget: Budget): string {
   const { timeouts, proposals, crashes, gossips } = budget;
   const messages = inFlight.map(({ envelope, body }) => {
-    const place = 'prev' in body ? positionKey(body.prev) : '';
+    const prevKey = 'prev' in body ? positionKey(body.prev) : '';
     const facts = envelope.facts.map(({ fact }) => factKey(fact)).join();
-    return `${envelope.from} ${envelope.to} ${body.type} ${place} ${facts}`;
+    return `${envelope.from} ${envelope.to} ${body.type} ${prevKey} ${facts}`;
   });
   return [...servers.map(serverKey), ...messages, timeouts, proposals, crashes, gossips].join('#');
 }

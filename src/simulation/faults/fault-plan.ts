@@ -1,4 +1,4 @@
-import { addedKinds, type FaultKind, type SimulationOptions } from '../core/options.ts';
+import { type FaultKind, rareKinds, type SimulationOptions } from '../core/options.ts';
 import { mix, Random } from '../core/random.ts';
 
 /** A scheduled fault. `chance`, in [0, 1), determines all of its remaining random choices. */
@@ -13,18 +13,18 @@ export type Fault = {
 };
 
 /** Returns a seed's faults in time order. Any subset is a valid plan, which allows shrinking. */
-export function planFor(options: SimulationOptions): Fault[] {
+export function createFaultPlan(options: SimulationOptions): Fault[] {
   const random = new Random(mix(options.seed, 2));
   const { stormMs, faultIntervalMs, faultKinds } = options;
-  const kinds = faultKinds.filter(kind => !addedKinds.includes(kind));
+  const kinds = faultKinds.filter(kind => !rareKinds.includes(kind));
   const plan: Fault[] = [];
   let atMs = options.timings.electionTimeoutMs * random.between(0, 3);
   while (atMs < stormMs && kinds.length > 0) {
-    plan.push(faultOf(kinds, options, random, atMs));
+    plan.push(randomFault(kinds, options, random, atMs));
     atMs += random.between(0.2, 1.8) * faultIntervalMs;
   }
-  const added = addedKinds.filter(kind => faultKinds.includes(kind));
-  return [...plan, ...added.flatMap(kind => triesOf(kind, options))].sort(
+  const added = rareKinds.filter(kind => faultKinds.includes(kind));
+  return [...plan, ...added.flatMap(kind => planAttempts(kind, options))].sort(
     (a, b) => a.atMs - b.atMs,
   );
 }
@@ -32,14 +32,14 @@ export function planFor(options: SimulationOptions): Fault[] {
 /**
  * Schedules four attempts at a fault that needs a healthy cluster, using a separate random stream.
  */
-function triesOf(kind: FaultKind, options: SimulationOptions): Fault[] {
-  const random = new Random(mix(options.seed, 21 + addedKinds.indexOf(kind)));
-  return [0.3, 0.45, 0.6, 0.75].map(part =>
-    faultOf([kind], options, random, options.stormMs * (part + 0.1 * random.next())),
+function planAttempts(kind: FaultKind, options: SimulationOptions): Fault[] {
+  const random = new Random(mix(options.seed, 21 + rareKinds.indexOf(kind)));
+  return [0.3, 0.45, 0.6, 0.75].map(fraction =>
+    randomFault([kind], options, random, options.stormMs * (fraction + 0.1 * random.next())),
   );
 }
 
-function faultOf(
+function randomFault(
   kinds: readonly FaultKind[],
   { serverCount, spareCount, outageTimeouts, timings }: SimulationOptions,
   random: Random,

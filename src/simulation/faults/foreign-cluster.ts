@@ -1,8 +1,8 @@
 import type { Message, NodeId } from '../../consensus/state/types.ts';
-import { Oracle } from '../checkers/invariant-checker.ts';
-import type { Surroundings } from '../cluster/environment.ts';
+import { InvariantChecker } from '../checkers/invariant-checker.ts';
+import type { Environment } from '../cluster/environment.ts';
 import { SimulatedServer } from '../cluster/server.ts';
-import { demand } from '../core/failure.ts';
+import { assertInvariant } from '../core/failure.ts';
 import { Network } from '../core/network.ts';
 import { mix, Random } from '../core/random.ts';
 
@@ -10,34 +10,34 @@ import { mix, Random } from '../core/random.ts';
  * A second cluster with the same cluster name and server IDs. While an address is misrouted,
  * messages reach both clusters. Neither cluster may be affected by the other.
  */
-export class Neighbour {
+export class ForeignCluster {
   readonly #servers: readonly SimulatedServer[];
-  readonly #around: Surroundings;
+  readonly #env: Environment;
   readonly #random: Random;
-  readonly #ours: (message: Message) => void;
-  readonly #mixedUp = new Map<NodeId, number>();
+  readonly #deliverToMain: (message: Message) => void;
+  readonly #misrouted = new Map<NodeId, number>();
   /**
    * Whether the cluster is decommissioned, so that only one of its servers comes back at a time.
    */
   readonly #isDead: boolean;
 
-  constructor(around: Surroundings, ids: readonly NodeId[], ours: (message: Message) => void) {
-    const { options, queue, now } = around;
+  constructor(env: Environment, ids: readonly NodeId[], deliverToMain: (message: Message) => void) {
+    const { options, queue, now } = env;
     this.#random = new Random(mix(options.seed, 20));
     this.#isDead = options.neighbour === 'dead';
-    this.#ours = ours;
-    const calm = { ...options, network: { ...options.network, loss: 0 } };
-    this.#around = {
-      ...around,
-      options: calm,
-      clan: 'neighbour-',
-      network: new Network(calm, queue, message => this.#carry(message)),
-      oracle: new Oracle(now, options.clockDrift),
+    this.#deliverToMain = deliverToMain;
+    const losslessOptions = { ...options, network: { ...options.network, loss: 0 } };
+    this.#env = {
+      ...env,
+      options: losslessOptions,
+      directoryPrefix: 'neighbour-',
+      network: new Network(losslessOptions, queue, message => this.#deliver(message)),
+      checker: new InvariantChecker(now, options.clockDrift),
       powerLost: () => undefined,
-      served: id => this.#servers.find(server => server.id === id)?.served,
+      getPeerData: id => this.#servers.find(server => server.id === id)?.peerData,
     };
-    this.#servers = ids.map((_, place) => new SimulatedServer(place, ids, this.#around));
-    this.#around.oracle.watch(this.#servers);
+    this.#servers = ids.map((_, index) => new SimulatedServer(index, ids, this.#env));
+    this.#env.checker.setServers(this.#servers);
   }
 
   start(): void {
@@ -48,26 +48,26 @@ export class Neighbour {
    * Starts misrouting a server's messages, if the cluster is bootstrapped. Returns an undo
    * function.
    */
-  mixUp(id: NodeId): (() => void) | undefined {
+  misroute(id: NodeId): (() => void) | undefined {
     // Before bootstrap there is no cluster ID, so the two clusters are indistinguishable.
     if (!this.#servers.every(({ hasJoined }) => hasJoined)) return undefined;
     for (const server of this.#servers) {
       if (this.#isDead && server.id !== id) server.crash(true);
       else server.start();
     }
-    this.#mixedUp.set(id, (this.#mixedUp.get(id) ?? 0) + 1);
-    return () => this.#mixedUp.set(id, (this.#mixedUp.get(id) ?? 1) - 1);
+    this.#misrouted.set(id, (this.#misrouted.get(id) ?? 0) + 1);
+    return () => this.#misrouted.set(id, (this.#misrouted.get(id) ?? 1) - 1);
   }
 
   /** Also delivers a message from the main cluster here, if its address is misrouted. */
-  overhear(message: Message): void {
-    if (this.#isMixedUp(message)) this.#receive(message);
+  receiveMisrouted(message: Message): void {
+    if (this.#isMisrouted(message)) this.#receive(message);
   }
 
   /**
    * Whether all servers follow one leader that has committed in its term. True if decommissioned.
    */
-  get isWell(): boolean {
+  get isHealthy(): boolean {
     if (this.#isDead) return true;
     const leader = this.#servers.find(({ isLeader }) => isLeader)?.replica;
     return (
@@ -78,30 +78,30 @@ export class Neighbour {
   }
 
   /** Checks that no server has joined the wrong cluster. */
-  check(ours: readonly SimulatedServer[]): void {
-    const clusterOf = ({ replica }: SimulatedServer): string | undefined =>
+  check(mainServers: readonly SimulatedServer[]): void {
+    const getClusterId = ({ replica }: SimulatedServer): string | undefined =>
       replica?.config?.clusterId;
-    const own = new Set(ours.map(clusterOf));
+    const mainClusterIds = new Set(mainServers.map(getClusterId));
     const strays = this.#servers.filter(server => {
-      const clusterId = clusterOf(server);
-      return clusterId !== undefined && own.has(clusterId);
+      const clusterId = getClusterId(server);
+      return clusterId !== undefined && mainClusterIds.has(clusterId);
     });
-    demand(strays.length === 0, `${strays[0]?.id} joined the wrong cluster`);
+    assertInvariant(strays.length === 0, `${strays[0]?.id} joined the wrong cluster`);
   }
 
-  #carry(message: Message): void {
+  #deliver(message: Message): void {
     this.#receive(message);
-    if (this.#isMixedUp(message)) this.#ours(message);
+    if (this.#isMisrouted(message)) this.#deliverToMain(message);
   }
 
   #receive(message: Message): void {
     this.#servers.find(({ id }) => id === message.envelope.to)?.receive(message);
   }
 
-  #isMixedUp({ envelope: { from, to } }: Message): boolean {
-    const isAffected = [from, to].some(id => (this.#mixedUp.get(id) ?? 0) > 0);
-    const isCarried = isAffected && this.#random.chance(0.5);
-    if (isCarried) this.#around.marks.note('a message reached another cluster');
-    return isCarried;
+  #isMisrouted({ envelope: { from, to } }: Message): boolean {
+    const isAffected = [from, to].some(id => (this.#misrouted.get(id) ?? 0) > 0);
+    const isMisrouted = isAffected && this.#random.chance(0.5);
+    if (isMisrouted) this.#env.coverage.increment('a message reached another cluster');
+    return isMisrouted;
   }
 }

@@ -1,13 +1,13 @@
 import { view } from '../../consensus/index.ts';
-import { isMember, isSteady, memberOf } from '../../consensus/state/quorum.ts';
+import { findMember, isMember, isMembershipStable } from '../../consensus/state/quorum.ts';
 import type { Replica } from '../../consensus/state/replica.ts';
 import type { Config, MemberChange } from '../../consensus/state/types.ts';
-import type { Surroundings } from '../cluster/environment.ts';
+import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { mix, Random } from '../core/random.ts';
 
 /** Returns the leader with the highest term, whose view of the membership is authoritative. */
-export function newestLeader(servers: readonly SimulatedServer[]): Replica | undefined {
+export function findLatestLeader(servers: readonly SimulatedServer[]): Replica | undefined {
   const leaders = servers.flatMap(({ replica }) => (replica?.role === 'leader' ? [replica] : []));
   return leaders.sort((a, b) => b.term - a.term)[0];
 }
@@ -18,41 +18,41 @@ export function newestLeader(servers: readonly SimulatedServer[]): Replica | und
  */
 export class SimulatedOperator {
   readonly #servers: readonly SimulatedServer[];
-  readonly #around: Surroundings;
+  readonly #env: Environment;
   readonly #random: Random;
   #moves = 0;
 
-  constructor(servers: readonly SimulatedServer[], around: Surroundings) {
+  constructor(servers: readonly SimulatedServer[], env: Environment) {
     this.#servers = servers;
-    this.#around = around;
-    this.#random = new Random(mix(around.options.seed, 7));
+    this.#env = env;
+    this.#random = new Random(mix(env.options.seed, 7));
   }
 
   start(): void {
-    const { spareCount, faultKinds } = this.#around.options;
-    if (spareCount > 0 || faultKinds.includes('olderDisk')) this.#round();
+    const { spareCount, faultKinds } = this.#env.options;
+    if (spareCount > 0 || faultKinds.includes('olderDisk')) this.#runMaintenance();
   }
 
   /** Requests a membership change for `server`, and sometimes a concurrent one for `other`. */
   change(server: SimulatedServer, other: SimulatedServer, chance: number): void {
     const leader = this.#servers.find(({ isLeader }) => isLeader);
-    const asked = leader ?? server;
-    const { config } = newestLeader(this.#servers) ?? asked.replica ?? {};
+    const target = leader ?? server;
+    const { config } = findLatestLeader(this.#servers) ?? target.replica ?? {};
     // A lost disk must be replaced first, because the cluster may need all other voters until then.
-    if (config === undefined || !this.#isWhole(config)) return;
-    const wanted = this.#wish(server, config, chance);
-    asked.changeMembers(wanted);
+    if (config === undefined || !this.#areVotersIntact(config)) return;
+    const changes = this.#chooseChange(server, config, chance);
+    target.changeMembers(changes);
     // Send a concurrent change, possibly to another server that believes it is the leader.
     const isConcurrent = chance * 10 - Math.floor(chance * 10) < 0.5;
-    if (isConcurrent && this.#isWhole(config)) {
+    if (isConcurrent && this.#areVotersIntact(config)) {
       const second = this.#servers.findLast(({ isLeader }) => isLeader) ?? other;
-      second.changeMembers(this.#wish(other, config, 1 - chance));
+      second.changeMembers(this.#chooseChange(other, config, 1 - chance));
     }
   }
 
-  #wish(server: SimulatedServer, config: Config, chance: number): MemberChange[] {
+  #chooseChange(server: SimulatedServer, config: Config, chance: number): MemberChange[] {
     const { id } = server;
-    const member = memberOf(config, id);
+    const member = findMember(config, id);
     if (member === undefined || member.isLeaving || chance < 0.1) {
       this.#moves += 1;
       return [{ type: 'put', id, address: `${id}:${this.#moves}` }];
@@ -63,72 +63,78 @@ export class SimulatedOperator {
   }
 
   /** Periodically restarts, wipes or replaces the servers that need it. */
-  #round(): void {
-    const { queue, now, options } = this.#around;
-    for (const server of this.#servers) this.#lookAfter(server);
+  #runMaintenance(): void {
+    const { queue, now, options } = this.#env;
+    for (const server of this.#servers) this.#maintain(server);
     const pauseMs = options.timings.electionTimeoutMs * this.#random.between(1, 3);
-    queue.push(now() + pauseMs, () => this.#round());
+    queue.push(now() + pauseMs, () => this.#runMaintenance());
   }
 
-  #lookAfter(server: SimulatedServer): void {
-    const leader = newestLeader(this.#servers);
+  #maintain(server: SimulatedServer): void {
+    const leader = findLatestLeader(this.#servers);
     if (leader?.config === undefined) return;
-    const member = memberOf(leader.config, server.id);
+    const member = findMember(leader.config, server.id);
     if (server.hasLeft) {
       // The server reported its removal, so wiping is safe. Some operators restart it anyway.
       if (this.#random.chance(0.5)) this.#wipe(server);
       else server.start();
-    } else if (server.diskAge.isFound) {
+    } else if (server.diskHealth.isDetected) {
       // The server reported an unusable directory. Some operators restart it anyway.
       if (this.#random.chance(0.7)) this.#wipe(server);
       else server.start();
-    } else if (this.#isLost(server, leader)) {
+    } else if (this.#isOrphaned(server, leader)) {
       // The server rejects the current configuration and asks the operator to wipe it.
       this.#wipe(server);
     } else if (server.isWiped && member?.directoryId !== undefined) {
       const { id } = server;
       if (member.directoryId === server.directoryId) return;
       const { directoryId } = member;
-      const asked = this.#servers.find(one => one.id === leader.identity.id);
-      asked?.changeMembers([{ type: 'replace', id, directoryId }]);
+      const target = this.#servers.find(candidate => candidate.id === leader.identity.id);
+      target?.changeMembers([{ type: 'replace', id, directoryId }]);
     }
   }
 
   /**
    * Returns whether the server was removed while offline and all voters it knew have since left.
    */
-  #isLost({ replica, id, directoryId }: SimulatedServer, leader: Replica): boolean {
+  #isOrphaned({ replica, id, directoryId }: SimulatedServer, leader: Replica): boolean {
     const { config } = leader;
-    if (config === undefined || replica?.config === undefined || !isSettled(leader)) return false;
-    const isNamed = isMember(config, { id, directoryId });
+    if (config === undefined || replica?.config === undefined || !isConfigInstalled(leader))
+      return false;
+    const isListed = isMember(config, { id, directoryId });
     const sender = leader.identity;
     return (
-      !isNamed && this.#isWhole(config) && view(replica).objectionTo(config, sender) === 'unrelated'
+      !isListed &&
+      this.#areVotersIntact(config) &&
+      view(replica).checkConfig(config, sender) === 'unrelated'
     );
   }
 
   /** Returns whether wiping is safe: the other voters are intact and have all committed entries. */
   #isExpendable(server: SimulatedServer): boolean {
-    const leader = newestLeader(this.#servers);
-    if (leader === undefined || !isSettled(leader) || leader.identity.id === server.id)
+    const leader = findLatestLeader(this.#servers);
+    if (leader === undefined || !isConfigInstalled(leader) || leader.identity.id === server.id)
       return false;
     const { config, leadership } = leader;
-    if (config === undefined || !this.#isWhole(config)) return false;
+    if (config === undefined || !this.#areVotersIntact(config)) return false;
     // Pending membership changes must finish first, or another server could leave at the same time.
-    const isQuiet = isSteady(config) && leadership?.memberRequests.length === 0;
+    const isQuiet = isMembershipStable(config) && leadership?.memberRequests.length === 0;
     return isQuiet && config.members.length >= 3;
   }
 
   /** Returns whether every voter still has its data directory. */
-  #isWhole({ members }: Config): boolean {
+  #areVotersIntact({ members }: Config): boolean {
     return members.every(
       ({ id, directoryId, isVoter }) =>
-        !isVoter || this.#servers.some(one => one.id === id && one.directoryId === directoryId),
+        !isVoter ||
+        this.#servers.some(
+          candidate => candidate.id === id && candidate.directoryId === directoryId,
+        ),
     );
   }
 
   #wipe(server: SimulatedServer): void {
-    this.#around.marks.note('disk wiped by the operator');
+    this.#env.coverage.increment('disk wiped by the operator');
     // List all servers in its configuration. With only empty servers listed, it would bootstrap a
     // second cluster.
     server.wipe(this.#servers.map(({ id }) => id));
@@ -136,4 +142,4 @@ export class SimulatedOperator {
   }
 }
 
-const isSettled = (leader: Replica): boolean => view(leader).isConfigInstalled;
+const isConfigInstalled = (leader: Replica): boolean => view(leader).isConfigInstalled;

@@ -1,4 +1,4 @@
-import { demand } from '../core/failure.ts';
+import { assertInvariant } from '../core/failure.ts';
 import {
   checkKeys,
   type KeyOperation,
@@ -6,7 +6,7 @@ import {
   type RegisterAction,
 } from './register-history.ts';
 
-type Open = {
+type PendingOperation = {
   readonly key: string;
   readonly calledAt: number;
   readonly operation: RegisterAction;
@@ -14,12 +14,12 @@ type Open = {
 
 /** Records single-key operations for the linearizability check. */
 export class KeyHistory {
-  readonly #answered: KeyOperation[] = [];
-  readonly #open = new Set<Open>();
+  readonly #completed: KeyOperation[] = [];
+  readonly #pending = new Set<PendingOperation>();
   #time = 0;
 
   get size(): number {
-    return this.#answered.length;
+    return this.#completed.length;
   }
 
   /** Returns a unique, increasing logical timestamp. */
@@ -30,10 +30,10 @@ export class KeyHistory {
 
   /** Records the start of a write and returns a function that records its result. */
   begin(key: string, operation: RegisterAction): (done: RegisterAction) => void {
-    const open = { key, calledAt: this.now(), operation };
-    this.#open.add(open);
+    const pending = { key, calledAt: this.now(), operation };
+    this.#pending.add(pending);
     return done => {
-      if (this.#open.delete(open)) this.#add({ ...open, operation: done });
+      if (this.#pending.delete(pending)) this.#add({ ...pending, operation: done });
     };
   }
 
@@ -43,16 +43,16 @@ export class KeyHistory {
   }
 
   check(): void {
-    const open = [...this.#open].map(item => ({ ...item, returnedAt: undefined }));
-    const verdict = checkKeys([...this.#answered, ...open]);
-    const about = 'key' in verdict ? ` (key ${verdict.key}): ${verdict.detail}` : '';
-    demand(
+    const pending = [...this.#pending].map(item => ({ ...item, returnedAt: undefined }));
+    const verdict = checkKeys([...this.#completed, ...pending]);
+    const detail = 'key' in verdict ? ` (key ${verdict.key}): ${verdict.detail}` : '';
+    assertInvariant(
       verdict.type === 'linearizable',
-      `single-key linearizability is ${verdict.type}${about}`,
+      `single-key linearizability is ${verdict.type}${detail}`,
     );
   }
 
-  #add(operation: Open): void {
-    this.#answered.push({ ...operation, returnedAt: this.now() });
+  #add(operation: PendingOperation): void {
+    this.#completed.push({ ...operation, returnedAt: this.now() });
   }
 }

@@ -1,5 +1,10 @@
 import { unreachable } from '../../common/assert.ts';
-import { judge, type Kind, stepsMaxDefault, type Timed } from './checker.ts';
+import {
+  checkLinearizability,
+  type Specification,
+  stepsMaxDefault,
+  type Timed,
+} from './checker.ts';
 
 /** The value of a key, or undefined if the key does not exist. */
 export type KeyValue = string | undefined;
@@ -37,23 +42,23 @@ export function checkKeys(
   }
   let steps = 0;
   for (const [key, operations] of byKey) {
-    const judgement = judge(register, operations.filter(isTelling), stepsMax);
-    if (judgement.type !== 'linearizable') {
-      return { type: judgement.type, key, detail: judgement.detail };
+    const verdict = checkLinearizability(register, operations.filter(isRelevant), stepsMax);
+    if (verdict.type !== 'linearizable') {
+      return { type: verdict.type, key, detail: verdict.detail };
     }
-    steps += judgement.steps;
+    steps += verdict.steps;
   }
   return { type: 'linearizable', operations: history.length, steps };
 }
 
 /** Excludes reads that never returned, since they do not constrain the history. */
-const isTelling = ({ operation, returnedAt }: KeyOperation): boolean =>
+const isRelevant = ({ operation, returnedAt }: KeyOperation): boolean =>
   operation.type !== 'read' || returnedAt !== undefined;
 
 type Register = { readonly value: KeyValue };
 
 /** The sequential specification of a single key. */
-const register: Kind<Register, RegisterAction> = {
+const register: Specification<Register, RegisterAction> = {
   initial: { value: undefined },
   step: (state, { operation: action, returnedAt }) => {
     const isKnown = returnedAt !== undefined;
@@ -75,9 +80,9 @@ const register: Kind<Register, RegisterAction> = {
         return unreachable(action);
     }
   },
-  byItself: () => [],
-  isLook: action =>
+  spontaneousSteps: () => [],
+  isReadOnly: action =>
     action.type === 'read' || (action.type === 'compareAndSet' && action.wrote === false),
-  textOf: ({ value }) => value ?? 'absent',
-  tell: action => JSON.stringify(action),
+  stateKey: ({ value }) => value ?? 'absent',
+  describe: action => JSON.stringify(action),
 };

@@ -1,14 +1,14 @@
-import { demand } from '../core/failure.ts';
-import { type HistoryVerdict, judge, type Timed } from './checker.ts';
-import { StoreKind } from './store-model.ts';
-import type { StoreOperation, StoreTransaction, ToldOfTransaction } from './store-operations.ts';
+import { assertInvariant } from '../core/failure.ts';
+import { checkLinearizability, type HistoryVerdict, type Timed } from './checker.ts';
+import { StoreSpecification } from './store-model.ts';
+import type { ObservedResult, StoreOperation, StoreTransaction } from './store-operations.ts';
 
-type Open = { readonly calledAt: number; readonly operation: StoreTransaction };
+type PendingOperation = { readonly calledAt: number; readonly operation: StoreTransaction };
 
 /** Records key and lease operations for the linearizability check. It must include all writers. */
 export class StoreHistory {
-  readonly #answered: Timed<StoreOperation>[] = [];
-  readonly #open = new Set<Open>();
+  readonly #completed: Timed<StoreOperation>[] = [];
+  readonly #pending = new Set<PendingOperation>();
   /** The IDs of the leases whose grant was acknowledged. */
   readonly #leases: number[] = [];
   #newestRevision = 0;
@@ -21,7 +21,7 @@ export class StoreHistory {
   }
 
   get size(): number {
-    return this.#answered.length;
+    return this.#completed.length;
   }
 
   get leases(): readonly number[] {
@@ -39,65 +39,75 @@ export class StoreHistory {
 
   toString(): string {
     const counts = new Map<string, number>();
-    for (const { operation } of this.#answered) {
-      const kind = kindOf(operation);
+    for (const { operation } of this.#completed) {
+      const kind = classify(operation);
       counts.set(kind, (counts.get(kind) ?? 0) + 1);
     }
-    const words = [...counts].sort(([a], [b]) => (a < b ? -1 : 1)).map(one => one.join(' '));
-    return `${this.size} operations (${words.join(', ')}), ${this.#open.size} of unknown outcome`;
+    const parts = [...counts].sort(([a], [b]) => (a < b ? -1 : 1)).map(entry => entry.join(' '));
+    return `${this.size} operations (${parts.join(', ')}), ${this.#pending.size} of unknown outcome`;
   }
 
   /**
    * Records the start of a transaction. Its outcome is unknown until `done` or `rejected` is
    * called.
    */
-  begin(asked: Omit<StoreTransaction, 'told'>): {
-    readonly done: (told: ToldOfTransaction) => void;
+  begin(request: Omit<StoreTransaction, 'told'>): {
+    readonly done: (result: ObservedResult) => void;
     readonly rejected: () => void;
   } {
-    const open: Open = { calledAt: this.#now(), operation: { ...asked, told: undefined } };
-    this.#open.add(open);
+    const pending: PendingOperation = {
+      calledAt: this.#now(),
+      operation: { ...request, told: undefined },
+    };
+    this.#pending.add(pending);
     return {
-      done: told => {
-        if (!this.#open.delete(open)) return;
-        this.answered(open.calledAt, { ...open.operation, told });
+      done: result => {
+        if (!this.#pending.delete(pending)) return;
+        this.record(pending.calledAt, { ...pending.operation, told: result });
       },
-      rejected: () => void this.#open.delete(open),
+      rejected: () => void this.#pending.delete(pending),
     };
   }
 
-  answered(calledAt: number, operation: StoreOperation): void {
+  record(calledAt: number, operation: StoreOperation): void {
     if (operation.type === 'grant') this.#leases.push(operation.lease);
     const { revision = 0 } = operation.type === 'range' ? operation : {};
     this.#newestRevision = Math.max(this.#newestRevision, revision);
-    this.#answered.push({ calledAt, returnedAt: this.#now(), operation });
+    this.#completed.push({ calledAt, returnedAt: this.#now(), operation });
   }
 
   /** Returns all completed and pending operations, in no particular order. */
   operations(): readonly Timed<StoreOperation>[] {
-    const open = [...this.#open].map(one => ({ ...one, returnedAt: undefined }));
-    return [...this.#answered, ...open];
+    const pending = [...this.#pending].map(entry => ({ ...entry, returnedAt: undefined }));
+    return [...this.#completed, ...pending];
   }
 
-  judge(stepsMax?: number): HistoryVerdict {
+  getVerdict(stepsMax?: number): HistoryVerdict {
     const history = this.operations();
-    return judge(new StoreKind(history, this.#clockDrift), history, stepsMax);
+    return checkLinearizability(
+      new StoreSpecification(history, this.#clockDrift),
+      history,
+      stepsMax,
+    );
   }
 
   check(): void {
-    const judgement = this.judge();
-    const { type } = judgement;
-    const why = 'detail' in judgement ? `: ${judgement.detail}` : '';
-    demand(type === 'linearizable', `linearizability of keys and leases is ${type}${why}`);
+    const verdict = this.getVerdict();
+    const { type } = verdict;
+    const detail = 'detail' in verdict ? `: ${verdict.detail}` : '';
+    assertInvariant(
+      type === 'linearizable',
+      `linearizability of keys and leases is ${type}${detail}`,
+    );
   }
 }
 
 /** Classifies an operation for the summary line. */
-function kindOf(operation: StoreOperation): string {
+function classify(operation: StoreOperation): string {
   if (operation.type === 'range') return operation.isPast ? 'past' : 'range';
   if (operation.type !== 'transaction') return operation.type;
-  const { steps, when, told } = operation;
-  if (told?.type === 'aborted') return 'aborted write';
+  const { steps, when, told: result } = operation;
+  if (result?.type === 'aborted') return 'aborted write';
   if (when.length > 0) return 'compareAndSet';
   return steps.length > 1 ? 'multi-key write' : (steps[0]?.type ?? 'nothing');
 }

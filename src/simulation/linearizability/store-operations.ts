@@ -27,7 +27,7 @@ export type StoreStep =
   | { readonly type: 'revoke'; readonly lease: number };
 
 /** The transaction result that a client received. */
-export type ToldOfTransaction =
+export type ObservedResult =
   | {
       readonly type: 'done';
       /** Whether all revision conditions held. */
@@ -49,7 +49,7 @@ export type StoreTransaction = {
   /** The steps may refer to at most one lease. */
   readonly steps: readonly StoreStep[];
   /** Undefined until the client receives a response. */
-  readonly told: ToldOfTransaction | undefined;
+  readonly told: ObservedResult | undefined;
 };
 
 /** A key or lease request together with its response. */
@@ -71,17 +71,17 @@ export type StoreOperation =
   | { readonly type: 'timeToLive'; readonly lease: number; readonly aliveMs: number | undefined };
 
 /** Returns the leases that the operation's response reported as expired or revoked. */
-export function leasesSeenDead(operation: StoreOperation): readonly number[] {
+export function findEndedLeases(operation: StoreOperation): readonly number[] {
   switch (operation.type) {
     case 'keepAlive':
     case 'timeToLive':
       return operation.aliveMs === undefined ? [operation.lease] : [];
     case 'transaction': {
       const { steps, told } = operation;
-      return steps.flatMap((step, place) => {
+      return steps.flatMap((step, index) => {
         if (step.type === 'put' && told?.type === 'aborted') return step.lease ?? [];
-        const isOver = told?.type === 'done' && told.found[place] === 0;
-        return step.type === 'revoke' && isOver ? step.lease : [];
+        const hadEnded = told?.type === 'done' && told.found[index] === 0;
+        return step.type === 'revoke' && hadEnded ? step.lease : [];
       });
     }
     default:

@@ -9,9 +9,9 @@ type Key = {
 type Lease = {
   readonly ttlMs: number;
   /** The earliest time at which the lease may expire, given the responses so far. */
-  readonly mayEndAtMs: number;
+  readonly earliestExpiryMs: number;
   /** The number of linearized responses that reported the lease as alive. */
-  readonly sightings: number;
+  readonly aliveCount: number;
 };
 
 /** The state of all keys and leases between two operations. */
@@ -40,7 +40,7 @@ type Content = Omit<StoreState, 'text'>;
 const byName = ([a]: readonly [string, unknown], [b]: readonly [string, unknown]): number =>
   a < b ? -1 : 1;
 
-export function stateOf(content: Content): StoreState {
+export function createState(content: Content): StoreState {
   const keys = [...content.keys]
     .sort(byName)
     .map(([key, { value, revision, lease }]) => `${key}=${value}@${revision}~${lease}`);
@@ -50,7 +50,7 @@ export function stateOf(content: Content): StoreState {
   return { ...content, text };
 }
 
-export const emptyStore: StoreState = stateOf({
+export const emptyStore: StoreState = createState({
   revision: 0,
   keys: new Map(),
   leases: new Map(),
@@ -59,7 +59,7 @@ export const emptyStore: StoreState = stateOf({
   looks: 0,
 });
 
-export function keysIn(
+export function listKeys(
   state: Pick<StoreState, 'keys'>,
   { start, end }: StoreRange,
 ): [string, Key][] {
@@ -68,33 +68,33 @@ export function keysIn(
 
 /** Returns whether the range contains exactly these rows. */
 export function hasRows(state: StoreState, bounds: StoreRange, rows: readonly StoreRow[]): boolean {
-  const found = keysIn(state, bounds);
+  const entries = listKeys(state, bounds);
   const isSame = (row: StoreRow, [key, { value, revision, lease }]: [string, Key]): boolean =>
     row.key === key &&
     row.value === value &&
     row.revision === revision &&
     (row.lease === undefined || lease < 0 || row.lease === lease);
   return (
-    found.length === rows.length &&
-    rows.every((row, place) => {
-      const there = found[place];
-      return there !== undefined && isSame(row, there);
+    entries.length === rows.length &&
+    rows.every((row, index) => {
+      const entry = entries[index];
+      return entry !== undefined && isSame(row, entry);
     })
   );
 }
 
 export const hasCount = (state: StoreState, bounds: StoreRange, count: number): boolean =>
-  keysIn(state, bounds).length === count;
+  listKeys(state, bounds).length === count;
 
 /** Records that a response reported the state's revision as current. */
-export const asNamed = (state: StoreState): StoreState => ({
-  ...asSeen(state),
+export const markRevisionRead = (state: StoreState): StoreState => ({
+  ...markObserved(state),
   looks: state.looks + 1,
 });
 
 /** Records that a client observed the state, so that further expiries need a new revision. */
-export const asSeen = (state: StoreState): StoreState =>
-  state.ended === undefined ? state : stateOf({ ...state, ended: undefined });
+export const markObserved = (state: StoreState): StoreState =>
+  state.ended === undefined ? state : createState({ ...state, ended: undefined });
 
 /** A mutable copy of the store state, used to build one atomic change. */
 export class StoreDraft {
@@ -102,7 +102,7 @@ export class StoreDraft {
   readonly leases: Map<number, Lease>;
   readonly #before: StoreState;
   readonly #revision: number;
-  #ownCount = 0;
+  #privateLeaseCount = 0;
   #hasChanged = false;
   #hasNewRevision = false;
 
@@ -114,46 +114,46 @@ export class StoreDraft {
   }
 
   put(key: string, value: string, lease: number): void {
-    const own = this.keys.get(key)?.lease ?? 0;
-    if (own < 0 && own !== lease) this.leases.delete(own);
+    const leaseId = this.keys.get(key)?.lease ?? 0;
+    if (leaseId < 0 && leaseId !== lease) this.leases.delete(leaseId);
     this.keys.set(key, { value, revision: this.#revision, lease });
     this.#hasNewRevision = true;
   }
 
   /** Writes the key with a new private lease, whose ID clients do not know. */
-  putAlone(key: string, value: string, lease: Lease): void {
-    this.#ownCount += 1;
-    const own = -1000 * this.#revision - this.#ownCount;
-    this.put(key, value, own);
-    this.leases.set(own, lease);
+  putWithTtl(key: string, value: string, lease: Lease): void {
+    this.#privateLeaseCount += 1;
+    const leaseId = -1000 * this.#revision - this.#privateLeaseCount;
+    this.put(key, value, leaseId);
+    this.leases.set(leaseId, lease);
   }
 
   delete(bounds: StoreRange): number {
-    const found = keysIn(this, bounds);
-    for (const [key, { lease }] of found) {
+    const entries = listKeys(this, bounds);
+    for (const [key, { lease }] of entries) {
       if (lease < 0) this.leases.delete(lease);
       this.keys.delete(key);
     }
-    this.#hasNewRevision ||= found.length > 0;
-    return found.length;
+    this.#hasNewRevision ||= entries.length > 0;
+    return entries.length;
   }
 
   /** Ends a lease and deletes its keys. Returns 1 if the lease existed, otherwise 0. */
-  end(lease: number): number {
+  endLease(lease: number): number {
     if (!this.leases.delete(lease)) return 0;
     this.#hasChanged = true;
-    for (const [key, one] of this.keys) {
-      if (one.lease !== lease) continue;
+    for (const [key, record] of this.keys) {
+      if (record.lease !== lease) continue;
       this.keys.delete(key);
       this.#hasNewRevision = true;
     }
     return 1;
   }
 
-  done(): StoreState {
-    if (!this.#hasNewRevision && !this.#hasChanged) return asSeen(this.#before);
+  commit(): StoreState {
+    if (!this.#hasNewRevision && !this.#hasChanged) return markObserved(this.#before);
     const { keys, leases } = this;
     const newest = this.#hasNewRevision ? { revision: this.#revision, looks: 0 } : {};
-    return stateOf({ ...this.#before, keys, leases, ...newest, ended: undefined });
+    return createState({ ...this.#before, keys, leases, ...newest, ended: undefined });
   }
 }

@@ -1,7 +1,8 @@
 /** Serializes a value as JSON with sorted keys, so that equal values give equal strings. */
-export const canonical = (value: unknown): string => JSON.stringify(value, sorted) ?? 'undefined';
+export const toCanonicalJson = (value: unknown): string =>
+  JSON.stringify(value, sortKeys) ?? 'undefined';
 
-function sorted(_: string, value: unknown): unknown {
+function sortKeys(_: string, value: unknown): unknown {
   if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
   const fields = value as Readonly<Record<string, unknown>>;
   const inOrder: Record<string, unknown> = {};
@@ -14,8 +15,10 @@ function sorted(_: string, value: unknown): unknown {
  * Fields with a remaining time. They depend on the leader's clock, so the models cannot predict
  * them.
  */
-const lasting = ['remainingMs', 'ttlMs', 'dueInMs'];
+const clockFields = ['remainingMs', 'ttlMs', 'dueInMs'];
 
 /** Removes the clock-dependent fields from a query result. */
 export const withoutTimes = (answer: unknown): unknown =>
-  JSON.parse(JSON.stringify(answer, (key, value) => (lasting.includes(key) ? undefined : value)));
+  JSON.parse(
+    JSON.stringify(answer, (key, value) => (clockFields.includes(key) ? undefined : value)),
+  );

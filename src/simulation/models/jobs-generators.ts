@@ -1,23 +1,23 @@
-import { type ByteString, utf8BytesOf } from '../../common/codec/byte-string.ts';
+import { type ByteString, encodeUtf8 } from '../../common/codec/byte-string.ts';
 import { type QueueSettings, settingsFields } from '../../machines/jobs/settings.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Random } from '../core/random.ts';
-import { jobsIn } from './jobs-data.ts';
-import type { Known } from './model.ts';
+import { listJobs } from './jobs-data.ts';
+import type { GeneratorContext } from './model.ts';
 import type { ModelDraft } from './model-draft.ts';
 
 /* Generates random job operations, some of which are meant to fail. */
 
 type OperationOf<Op extends Operation['op']> = Extract<Operation, { readonly op: Op }>;
 type NewJob = OperationOf<'jobs.add'>['jobs'][number];
-type Word = OperationOf<'jobs.settle'>['words'][number];
+type SettleRequest = OperationOf<'jobs.settle'>['words'][number];
 
 export const queues = ['red', 'blue'] as const;
 /** There are few job names, so that duplicates occur. */
 const names = ['one', 'two', 'three'] as const;
-const text = (value: string): ByteString => utf8BytesOf(JSON.stringify(value));
+const toJsonBytes = (value: string): ByteString => encodeUtf8(JSON.stringify(value));
 
-export function anyRules(random: Random, ttlMs: number): NonNullable<NewJob['rules']> {
+export function randomRules(random: Random, ttlMs: number): NonNullable<NewJob['rules']> {
   const ms = Math.ceil(ttlMs * random.between(0.2, 1));
   return {
     maxAttempts: random.chance(0.8) ? 1 + random.below(3) : undefined,
@@ -27,28 +27,28 @@ export function anyRules(random: Random, ttlMs: number): NonNullable<NewJob['rul
   };
 }
 
-export function anyNewJob(random: Random, { value, ttlMs, draft }: Known): NewJob {
+export function randomNewJob(random: Random, { value, ttlMs, draft }: GeneratorContext): NewJob {
   const name = random.chance(0.3) ? random.pick(names) : undefined;
   const laterMs = Math.ceil(ttlMs * random.next());
-  const when = random.next();
+  const roll = random.next();
   return {
     name,
     queue: random.pick(queues),
     type: 'any',
     group: random.pick(['', '', 'a', 'b'] as const),
-    payload: text(name !== undefined && random.chance(0.7) ? name : value),
+    payload: toJsonBytes(name !== undefined && random.chance(0.7) ? name : value),
     priority: random.pick([undefined, 500, 500, 0, 1000] as const),
-    delayMs: when < 0.15 ? laterMs : 0,
-    startsAtMs: when > 0.85 ? draft.at.wallMs + laterMs : 0,
+    delayMs: roll < 0.15 ? laterMs : 0,
+    startsAtMs: roll > 0.85 ? draft.at.wallMs + laterMs : 0,
     ttlMs: random.chance(0.2) ? Math.ceil(ttlMs * random.between(0.5, 2)) : undefined,
-    rules: random.chance(0.3) ? undefined : anyRules(random, ttlMs),
-    after: when > 0.3 && when < 0.5 ? anyParents(random, draft) : undefined,
+    rules: random.chance(0.3) ? undefined : randomRules(random, ttlMs),
+    after: roll > 0.3 && roll < 0.5 ? randomParents(random, draft) : undefined,
   };
 }
 
 /** Picks parent jobs, occasionally including one that may not exist. */
-function anyParents(random: Random, draft: ModelDraft): NewJob['after'] {
-  const jobs = jobsIn(draft);
+function randomParents(random: Random, draft: ModelDraft): NewJob['after'] {
+  const jobs = listJobs(draft);
   const ids = Array.from({ length: 1 + random.below(2) }, () => {
     const { name, number = 0 } = jobs[random.below(jobs.length + 0.05)] ?? {};
     return name ?? `j-${number + (number === 0 ? 1 : 0)}`;
@@ -57,7 +57,10 @@ function anyParents(random: Random, draft: ModelDraft): NewJob['after'] {
 }
 
 /** Returns an operation that changes one queue setting or resets all of them. */
-function anySettings(random: Random, { ttlMs }: Known): OperationOf<'jobs.configure'> {
+function randomSettings(
+  random: Random,
+  { ttlMs }: GeneratorContext,
+): OperationOf<'jobs.configure'> {
   const all = {
     isPaused: random.chance(0.2),
     concurrency: 1 + random.below(3),
@@ -70,7 +73,7 @@ function anySettings(random: Random, { ttlMs }: Known): OperationOf<'jobs.config
     rules: { maxAttempts: 2, backoff: undefined, leaseMs: ttlMs, timeoutMs: undefined },
   };
   const queue = random.pick(queues);
-  if (random.chance(0.4)) return usualAgain(queue);
+  if (random.chance(0.4)) return resetQueue(queue);
   const name = random.pick(settingNames as [SettingName, ...SettingName[]]);
   const settings = { ...noSettings, [name]: all[name] };
   return { op: 'jobs.configure', queue, settings, unset: [] };
@@ -80,62 +83,69 @@ type SettingName = keyof QueueSettings;
 const settingNames = Object.keys(settingsFields) as SettingName[];
 const noSettings = Object.fromEntries(settingNames.map(name => [name, undefined])) as QueueSettings;
 
-export const usualAgain = (queue: string): OperationOf<'jobs.configure'> => ({
+export const resetQueue = (queue: string): OperationOf<'jobs.configure'> => ({
   op: 'jobs.configure',
   queue,
   settings: noSettings,
   unset: settingNames,
 });
 
-export function anyJob(
+export function randomJob(
   random: Random,
-  { draft }: Known,
+  { draft }: GeneratorContext,
 ): { readonly id: string; readonly token: number } {
-  const jobs = jobsIn(draft);
+  const jobs = listJobs(draft);
   const { name, number = 0, run } = jobs[random.below(jobs.length + 1)] ?? {};
   const token = run?.token ?? 0;
   return { id: name ?? `j-${number + 1 - (run === undefined ? 0 : 1)}`, token };
 }
 
-function anyWord(random: Random, known: Known): Word {
-  const { id, token } = anyJob(random, known);
-  const held = { id, token: random.chance(0.9) ? token : token + 1 };
+function randomSettleRequest(random: Random, context: GeneratorContext): SettleRequest {
+  const { id, token } = randomJob(random, context);
+  const claim = { id, token: random.chance(0.9) ? token : token + 1 };
   const type = random.pick(['complete', 'complete', 'fail', 'release', 'heartbeat'] as const);
   switch (type) {
     case 'complete':
-      return { type, ...held, result: random.chance(0.5) ? text('done') : undefined };
+      return { type, ...claim, result: random.chance(0.5) ? toJsonBytes('done') : undefined };
     case 'fail': {
-      const delayMs = random.chance(0.5) ? random.below(2) * known.ttlMs : undefined;
-      return { type, ...held, error: text('broken'), isFinal: random.chance(0.2), delayMs };
+      const delayMs = random.chance(0.5) ? random.below(2) * context.ttlMs : undefined;
+      return { type, ...claim, error: toJsonBytes('broken'), isFinal: random.chance(0.2), delayMs };
     }
     case 'release':
-      return { type, ...held };
+      return { type, ...claim };
     case 'heartbeat':
-      return { type, ...held, progress: random.chance(0.5) ? text(known.value) : undefined };
+      return {
+        type,
+        ...claim,
+        progress: random.chance(0.5) ? toJsonBytes(context.value) : undefined,
+      };
   }
 }
 
-export function anyOperation(random: Random, known: Known): Operation {
-  const what = random.next();
-  if (what < 0.4) {
+export function randomOperation(random: Random, context: GeneratorContext): Operation {
+  const roll = random.next();
+  if (roll < 0.4) {
     return {
       op: 'jobs.add',
-      jobs: Array.from({ length: 1 + random.below(3) }, () => anyNewJob(random, known)),
+      jobs: Array.from({ length: 1 + random.below(3) }, () => randomNewJob(random, context)),
     };
   }
-  if (what < 0.6) {
+  if (roll < 0.6) {
     // Sometimes reuse a claim ID, to simulate a retried request.
-    const id = random.chance(0.3) ? known.holder : known.value;
-    const taker = { id, worker: known.holder, queues, max: 1 + random.below(3) };
-    return { op: 'jobs.claim', takers: [{ ...taker, leaseMs: undefined }] };
+    const id = random.chance(0.3) ? context.holder : context.value;
+    const claim = { id, worker: context.holder, queues, max: 1 + random.below(3) };
+    return { op: 'jobs.claim', takers: [{ ...claim, leaseMs: undefined }] };
   }
-  if (what < 0.63) return { op: 'jobs.finish', ...anyJob(random, known), result: undefined };
-  if (what < 0.67) return anySettings(random, known);
-  if (what < 0.87) {
-    return { op: 'jobs.settle', words: [anyWord(random, known), anyWord(random, known)] };
+  if (roll < 0.63) return { op: 'jobs.finish', ...randomJob(random, context), result: undefined };
+  if (roll < 0.67) return randomSettings(random, context);
+  if (roll < 0.87) {
+    return {
+      op: 'jobs.settle',
+      words: [randomSettleRequest(random, context), randomSettleRequest(random, context)],
+    };
   }
   const action = random.pick(['cancel', 'retry', 'promote', 'remove'] as const);
-  if (what < 0.95) return { op: 'jobs.steer', action, ids: [anyJob(random, known).id] };
+  if (roll < 0.95) return { op: 'jobs.steer', action, ids: [randomJob(random, context).id] };
   const state = random.pick(['ready', 'dead', 'cancelled'] as const);
   const from = { line: 0, place: 0 };
   return { op: 'jobs.steerMany', action, queue: random.pick(queues), state, olderThanMs: 0, from };

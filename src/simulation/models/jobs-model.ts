@@ -1,79 +1,79 @@
 import {
+  defaultRules,
   type Flow,
   type JobRecord,
   type JobRules,
   neverRun,
-  usualRules,
 } from '../../machines/jobs/job.ts';
-import type { Configured, QueueSettings } from '../../machines/jobs/settings.ts';
+import type { QueueConfig, QueueSettings } from '../../machines/jobs/settings.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import {
-  childrenOf,
+  applyRetention,
   dropJob,
-  endRest,
-  failIn,
-  groupOf,
-  inLine,
-  isInTurn,
-  isOver,
+  endAttempt,
+  failJob,
+  findJob,
+  getJobsData,
+  getQueueSettings,
+  groupKey,
+  isFinished,
+  isReadyOrClaimed,
+  isWaiting,
   type JobsData,
-  jobNamed,
-  jobsDataOf,
-  jobsIn,
+  listChildren,
+  listJobs,
   putJob,
-  runAfter,
-  settingsIn,
-  turn,
-  waits,
+  sortInQueueOrder,
+  transition,
 } from './jobs-data.ts';
-import { anyJob, anyOperation } from './jobs-generators.ts';
+import { randomJob, randomOperation } from './jobs-generators.ts';
 import { jobsQueries } from './jobs-reads.ts';
 import type { MachineModel } from './model.ts';
 import { ModelAborted, type ModelDraft, withKey } from './model-draft.ts';
 
 type OperationOf<Op extends Operation['op']> = Extract<Operation, { readonly op: Op }>;
 type NewJob = OperationOf<'jobs.add'>['jobs'][number];
-type Word = OperationOf<'jobs.settle'>['words'][number];
-type Steering = OperationOf<'jobs.steer'>['action'];
+type SettleRequest = OperationOf<'jobs.settle'>['words'][number];
+type JobAction = OperationOf<'jobs.steer'>['action'];
 
 /** Resolves a job's rules. Its own values override the queue's, which override the defaults. */
-function rulesIn(draft: ModelDraft, { queue, rules }: NewJob): JobRules {
-  const ofQueue = settingsIn(draft, queue).rules;
-  const said = [rules, ofQueue].map(given =>
+function resolveRules(draft: ModelDraft, { queue, rules }: NewJob): JobRules {
+  const queueRules = getQueueSettings(draft, queue).rules;
+  const overrides = [rules, queueRules].map(given =>
     Object.fromEntries(Object.entries(given ?? {}).filter(([, value]) => value !== undefined)),
   );
-  return { ...usualRules, ...said[1], ...said[0] };
+  return { ...defaultRules, ...overrides[1], ...overrides[0] };
 }
 
-const cameToNothing = (job: JobRecord | undefined): boolean =>
-  job !== undefined && isOver(job) && job.state !== 'done';
+const endedUnsuccessfully = (job: JobRecord | undefined): boolean =>
+  job !== undefined && isFinished(job) && job.state !== 'done';
 
-function flowIn(draft: ModelDraft, { after }: NewJob, place: number): Flow | undefined {
+function resolveFlow(draft: ModelDraft, { after }: NewJob, index: number): Flow | undefined {
   if (after === undefined) return undefined;
-  const parents = [...new Set(after.ids.map(id => jobNamed(draft, id)))];
-  if (parents.includes(undefined)) throw new ModelAborted(`parentNotFound ${place}`);
+  const parents = [...new Set(after.ids.map(id => findJob(draft, id)))];
+  if (parents.includes(undefined)) throw new ModelAborted(`parentNotFound ${index}`);
   const { ifDead } = after;
   const open = parents.filter(
-    job => job?.state !== 'done' && !(ifDead === 'run' && cameToNothing(job)),
+    job => job?.state !== 'done' && !(ifDead === 'run' && endedUnsuccessfully(job)),
   );
   const numbers = (jobs: readonly (JobRecord | undefined)[]) => jobs.map(job => job?.number ?? 0);
   return { parents: numbers(parents), open: numbers(open), ifDead };
 }
 
-export function addIn(draft: ModelDraft, wanted: NewJob, place: number): number {
-  const { name, queue, type, group, payload, delayMs, startsAtMs, ttlMs } = wanted;
+export function addJob(draft: ModelDraft, request: NewJob, index: number): number {
+  const { name, queue, type, group, payload, delayMs, startsAtMs, ttlMs } = request;
   const { nowMs, wallMs } = draft.at;
   const number = draft.nextToken();
-  const { maxJobs = Number.POSITIVE_INFINITY, priority = 500 } = settingsIn(draft, queue);
-  const live = jobsIn(draft).filter(job => job.queue === queue && !isOver(job));
+  const { maxJobs = Number.POSITIVE_INFINITY, priority = 500 } = getQueueSettings(draft, queue);
+  const live = listJobs(draft).filter(job => job.queue === queue && !isFinished(job));
   draft.demand(live.length < maxJobs, `queueAtLimit ${maxJobs}`);
-  const flow = flowIn(draft, wanted, place);
+  const flow = resolveFlow(draft, request, index);
   const startsLaterMs = startsAtMs > wallMs ? startsAtMs : 0;
   const isBlocked = (flow?.open.length ?? 0) > 0;
   const job: JobRecord = {
     ...{ number, name, queue, type, group, payload, flow, run: neverRun },
-    priority: wanted.priority ?? priority,
-    rules: rulesIn(draft, wanted),
+    priority: request.priority ?? priority,
+    rules: resolveRules(draft, request),
     state: isBlocked ? 'blocked' : delayMs + startsLaterMs > 0 ? 'scheduled' : 'ready',
     place: number,
     addedAtMs: wallMs,
@@ -81,63 +81,70 @@ export function addIn(draft: ModelDraft, wanted: NewJob, place: number): number 
     dueAtMs: delayMs > 0 ? nowMs + delayMs : 0,
     startsAtMs: startsLaterMs,
     expiresAtMs: ttlMs === undefined ? 0 : nowMs + ttlMs,
-    tellsFrom: 0,
+    nextChildToNotify: 0,
   };
   putJob(draft, job);
-  const isLost = flow?.open.some(parent => cameToNothing(jobsDataOf(draft).jobs.get(parent)));
-  if (isLost && flow?.ifDead === 'cancel') turn(draft, job, { state: 'cancelled' });
+  const hasFailedParent = flow?.open.some(parent =>
+    endedUnsuccessfully(getJobsData(draft).jobs.get(parent)),
+  );
+  if (hasFailedParent && flow?.ifDead === 'cancel') transition(draft, job, { state: 'cancelled' });
   return number;
 }
 
 function addAll(draft: ModelDraft, jobs: readonly NewJob[]) {
-  const added = jobs.map((wanted, place) => {
-    const known = wanted.name === undefined ? undefined : jobNamed(draft, wanted.name);
-    const isOther = (['queue', 'type', 'payload'] as const).some(is => known?.[is] !== wanted[is]);
-    if (known !== undefined && isOther) throw new ModelAborted(`idConflict ${place}`);
-    const number = known?.number ?? addIn(draft, wanted, place);
-    const { state = 'ready' } = jobsDataOf(draft).jobs.get(number) ?? {};
-    return { number, state, isDuplicate: known !== undefined };
+  const added = jobs.map((request, index) => {
+    const existing = request.name === undefined ? undefined : findJob(draft, request.name);
+    const differs = (['queue', 'type', 'payload'] as const).some(
+      field => existing?.[field] !== request[field],
+    );
+    if (existing !== undefined && differs) throw new ModelAborted(`idConflict ${index}`);
+    const number = existing?.number ?? addJob(draft, request, index);
+    const { state = 'ready' } = getJobsData(draft).jobs.get(number) ?? {};
+    return { number, state, isDuplicate: existing !== undefined };
   });
   return { jobs: added };
 }
 
 /** Returns the next job to claim from a queue, or undefined if none is available. */
-function nextIn(draft: ModelDraft, queue: string): JobRecord | undefined {
-  const all = jobsIn(draft).filter(job => job.queue === queue);
+function findNextJob(draft: ModelDraft, queue: string): JobRecord | undefined {
+  const all = listJobs(draft).filter(job => job.queue === queue);
   const claimed = all.filter(({ state }) => state === 'claimed');
-  const { isPaused, concurrency, groupConcurrency, rate } = settingsIn(draft, queue);
+  const { isPaused, concurrency, groupConcurrency, rate } = getQueueSettings(draft, queue);
   if (isPaused || claimed.length >= (concurrency ?? Number.POSITIVE_INFINITY)) return undefined;
-  const { window } = jobsDataOf(draft).queues.get(queue) ?? {};
-  const isUsed = rate !== undefined && window !== undefined && window.count >= rate.count;
-  if (isUsed && window.sinceMs + rate.perMs > draft.at.nowMs) return undefined;
-  const free = all.filter(({ state, group }) => {
-    const running = claimed.filter(one => one.group === group).length;
+  const { window } = getJobsData(draft).queues.get(queue) ?? {};
+  const isRateExhausted = rate !== undefined && window !== undefined && window.count >= rate.count;
+  if (isRateExhausted && window.sinceMs + rate.perMs > draft.at.nowMs) return undefined;
+  const eligible = all.filter(({ state, group }) => {
+    const running = claimed.filter(item => item.group === group).length;
     return state === 'ready' && running < (groupConcurrency ?? Number.POSITIVE_INFINITY);
   });
-  const greatest = Math.max(...free.map(({ priority }) => priority));
-  const first = inLine(free.filter(({ priority }) => priority === greatest));
-  const turnOf = (job: JobRecord): number =>
-    jobsDataOf(draft).turns.get(groupOf(job)) ??
+  const topPriority = Math.max(...eligible.map(({ priority }) => priority));
+  const first = sortInQueueOrder(eligible.filter(({ priority }) => priority === topPriority));
+  const getGroupOrder = (job: JobRecord): number =>
+    getJobsData(draft).lastServed.get(groupKey(job)) ??
     first.find(({ group }) => group === job.group)?.place ??
     0;
-  return first.toSorted((a, b) => turnOf(a) - turnOf(b))[0];
+  return first.toSorted((a, b) => getGroupOrder(a) - getGroupOrder(b))[0];
 }
 
-function claimIn(draft: ModelDraft, taker: OperationOf<'jobs.claim'>['takers'][number]): number[] {
-  const { id, queues, max } = taker;
-  if (jobsIn(draft).some(({ run }) => run.claim?.id === id)) return [];
+function claimJobs(
+  draft: ModelDraft,
+  request: OperationOf<'jobs.claim'>['takers'][number],
+): number[] {
+  const { id, queues, max } = request;
+  if (listJobs(draft).some(({ run }) => run.claim?.id === id)) return [];
   const tokens: number[] = [];
   for (const queue of queues) {
     while (tokens.length < max) {
-      const job = nextIn(draft, queue);
+      const job = findNextJob(draft, queue);
       if (job === undefined) break;
-      tokens.push(handIn(draft, job, taker));
+      tokens.push(claimJob(draft, job, request));
     }
   }
   return tokens;
 }
 
-function handIn(
+function claimJob(
   draft: ModelDraft,
   job: JobRecord,
   { id, worker, leaseMs }: OperationOf<'jobs.claim'>['takers'][number],
@@ -145,47 +152,56 @@ function handIn(
   const { nowMs, wallMs: startedAtMs } = draft.at;
   const token = draft.nextToken();
   const { rules, run, place, queue } = job;
-  const lastsMs = leaseMs ?? rules.leaseMs;
-  const leaseEndsAtMs = nowMs + lastsMs;
+  const durationMs = leaseMs ?? rules.leaseMs;
+  const leaseEndsAtMs = nowMs + durationMs;
   const timesOutAtMs = rules.timeoutMs && nowMs + rules.timeoutMs;
-  const claim = { id, worker, startedAtMs, leaseMs: lastsMs, leaseEndsAtMs, timesOutAtMs, place };
+  const claim = {
+    id,
+    worker,
+    startedAtMs,
+    leaseMs: durationMs,
+    leaseEndsAtMs,
+    timesOutAtMs,
+    place,
+  };
   const dueAtMs = Math.min(leaseEndsAtMs, timesOutAtMs ?? leaseEndsAtMs);
-  const taken = { ...run, attempt: run.attempt + 1, token, claim };
-  turn(draft, job, { state: 'claimed', place: token, dueAtMs, run: taken });
-  const { turns, queues } = jobsDataOf(draft);
-  const others = jobsIn(draft).filter(
-    one => one.queue === queue && one.group !== job.group && isInTurn(one),
+  const claimedRun = { ...run, attempt: run.attempt + 1, token, claim };
+  transition(draft, job, { state: 'claimed', place: token, dueAtMs, run: claimedRun });
+  const { lastServed, queues } = getJobsData(draft);
+  const others = listJobs(draft).filter(
+    item => item.queue === queue && item.group !== job.group && isReadyOrClaimed(item),
   );
   if (others.length > 0) {
-    draft.change<JobsData>('jobs', { turns: withKey(turns, groupOf(job), token) });
+    draft.change<JobsData>('jobs', { lastServed: withKey(lastServed, groupKey(job), token) });
   }
-  const known = queues.get(queue);
-  const { rate } = known?.settings ?? {};
-  if (known === undefined || rate === undefined) return token;
-  const isOn = known.window !== undefined && known.window.sinceMs + rate.perMs > nowMs;
-  const window = isOn
-    ? { sinceMs: known.window?.sinceMs ?? 0, count: (known.window?.count ?? 0) + 1 }
+  const existing = queues.get(queue);
+  const { rate } = existing?.settings ?? {};
+  if (existing === undefined || rate === undefined) return token;
+  const isWindowOpen =
+    existing.window !== undefined && existing.window.sinceMs + rate.perMs > nowMs;
+  const window = isWindowOpen
+    ? { sinceMs: existing.window?.sinceMs ?? 0, count: (existing.window?.count ?? 0) + 1 }
     : { sinceMs: nowMs, count: 1 };
-  draft.change<JobsData>('jobs', { queues: withKey(queues, queue, { ...known, window }) });
+  draft.change<JobsData>('jobs', { queues: withKey(queues, queue, { ...existing, window }) });
   return token;
 }
 
-function obeyed(draft: ModelDraft, job: JobRecord, said: Word): void {
+function applySettle(draft: ModelDraft, job: JobRecord, request: SettleRequest): void {
   const { claim, attempt } = job.run;
   if (claim === undefined) return;
-  if (said.type === 'fail') failIn(draft, job, 'failed', said);
-  else if (said.type === 'complete') {
-    turn(draft, job, {
+  if (request.type === 'fail') failJob(draft, job, 'failed', request);
+  else if (request.type === 'complete') {
+    transition(draft, job, {
       state: 'done',
-      run: { ...runAfter(draft, job, 'done'), result: said.result },
+      run: { ...endAttempt(draft, job, 'done'), result: request.result },
     });
-  } else if (said.type === 'release') {
+  } else if (request.type === 'release') {
     const run = { ...job.run, attempt: attempt - 1, claim: undefined };
-    turn(draft, job, { state: 'ready', place: claim.place, run });
+    transition(draft, job, { state: 'ready', place: claim.place, run });
   } else {
     const leaseEndsAtMs = draft.at.nowMs + claim.leaseMs;
     const dueAtMs = Math.min(leaseEndsAtMs, claim.timesOutAtMs ?? leaseEndsAtMs);
-    const progress = said.progress ?? job.run.progress;
+    const progress = request.progress ?? job.run.progress;
     putJob(draft, {
       ...job,
       dueAtMs,
@@ -197,119 +213,124 @@ function obeyed(draft: ModelDraft, job: JobRecord, said: Word): void {
 /**
  * Returns the outcome for a claim that has ended. Only a repeat of its final request is accepted.
  */
-function told(job: JobRecord, said: Word): 'accepted' | 'cancelled' | 'stale' {
+function settleEndedClaim(
+  job: JobRecord,
+  request: SettleRequest,
+): 'accepted' | 'cancelled' | 'stale' {
   const last = job.run.attempts.at(-1);
-  const isLast = last?.token === said.token;
+  const isLast = last?.token === request.token;
   if (isLast && last.end === 'cancelled') return 'cancelled';
-  const same = {
+  const isRepeat = {
     complete:
-      isLast && last.end === 'done' && (said as { result?: string }).result === job.run.result,
-    fail: isLast && last.end === 'failed' && (said as { error?: string }).error === last.error,
+      isLast && last.end === 'done' && (request as { result?: string }).result === job.run.result,
+    fail: isLast && last.end === 'failed' && (request as { error?: string }).error === last.error,
     release: !isLast,
     heartbeat: false,
   };
-  return same[said.type] ? 'accepted' : 'stale';
+  return isRepeat[request.type] ? 'accepted' : 'stale';
 }
 
-function settleIn(draft: ModelDraft, said: Word) {
-  const job = jobNamed(draft, said.id);
+function settleJob(draft: ModelDraft, request: SettleRequest) {
+  const job = findJob(draft, request.id);
   if (job === undefined) return { type: 'notFound', state: undefined } as const;
   const { token, claim } = job.run;
-  if (said.token === 0 || token !== said.token) return { type: 'stale', state: job.state } as const;
-  if (claim === undefined) return { type: told(job, said), state: job.state };
-  obeyed(draft, job, said);
-  return { type: 'accepted', state: jobNamed(draft, said.id)?.state } as const;
+  if (request.token === 0 || token !== request.token)
+    return { type: 'stale', state: job.state } as const;
+  if (claim === undefined) return { type: settleEndedClaim(job, request), state: job.state };
+  applySettle(draft, job, request);
+  return { type: 'accepted', state: findJob(draft, request.id)?.state } as const;
 }
 
-const steerings: Readonly<Record<Steering, (draft: ModelDraft, job: JobRecord) => boolean>> = {
+const jobActions: Readonly<Record<JobAction, (draft: ModelDraft, job: JobRecord) => boolean>> = {
   cancel: (draft, job) => {
-    if (isOver(job)) return false;
-    turn(draft, job, { state: 'cancelled', run: runAfter(draft, job, 'cancelled') });
+    if (isFinished(job)) return false;
+    transition(draft, job, { state: 'cancelled', run: endAttempt(draft, job, 'cancelled') });
     return true;
   },
   retry: (draft, job) => {
-    if (!isOver(job) || job.state === 'done') return false;
-    const { jobs } = jobsDataOf(draft);
+    if (!isFinished(job) || job.state === 'done') return false;
+    const { jobs } = getJobsData(draft);
     const open = (job.flow?.parents ?? []).filter(number => {
       const parent = jobs.get(number);
       if (parent === undefined || parent.state === 'done') return false;
-      return !isOver(parent) || job.flow?.ifDead !== 'run';
+      return !isFinished(parent) || job.flow?.ifDead !== 'run';
     });
     const flow = job.flow && { ...job.flow, open };
     const state = open.length > 0 ? 'blocked' : 'ready';
-    turn(draft, job, { state, expiresAtMs: 0, run: { ...job.run, attempt: 0 }, flow });
+    transition(draft, job, { state, expiresAtMs: 0, run: { ...job.run, attempt: 0 }, flow });
     return true;
   },
   promote: (draft, job) => {
     if (job.state !== 'scheduled' && job.state !== 'failed') return false;
-    turn(draft, job, { state: 'ready' });
+    transition(draft, job, { state: 'ready' });
     return true;
   },
   remove: (draft, job) => {
-    if (!isOver(job) || childrenOf(draft, job).length > 0) return false;
+    if (!isFinished(job) || listChildren(draft, job).length > 0) return false;
     dropJob(draft, job);
     return true;
   },
 };
 
-function steerIn(draft: ModelDraft, action: Steering, id: string) {
-  const job = jobNamed(draft, id);
+function runJobAction(draft: ModelDraft, action: JobAction, id: string) {
+  const job = findJob(draft, id);
   if (job === undefined) return { type: 'notFound', state: undefined } as const;
-  const type = steerings[action](draft, job) ? 'done' : 'unfit';
-  return { type, state: jobNamed(draft, id)?.state } as const;
+  const type = jobActions[action](draft, job) ? 'done' : 'unfit';
+  return { type, state: findJob(draft, id)?.state } as const;
 }
 
-const endOf = (job: JobRecord): number =>
-  Math.min(...[job.dueAtMs, waits(job) ? job.expiresAtMs : 0].filter(atMs => atMs > 0));
+const getDeadline = (job: JobRecord): number =>
+  Math.min(...[job.dueAtMs, isWaiting(job) ? job.expiresAtMs : 0].filter(atMs => atMs > 0));
 
 /**
  * Returns the next job whose timer is due. Deadlines take precedence over scheduled start times.
  */
 function nextDue(draft: ModelDraft): JobRecord | undefined {
   const { nowMs, wallMs } = draft.at;
-  const [over] = jobsIn(draft)
-    .filter(job => endOf(job) <= nowMs)
-    .sort((a, b) => endOf(a) - endOf(b) || a.number - b.number);
-  const [begins] = jobsIn(draft)
+  const [overdue] = listJobs(draft)
+    .filter(job => getDeadline(job) <= nowMs)
+    .sort((a, b) => getDeadline(a) - getDeadline(b) || a.number - b.number);
+  const [starting] = listJobs(draft)
     .filter(job => job.startsAtMs > 0 && job.startsAtMs <= wallMs)
     .sort((a, b) => a.startsAtMs - b.startsAtMs || a.number - b.number);
-  return over ?? begins;
+  return overdue ?? starting;
 }
 
 /** Updates the blocked children of a finished job, in order of job number. */
-function tellIn(draft: ModelDraft, parent: JobRecord): void {
-  putJob(draft, { ...parent, tellsFrom: 0 });
-  for (const child of childrenOf(draft, parent)) {
+function notifyChildren(draft: ModelDraft, parent: JobRecord): void {
+  putJob(draft, { ...parent, nextChildToNotify: 0 });
+  for (const child of listChildren(draft, parent)) {
     const { flow } = child;
     if (child.state !== 'blocked' || !flow?.open.includes(parent.number)) continue;
     const open = flow.open.filter(number => number !== parent.number);
-    const left = { ...flow, open };
-    if (cameToNothing(parent) && flow.ifDead !== 'run') {
-      if (flow.ifDead === 'cancel') turn(draft, child, { state: 'cancelled' });
-    } else if (open.length === 0) turn(draft, child, { state: 'ready', flow: left });
-    else putJob(draft, { ...child, flow: left });
+    const updatedFlow = { ...flow, open };
+    if (endedUnsuccessfully(parent) && flow.ifDead !== 'run') {
+      if (flow.ifDead === 'cancel') transition(draft, child, { state: 'cancelled' });
+    } else if (open.length === 0) transition(draft, child, { state: 'ready', flow: updatedFlow });
+    else putJob(draft, { ...child, flow: updatedFlow });
   }
 }
 
-function passTime(draft: ModelDraft): void {
-  tellAll(draft);
+function runDueTimers(draft: ModelDraft): void {
+  notifyAllChildren(draft);
   const { nowMs } = draft.at;
   for (let job = nextDue(draft); job !== undefined; job = nextDue(draft)) {
     const { timesOutAtMs = Number.POSITIVE_INFINITY } = job.run.claim ?? {};
     const isExpired = job.expiresAtMs > 0 && job.expiresAtMs <= nowMs;
-    if (isOver(job)) endRest(draft, job);
-    else if (!waits(job)) failIn(draft, job, timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired');
-    else turn(draft, job, { state: isExpired ? 'expired' : 'ready' });
-    tellAll(draft);
+    if (isFinished(job)) applyRetention(draft, job);
+    else if (!isWaiting(job))
+      failJob(draft, job, timesOutAtMs <= nowMs ? 'timedOut' : 'leaseExpired');
+    else transition(draft, job, { state: isExpired ? 'expired' : 'ready' });
+    notifyAllChildren(draft);
   }
 }
 
-function tellAll(draft: ModelDraft): void {
+function notifyAllChildren(draft: ModelDraft): void {
   const next = (): JobRecord | undefined => {
-    const telling = jobsIn(draft).filter(({ tellsFrom }) => tellsFrom > 0);
-    return telling.sort((a, b) => a.number - b.number)[0];
+    const parents = listJobs(draft).filter(({ nextChildToNotify }) => nextChildToNotify > 0);
+    return parents.sort((a, b) => a.number - b.number)[0];
   };
-  for (let parent = next(); parent !== undefined; parent = next()) tellIn(draft, parent);
+  for (let parent = next(); parent !== undefined; parent = next()) notifyChildren(draft, parent);
 }
 
 /** The reference model of the jobs state machine. */
@@ -319,41 +340,52 @@ export const jobsModel: MachineModel<'jobs'> = {
     jobs: new Map(),
     bytesMax: 512 * 1024 * 1024,
     queues: new Map(),
-    turns: new Map(),
+    lastServed: new Map(),
   }),
   operations: {
     'jobs.add': (draft, { jobs }) => addAll(draft, jobs),
-    'jobs.claim': (draft, { takers }) => ({ tokens: takers.flatMap(one => claimIn(draft, one)) }),
-    'jobs.settle': (draft, { words }) => ({ outcomes: words.map(one => settleIn(draft, one)) }),
+    'jobs.claim': (draft, { takers }) => ({
+      tokens: takers.flatMap(item => claimJobs(draft, item)),
+    }),
+    'jobs.settle': (draft, { words }) => ({ outcomes: words.map(item => settleJob(draft, item)) }),
     'jobs.steer': (draft, { action, ids }) => ({
-      outcomes: ids.map(id => steerIn(draft, action, id)),
+      outcomes: ids.map(id => runJobAction(draft, action, id)),
     }),
     'jobs.steerMany': (draft, { action, queue, state, olderThanMs }) => {
-      const meant = inLine(jobsIn(draft).filter(job => job.queue === queue && job.state === state));
-      const old = meant.filter(job => draft.at.wallMs - job.changedAtMs >= olderThanMs);
-      return { count: old.filter(job => steerings[action](draft, job)).length, next: undefined };
+      const matching = sortInQueueOrder(
+        listJobs(draft).filter(job => job.queue === queue && job.state === state),
+      );
+      const old = matching.filter(job => draft.at.wallMs - job.changedAtMs >= olderThanMs);
+      return { count: old.filter(job => jobActions[action](draft, job)).length, next: undefined };
     },
     'jobs.finish': (draft, { id, token, result }) => {
-      const job = jobNamed(draft, id);
+      const job = findJob(draft, id);
       if (job?.run.claim === undefined || job.run.token !== token) {
         throw new ModelAborted('jobNotHeld');
       }
-      turn(draft, job, { state: 'done', run: { ...runAfter(draft, job, 'done'), result } });
+      transition(draft, job, { state: 'done', run: { ...endAttempt(draft, job, 'done'), result } });
       return {};
     },
-    'jobs.configure': (draft, { queue, settings: wanted, unset }) => {
-      const { queues } = jobsDataOf(draft);
-      const known = queues.get(queue);
+    'jobs.configure': (draft, { queue, settings: request, unset }) => {
+      const { queues } = getJobsData(draft);
+      const existing = queues.get(queue);
       const settings = Object.fromEntries(
-        Object.entries(wanted).map(([name, value]) => [
+        Object.entries(request).map(([name, value]) => [
           name,
-          value ?? known?.settings[name as keyof QueueSettings],
+          value ?? existing?.settings[name as keyof QueueSettings],
         ]),
       ) as Record<string, unknown>;
       for (const name of unset) settings[name] = undefined;
-      const isUsual = Object.values(settings).every(value => value === undefined);
-      const one = { queue, settings, rules: usualRules, window: known?.window } as Configured;
-      draft.change<JobsData>('jobs', { queues: withKey(queues, queue, isUsual ? undefined : one) });
+      const isDefault = Object.values(settings).every(value => value === undefined);
+      const item = {
+        queue,
+        settings,
+        rules: defaultRules,
+        window: existing?.window,
+      } as QueueConfig;
+      draft.change<JobsData>('jobs', {
+        queues: withKey(queues, queue, isDefault ? undefined : item),
+      });
       return { settings: settings as QueueSettings };
     },
     'jobs.limit': (draft, { bytesMax }) => {
@@ -363,18 +395,18 @@ export const jobsModel: MachineModel<'jobs'> = {
   },
   conditions: {
     'jobs.holds': (draft, { id, token }) => {
-      const { run } = jobNamed(draft, id) ?? {};
+      const { run } = findJob(draft, id) ?? {};
       return run?.claim !== undefined && run.token === token;
     },
   },
   queries: jobsQueries,
-  due: passTime,
+  due: runDueTimers,
   leaseEnded: () => undefined,
   passed: () => undefined,
-  operation: anyOperation,
-  condition: (random, known) => ({ on: 'jobs.holds', ...anyJob(random, known) }),
-  question: (random, known) =>
+  operation: randomOperation,
+  condition: (random, context) => ({ on: 'jobs.holds', ...randomJob(random, context) }),
+  question: (random, context) =>
     random.chance(0.2)
       ? { name: 'jobs.workers', query: {} }
-      : { name: 'jobs.get', query: { id: anyJob(random, known).id } },
+      : { name: 'jobs.get', query: { id: randomJob(random, context).id } },
 };

@@ -1,10 +1,18 @@
 import type { JobRecord } from '../../machines/jobs/job.ts';
-import { jobNamed, jobsDataOf, jobsIn } from './jobs-data.ts';
+import { findJob, getJobsData, listJobs } from './jobs-data.ts';
 import type { MachineModel } from './model.ts';
 import type { ModelDraft } from './model-draft.ts';
 
-function wholeOf(draft: ModelDraft, job: JobRecord) {
-  const { place: _, dueAtMs, startsAtMs, expiresAtMs: __, flow, tellsFrom: ___, ...rest } = job;
+function toJobDetails(draft: ModelDraft, job: JobRecord) {
+  const {
+    place: _,
+    dueAtMs,
+    startsAtMs,
+    expiresAtMs: __,
+    flow,
+    nextChildToNotify: ___,
+    ...rest
+  } = job;
   const parents = flow?.parents ?? [];
   const { attempt, claim } = job.run;
   return {
@@ -16,7 +24,7 @@ function wholeOf(draft: ModelDraft, job: JobRecord) {
     worker: claim?.worker,
     payloadBytes: job.payload.length,
     after: parents.map(number => {
-      const parent = jobsDataOf(draft).jobs.get(number);
+      const parent = getJobsData(draft).jobs.get(number);
       return { id: parent?.name ?? `j-${number}`, state: parent?.state };
     }),
   };
@@ -25,7 +33,7 @@ function wholeOf(draft: ModelDraft, job: JobRecord) {
 export const jobsQueries: MachineModel<'jobs'>['queries'] = {
   'jobs.workers': draft => {
     const counts: Record<string, number> = {};
-    for (const { run } of jobsIn(draft)) {
+    for (const { run } of listJobs(draft)) {
       const { worker } = run.claim ?? {};
       if (worker !== undefined) counts[worker] = (counts[worker] ?? 0) + 1;
     }
@@ -33,13 +41,13 @@ export const jobsQueries: MachineModel<'jobs'>['queries'] = {
     return { workers: workers.map(([worker, jobs]) => ({ worker, jobs })) };
   },
   'jobs.get': (draft, { id }: { readonly id: string }) => {
-    const job = jobNamed(draft, id);
-    return { found: job && wholeOf(draft, job) };
+    const job = findJob(draft, id);
+    return { found: job && toJobDetails(draft, job) };
   },
   'jobs.claimed': (draft, { claim }: { readonly claim: string }) => ({
-    jobs: jobsIn(draft)
+    jobs: listJobs(draft)
       .filter(({ run }) => run.claim?.id === claim)
       .sort((a, b) => a.run.token - b.run.token)
-      .map(job => wholeOf(draft, job)),
+      .map(job => toJobDetails(draft, job)),
   }),
 };

@@ -23,7 +23,7 @@ export type WaiterData = {
 export type KeysData = {
   readonly keys: ReadonlyMap<string, KeyData>;
   readonly locks: ReadonlyMap<string, LockData>;
-  readonly lines: ReadonlyMap<string, readonly WaiterData[]>;
+  readonly waitQueues: ReadonlyMap<string, readonly WaiterData[]>;
   readonly revision: number;
   readonly oldest: number;
   /** The maximum number of revisions to retain. */
@@ -37,7 +37,7 @@ export type KeysData = {
 export const noKeys: KeysData = {
   keys: new Map(),
   locks: new Map(),
-  lines: new Map(),
+  waitQueues: new Map(),
   revision: 0,
   oldest: 0,
   setsMax: 100_000,
@@ -45,11 +45,11 @@ export const noKeys: KeysData = {
   touched: [],
 };
 
-export const keysDataOf = (draft: ModelDraft): KeysData => draft.get('keys');
+export const getKeysData = (draft: ModelDraft): KeysData => draft.get('keys');
 
 /** Returns the current revision, including the changes of the transaction in progress. */
-export function revisionIn(draft: ModelDraft): number {
-  const { revision, isTouched } = keysDataOf(draft);
+export function getRevision(draft: ModelDraft): number {
+  const { revision, isTouched } = getKeysData(draft);
   return revision + (isTouched ? 1 : 0);
 }
 
@@ -63,36 +63,36 @@ export function writeKey(
   fields: Pick<KeyData, 'value' | 'type' | 'lease'>,
 ): KeyData {
   touch(draft, {});
-  const { keys } = keysDataOf(draft);
+  const { keys } = getKeysData(draft);
   const before = keys.get(key);
-  const modRevision = revisionIn(draft);
+  const modRevision = getRevision(draft);
   const { version = 0, createRevision = modRevision } = before ?? {};
   const record = { ...fields, version: version + 1, createRevision, modRevision };
   touch(draft, { keys: withKey(keys, key, record), touched: touchedWith(draft, [key]) });
   return record;
 }
 
-export function removeKeys(draft: ModelDraft, gone: readonly string[]): void {
-  if (gone.length === 0) return;
-  const keys = new Map(keysDataOf(draft).keys);
-  for (const key of gone) keys.delete(key);
-  touch(draft, { keys, touched: touchedWith(draft, gone) });
+export function removeKeys(draft: ModelDraft, removed: readonly string[]): void {
+  if (removed.length === 0) return;
+  const keys = new Map(getKeysData(draft).keys);
+  for (const key of removed) keys.delete(key);
+  touch(draft, { keys, touched: touchedWith(draft, removed) });
 }
 
 const touchedWith = (draft: ModelDraft, keys: readonly string[]): readonly string[] => [
-  ...new Set([...keysDataOf(draft).touched, ...keys]),
+  ...new Set([...getKeysData(draft).touched, ...keys]),
 ];
 
 export type Bounds = { readonly start: string; readonly end: string };
 export type Row = readonly [key: string, record: KeyData];
 
-export const rowsIn = (keys: ReadonlyMap<string, KeyData>, { start, end }: Bounds): Row[] =>
+export const listRows = (keys: ReadonlyMap<string, KeyData>, { start, end }: Bounds): Row[] =>
   [...keys]
     .filter(([key]) => key >= start && (end === '' || key < end))
     .sort(([a], [b]) => (a < b ? -1 : 1));
 
 /** Converts a row to the item format used in responses. */
-export const itemOf = ([key, record]: Row, withValue: boolean, ttlMs?: number) => ({
+export const toItem = ([key, record]: Row, withValue: boolean, ttlMs?: number) => ({
   key,
   value: withValue ? record.value : undefined,
   type: record.type,
@@ -106,9 +106,9 @@ export const itemOf = ([key, record]: Row, withValue: boolean, ttlMs?: number) =
 });
 
 /** Compacts the history to 80% of its limit once it exceeds the limit. */
-export function trim(draft: ModelDraft): void {
-  const { revision, oldest, setsMax } = keysDataOf(draft);
+export function compactHistory(draft: ModelDraft): void {
+  const { revision, oldest, setsMax } = getKeysData(draft);
   if (revision - oldest <= setsMax) return;
-  const kept = Math.min(revision - 1, revision - Math.floor(0.8 * setsMax));
-  draft.change<KeysData>('keys', { oldest: Math.max(oldest, kept) });
+  const newOldest = Math.min(revision - 1, revision - Math.floor(0.8 * setsMax));
+  draft.change<KeysData>('keys', { oldest: Math.max(oldest, newOldest) });
 }

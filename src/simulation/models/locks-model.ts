@@ -1,174 +1,195 @@
 import {
+  getKeysData,
+  getRevision,
   type KeysData,
-  keysDataOf,
   type LockData,
-  revisionIn,
   touch,
   type WaiterData,
 } from './keys-data.ts';
-import { endPrivateIn, grantedIn, grantIn, leaseIn, namedIn, renewIn } from './leases-model.ts';
+import {
+  endPrivateLease,
+  getLeases,
+  grantLease,
+  renewLease,
+  requireLease,
+  requireSharedLease,
+} from './leases-model.ts';
 import type { MachineModel } from './model.ts';
 import { ModelAborted, type ModelDraft, withKey } from './model-draft.ts';
 
-type Hold = { readonly ttlMs: number | undefined; readonly lease: number | undefined };
+type LeaseOptions = { readonly ttlMs: number | undefined; readonly lease: number | undefined };
 type LockOperations = Pick<
   MachineModel<'keys'>['operations'],
   'keys.acquire' | 'keys.renew' | 'keys.release' | 'keys.leave' | 'keys.guard'
 >;
 
-const lineOf = (draft: ModelDraft, lock: string): readonly WaiterData[] =>
-  keysDataOf(draft).lines.get(lock) ?? [];
+const getWaiters = (draft: ModelDraft, lock: string): readonly WaiterData[] =>
+  getKeysData(draft).waitQueues.get(lock) ?? [];
 
-const held = (draft: ModelDraft, lock: string): LockData | undefined =>
-  keysDataOf(draft).locks.get(lock);
+const getLock = (draft: ModelDraft, lock: string): LockData | undefined =>
+  getKeysData(draft).locks.get(lock);
 
 /** Returns the lock if it is held with this fencing token, and otherwise aborts the transaction. */
-function heldUnder(draft: ModelDraft, lock: string, token: number): LockData {
-  const found = held(draft, lock);
-  if (found?.token !== token) throw new ModelAborted('staleToken');
-  return found;
+function requireLock(draft: ModelDraft, lock: string, token: number): LockData {
+  const current = getLock(draft, lock);
+  if (current?.token !== token) throw new ModelAborted('staleToken');
+  return current;
 }
 
-function setLine(draft: ModelDraft, lock: string, line: readonly WaiterData[]): void {
-  touch(draft, { lines: withKey(keysDataOf(draft).lines, lock, line) });
+function setWaiters(draft: ModelDraft, lock: string, waiters: readonly WaiterData[]): void {
+  touch(draft, { waitQueues: withKey(getKeysData(draft).waitQueues, lock, waiters) });
 }
 
-function give(draft: ModelDraft, lock: string, fields: Omit<LockData, 'revision'>): void {
+function grantLock(draft: ModelDraft, lock: string, fields: Omit<LockData, 'revision'>): void {
   touch(draft, {});
-  const revision = revisionIn(draft);
-  touch(draft, { locks: withKey(keysDataOf(draft).locks, lock, { ...fields, revision }) });
+  const revision = getRevision(draft);
+  touch(draft, { locks: withKey(getKeysData(draft).locks, lock, { ...fields, revision }) });
 }
 
-function free(draft: ModelDraft, lock: string): void {
-  touch(draft, { locks: withKey(keysDataOf(draft).locks, lock, undefined) });
+function releaseLock(draft: ModelDraft, lock: string): void {
+  touch(draft, { locks: withKey(getKeysData(draft).locks, lock, undefined) });
 }
 
 /** Grants the lock to the first waiter with a live lease and renews that lease. */
-function passOn(draft: ModelDraft, lock: string): void {
-  const line = lineOf(draft, lock);
-  const next = line.find(({ lease }) => grantedIn(draft).has(lease));
+function grantToNextWaiter(draft: ModelDraft, lock: string): void {
+  const waiters = getWaiters(draft, lock);
+  const next = waiters.find(({ lease }) => getLeases(draft).has(lease));
   if (next === undefined) return;
-  setLine(
+  setWaiters(
     draft,
     lock,
-    line.filter(waiter => waiter !== next),
+    waiters.filter(waiter => waiter !== next),
   );
   const { holder, lease } = next;
-  give(draft, lock, { holder, lease, token: draft.nextToken() });
-  renewIn(draft, lease);
+  grantLock(draft, lock, { holder, lease, token: draft.nextToken() });
+  renewLease(draft, lease);
 }
 
 /** Returns the lease for a lock holder or waiter: the longer of the existing and requested ones. */
-function hung(draft: ModelDraft, before: number | undefined, hold: Hold): number {
-  const { ttlMs = 0, lease } = hold;
-  const wantedMs = lease === undefined ? ttlMs : namedIn(draft, lease).ttlMs;
-  const known = grantedIn(draft).get(before ?? 0);
-  const begun = (): number => {
-    if (lease === undefined) return grantIn(draft, wantedMs, true);
-    renewIn(draft, lease);
+function resolveLease(
+  draft: ModelDraft,
+  before: number | undefined,
+  leaseOptions: LeaseOptions,
+): number {
+  const { ttlMs = 0, lease } = leaseOptions;
+  const requestedMs = lease === undefined ? ttlMs : requireSharedLease(draft, lease).ttlMs;
+  const existing = getLeases(draft).get(before ?? 0);
+  const useRequested = (): number => {
+    if (lease === undefined) return grantLease(draft, requestedMs, true);
+    renewLease(draft, lease);
     return lease;
   };
-  if (before === undefined || known === undefined) return begun();
-  if (lease !== undefined && wantedMs >= known.ttlMs) return begun();
-  if (lease === undefined && !known.isPrivate && wantedMs > known.ttlMs) return begun();
-  renewIn(draft, before, known.isPrivate ? Math.max(known.ttlMs, wantedMs) : known.ttlMs);
+  if (before === undefined || existing === undefined) return useRequested();
+  if (lease !== undefined && requestedMs >= existing.ttlMs) return useRequested();
+  if (lease === undefined && !existing.isPrivate && requestedMs > existing.ttlMs)
+    return useRequested();
+  renewLease(
+    draft,
+    before,
+    existing.isPrivate ? Math.max(existing.ttlMs, requestedMs) : existing.ttlMs,
+  );
   return before;
 }
 
-const answered = (draft: ModelDraft, lease: number) => ({
-  revision: revisionIn(draft),
+const toLockResult = (draft: ModelDraft, lease: number) => ({
+  revision: getRevision(draft),
   lease,
-  ttlMs: leaseIn(draft, lease).ttlMs,
+  ttlMs: requireLease(draft, lease).ttlMs,
 });
 
-function waitInLine(draft: ModelDraft, lock: string, holder: string, hold: Hold) {
-  const line = lineOf(draft, lock);
-  const known = line.find(waiter => waiter.holder === holder);
-  const ticket = known?.ticket ?? draft.nextToken();
-  const lease = hung(draft, known?.lease, hold);
+function enqueueWaiter(
+  draft: ModelDraft,
+  lock: string,
+  holder: string,
+  leaseOptions: LeaseOptions,
+) {
+  const waiters = getWaiters(draft, lock);
+  const existing = waiters.find(waiter => waiter.holder === holder);
+  const ticket = existing?.ticket ?? draft.nextToken();
+  const lease = resolveLease(draft, existing?.lease, leaseOptions);
   const waiter = { holder, ticket, lease };
-  if (known === undefined) setLine(draft, lock, [...line, waiter]);
-  else if (known.lease !== lease) {
-    setLine(
+  if (existing === undefined) setWaiters(draft, lock, [...waiters, waiter]);
+  else if (existing.lease !== lease) {
+    setWaiters(
       draft,
       lock,
-      line.map(one => (one === known ? waiter : one)),
+      waiters.map(other => (other === existing ? waiter : other)),
     );
-    endPrivateIn(draft, known.lease);
+    endPrivateLease(draft, existing.lease);
   }
-  const ahead = lineOf(draft, lock).findIndex(one => one.ticket === ticket);
-  return { ...answered(draft, lease), token: undefined, ticket, ahead };
+  const ahead = getWaiters(draft, lock).findIndex(other => other.ticket === ticket);
+  return { ...toLockResult(draft, lease), token: undefined, ticket, ahead };
 }
 
 /** Removes an ended lease's waiters and locks, then passes the locks on in order of name. */
-export function locksOfLeaseEnded(draft: ModelDraft, lease: number): void {
-  const { lines, locks } = keysDataOf(draft);
-  for (const [lock, line] of lines) {
-    const rest = line.filter(waiter => waiter.lease !== lease);
-    if (rest.length < line.length) setLine(draft, lock, rest);
+export function releaseLeaseLocks(draft: ModelDraft, lease: number): void {
+  const { waitQueues, locks } = getKeysData(draft);
+  for (const [lock, waiters] of waitQueues) {
+    const rest = waiters.filter(waiter => waiter.lease !== lease);
+    if (rest.length < waiters.length) setWaiters(draft, lock, rest);
   }
   const freed = [...locks].filter(([, lock]) => lock.lease === lease).map(([name]) => name);
-  for (const lock of freed) free(draft, lock);
-  for (const lock of freed.sort((a, b) => (a < b ? -1 : 1))) passOn(draft, lock);
+  for (const lock of freed) releaseLock(draft, lock);
+  for (const lock of freed.sort((a, b) => (a < b ? -1 : 1))) grantToNextWaiter(draft, lock);
 }
 
 export const lockOperations: LockOperations = {
-  'keys.acquire': (draft, { lock, holder, waits, ttlMs, lease: named }) => {
-    const hold = { ttlMs, lease: named };
-    draft.demand((ttlMs === undefined) !== (named === undefined), 'ttlOrLease');
-    const before = held(draft, lock);
+  'keys.acquire': (draft, { lock, holder, waits, ttlMs, lease: sharedLease }) => {
+    const leaseOptions = { ttlMs, lease: sharedLease };
+    draft.demand((ttlMs === undefined) !== (sharedLease === undefined), 'ttlOrLease');
+    const before = getLock(draft, lock);
     if (before !== undefined && before.holder !== holder) {
       draft.demand(waits, 'lockHeld');
-      return waitInLine(draft, lock, holder, hold);
+      return enqueueWaiter(draft, lock, holder, leaseOptions);
     }
-    const lease = hung(draft, before?.lease, hold);
+    const lease = resolveLease(draft, before?.lease, leaseOptions);
     const token = before?.token ?? draft.nextToken();
     if (before?.lease !== lease) {
-      give(draft, lock, { holder, token, lease });
-      endPrivateIn(draft, before?.lease ?? 0);
+      grantLock(draft, lock, { holder, token, lease });
+      endPrivateLease(draft, before?.lease ?? 0);
     }
-    return { ...answered(draft, lease), token, ticket: undefined, ahead: 0 };
+    return { ...toLockResult(draft, lease), token, ticket: undefined, ahead: 0 };
   },
   'keys.renew': (draft, { lock, token, ttlMs }) => {
-    const { lease } = heldUnder(draft, lock, token);
-    renewIn(draft, lease, leaseIn(draft, lease).isPrivate ? ttlMs : undefined);
-    return { ...answered(draft, lease), token };
+    const { lease } = requireLock(draft, lock, token);
+    renewLease(draft, lease, requireLease(draft, lease).isPrivate ? ttlMs : undefined);
+    return { ...toLockResult(draft, lease), token };
   },
   'keys.release': (draft, { lock, token }) => {
-    const { lease } = heldUnder(draft, lock, token);
-    free(draft, lock);
-    endPrivateIn(draft, lease);
-    passOn(draft, lock);
-    return { revision: revisionIn(draft) };
+    const { lease } = requireLock(draft, lock, token);
+    releaseLock(draft, lock);
+    endPrivateLease(draft, lease);
+    grantToNextWaiter(draft, lock);
+    return { revision: getRevision(draft) };
   },
   'keys.leave': (draft, { lock, ticket }) => {
-    const line = lineOf(draft, lock);
-    const waiter = line.find(one => one.ticket === ticket);
+    const waiters = getWaiters(draft, lock);
+    const waiter = waiters.find(other => other.ticket === ticket);
     if (waiter !== undefined) {
-      setLine(
+      setWaiters(
         draft,
         lock,
-        line.filter(one => one !== waiter),
+        waiters.filter(other => other !== waiter),
       );
-      endPrivateIn(draft, waiter.lease);
+      endPrivateLease(draft, waiter.lease);
     }
-    return { revision: revisionIn(draft), hasLeft: waiter !== undefined };
+    return { revision: getRevision(draft), hasLeft: waiter !== undefined };
   },
   'keys.guard': (draft, { lock, token }) => {
-    heldUnder(draft, lock, token);
-    return { revision: revisionIn(draft) };
+    requireLock(draft, lock, token);
+    return { revision: getRevision(draft) };
   },
 };
 
-export const isHeldUnder = (draft: ModelDraft, lock: string, token: number): boolean =>
-  held(draft, lock)?.token === token;
+export const isHeldWithToken = (draft: ModelDraft, lock: string, token: number): boolean =>
+  getLock(draft, lock)?.token === token;
 
 /** Returns a lock's holder and its first `limit` waiters. */
-export function lockAsTold(
-  { locks, lines }: KeysData,
+export function queryLock(
+  { locks, waitQueues }: KeysData,
   { lock: name, limit }: { readonly lock: string; readonly limit: number },
 ) {
-  const waiters = lines.get(name) ?? [];
+  const waiters = waitQueues.get(name) ?? [];
   const lock = locks.get(name);
   return {
     found: lock && { name, ...lock, waiting: waiters.length },

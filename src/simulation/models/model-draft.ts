@@ -1,4 +1,4 @@
-import { cutText } from '../../common/codec/byte-string.ts';
+import { truncateUtf8 } from '../../common/codec/byte-string.ts';
 import { reasonMaxBytes } from '../../machines/contract/draft.ts';
 
 /** Thrown by a reference model to abort the current transaction. */
@@ -12,7 +12,7 @@ export class ModelAborted extends Error {
   }
 }
 
-export type ModelMoment = {
+export type EntryContext = {
   readonly term: number;
   readonly index: number;
   readonly nowMs: number;
@@ -27,13 +27,13 @@ export type ModelStates = {
 
 /** A transaction's working copy of the state of all reference models. */
 export class ModelDraft {
-  readonly at: ModelMoment;
+  readonly at: EntryContext;
   states: Readonly<Record<string, object>>;
   token: number;
   readonly #leaseEnded: (draft: ModelDraft, lease: number) => void;
 
   constructor(
-    at: ModelMoment,
+    at: EntryContext,
     { states, token }: ModelStates,
     leaseEnded: (draft: ModelDraft, lease: number) => void,
   ) {
@@ -52,7 +52,7 @@ export class ModelDraft {
   }
 
   demand(holds: boolean, reason: string): void {
-    if (!holds) throw new ModelAborted(cutText(reason, reasonMaxBytes));
+    if (!holds) throw new ModelAborted(truncateUtf8(reason, reasonMaxBytes));
   }
 
   nextToken(): number {

@@ -1,14 +1,19 @@
 import { encode } from '../../common/codec/codec.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import { type Command, type CommandItem, decodeCommand } from '../../machines/runtime/command.ts';
-import { bytesPerUse } from '../../machines/runtime/idempotency-table.ts';
-import { advanced, type LogClock, stoppedClock } from '../../machines/runtime/log-clock.ts';
+import { bytesPerRecord } from '../../machines/runtime/idempotency-table.ts';
+import { advanceClock, initialClock, type LogClock } from '../../machines/runtime/log-clock.ts';
 import { stateLimits } from '../../machines/runtime/replicated-state.ts';
-import { type Result, transactionResultShape } from '../../machines/runtime/result.ts';
+import { type Result, transactionResultCodec } from '../../machines/runtime/result.ts';
 import type { Transaction, TransactionResult } from '../../machines/runtime/transaction.ts';
-import { canonical } from './canonical.ts';
+import { toCanonicalJson } from './canonical.ts';
 import type { ModelDraft, ModelStates } from './model-draft.ts';
-import { draftAt, emptyStates, passed, resultOf } from './model-transaction.ts';
+import {
+  commitDraft,
+  createModelDraft,
+  emptyStates,
+  runModelTransaction,
+} from './model-transaction.ts';
 import { models } from './models.ts';
 
 /** The expected result of one request in a log entry. */
@@ -21,7 +26,7 @@ export type ModelItem = {
 
 /** A successful transaction, with the states before and after it. */
 export type ModelStep = {
-  readonly isOfLeader: boolean;
+  readonly isLeaderTick: boolean;
   readonly before: ModelDraft;
   readonly after: ModelDraft;
 };
@@ -31,54 +36,56 @@ export type ModelEntry = {
   readonly steps: readonly ModelStep[];
 };
 
-type ModelSession = { floor: number; readonly answers: Map<number, Result> };
-type ModelUse = {
+type ModelSession = { ackedBelow: number; readonly results: Map<number, Result> };
+type IdempotencyRecord = {
   readonly fingerprint: string;
   readonly result: TransactionResult;
   readonly term: number;
   readonly index: number;
 };
 
-const nothing: ModelEntry = { applied: [], steps: [] };
+const emptyResult: ModelEntry = { applied: [], steps: [] };
 
 /**
  * Applies log entries to the reference models to compute the expected results. Sessions and
  * idempotency keys never expire here, because every run is shorter than their retention periods.
  */
 export class ModelLog {
-  #now: ModelStates = emptyStates();
-  #clock: LogClock = stoppedClock;
+  #current: ModelStates = emptyStates();
+  #clock: LogClock = initialClock;
   level = 1;
   readonly #history: (ModelStates & Pick<LogClock, 'nowMs' | 'wallMs'>)[] = [
-    { ...this.#now, ...stoppedClock },
+    { ...this.#current, ...initialClock },
   ];
   readonly #sessions = new Map<number, ModelSession>();
-  readonly #uses = new Map<string, ModelUse>();
-  #usesBytes = 0;
-  #usesMaxBytes = stateLimits.idempotency.maxBytes;
+  readonly #idempotency = new Map<string, IdempotencyRecord>();
+  #idempotencyBytes = 0;
+  #idempotencyMaxBytes = stateLimits.idempotency.maxBytes;
 
   /** Applies an entry. Must be called in log order. */
   apply(entry: Entry): ModelEntry {
-    const done = entry.kind === 'noop' ? nothing : this.#command(entry);
-    this.#history[entry.index] = { ...this.#now, ...this.#clock };
-    return done;
+    const outcome = entry.kind === 'noop' ? emptyResult : this.#applyCommand(entry);
+    this.#history[entry.index] = { ...this.#current, ...this.#clock };
+    return outcome;
   }
 
   /** Returns the state after the entry at `index`, which defaults to the last entry. */
   at(index = this.#history.length - 1): ModelDraft | undefined {
-    const then = this.#history[index];
-    return then && draftAt({ term: 0, index, nowMs: then.nowMs, wallMs: then.wallMs }, then);
+    const state = this.#history[index];
+    return (
+      state && createModelDraft({ term: 0, index, nowMs: state.nowMs, wallMs: state.wallMs }, state)
+    );
   }
 
   #draftAt({ term, index }: Entry): ModelDraft {
     const { nowMs, wallMs } = this.#clock;
-    return draftAt({ term, index, nowMs, wallMs }, this.#now);
+    return createModelDraft({ term, index, nowMs, wallMs }, this.#current);
   }
 
-  #command(entry: Entry): ModelEntry {
+  #applyCommand(entry: Entry): ModelEntry {
     const command = decodeCommand(entry.payload);
-    this.#clock = advanced(this.#clock, entry);
-    const due = this.#passTime(entry);
+    this.#clock = advanceClock(this.#clock, entry);
+    const due = this.#runDueTimers(entry);
     const { applied, steps } = this.#run(entry, command);
     return { applied, steps: [...due, ...steps] };
   }
@@ -86,27 +93,27 @@ export class ModelLog {
   /**
    * Runs due timers before the entry's command. No run reaches the real limit on timers per entry.
    */
-  #passTime(entry: Entry): readonly ModelStep[] {
+  #runDueTimers(entry: Entry): readonly ModelStep[] {
     const before = this.#draftAt(entry);
     const after = this.#draftAt(entry);
     for (const model of models) model.due(after);
     if (after.states === before.states) return [];
-    this.#now = { states: after.states, token: after.token };
-    return [{ isOfLeader: false, before, after }];
+    this.#current = { states: after.states, token: after.token };
+    return [{ isLeaderTick: false, before, after }];
   }
 
   #run(entry: Entry, command: Command): ModelEntry {
     switch (command.type) {
       case 'openSession':
-        this.#sessions.set(entry.index, { floor: 0, answers: new Map() });
-        return nothing;
+        this.#sessions.set(entry.index, { ackedBelow: 0, results: new Map() });
+        return emptyResult;
       case 'raiseLevel':
         this.level = Math.max(this.level, command.level);
-        return nothing;
+        return emptyResult;
       case 'setQuota':
         throw new Error('the reference models do not estimate memory');
       case 'tick': {
-        this.#usesMaxBytes = command.idempotencyMaxBytes ?? this.#usesMaxBytes;
+        this.#idempotencyMaxBytes = command.idempotencyMaxBytes ?? this.#idempotencyMaxBytes;
         const transaction = { compare: [], success: command.operations, failure: [] };
         const { steps } = this.#transact(entry, transaction, true);
         return { applied: [], steps };
@@ -115,61 +122,62 @@ export class ModelLog {
         const { session, ackedBelow, items } = command;
         const steps: ModelStep[] = [];
         const applied = items.map(item => {
-          const { step, ...rest } = this.#item(entry, session, item);
+          const { step, ...rest } = this.#applyRequest(entry, session, item);
           if (step !== undefined) steps.push(step);
           return { session, sequence: item.sequence, ...rest };
         });
-        const known = this.#sessions.get(session);
-        if (known !== undefined) known.floor = Math.max(known.floor, ackedBelow);
+        const sessionState = this.#sessions.get(session);
+        if (sessionState !== undefined)
+          sessionState.ackedBelow = Math.max(sessionState.ackedBelow, ackedBelow);
         return { applied, steps };
       }
     }
   }
 
-  #item(
+  #applyRequest(
     entry: Entry,
     session: number,
     item: CommandItem,
   ): { readonly result: Result; readonly hadEffect: boolean; readonly step?: ModelStep } {
-    const known = this.#sessions.get(session);
-    if (known === undefined || item.sequence < known.floor) {
+    const sessionState = this.#sessions.get(session);
+    if (sessionState === undefined || item.sequence < sessionState.ackedBelow) {
       return { result: { type: 'sessionExpired' }, hadEffect: false };
     }
-    const earlier = known.answers.get(item.sequence);
-    if (earlier !== undefined) return { result: earlier, hadEffect: false };
-    const repeated = this.#repeated(item);
-    if (repeated !== undefined) {
-      known.answers.set(item.sequence, repeated);
-      return { result: repeated, hadEffect: false };
+    const cached = sessionState.results.get(item.sequence);
+    if (cached !== undefined) return { result: cached, hadEffect: false };
+    const replay = this.#findReplay(item);
+    if (replay !== undefined) {
+      sessionState.results.set(item.sequence, replay);
+      return { result: replay, hadEffect: false };
     }
-    const { result: done, steps } = this.#transact(entry, item.transaction, false);
+    const { result: outcome, steps } = this.#transact(entry, item.transaction, false);
     const [step] = steps;
-    const result = step === undefined ? done : this.#remembered(entry, item, done);
-    known.answers.set(item.sequence, result);
+    const result = step === undefined ? outcome : this.#recordIdempotent(entry, item, outcome);
+    sessionState.results.set(item.sequence, result);
     return { result, hadEffect: step !== undefined, ...(step && { step }) };
   }
 
-  #repeated({ idempotency }: CommandItem): Result | undefined {
+  #findReplay({ idempotency }: CommandItem): Result | undefined {
     if (idempotency === undefined) return undefined;
-    const use = this.#uses.get(idempotency.key);
-    if (use === undefined) {
-      const neededBytes = this.#usesBytes + bytesPerUse;
-      return neededBytes > this.#usesMaxBytes ? { type: 'idempotencyFull' } : undefined;
+    const record = this.#idempotency.get(idempotency.key);
+    if (record === undefined) {
+      const neededBytes = this.#idempotencyBytes + bytesPerRecord;
+      return neededBytes > this.#idempotencyMaxBytes ? { type: 'idempotencyFull' } : undefined;
     }
-    const { fingerprint, ...where } = use;
+    const { fingerprint, ...original } = record;
     if (fingerprint !== idempotency.fingerprint) return { type: 'keyReused' };
-    return { type: 'remembered', ...where, isReplay: true, windowMs };
+    return { type: 'remembered', ...original, isReplay: true, windowMs };
   }
 
-  #remembered(
+  #recordIdempotent(
     { term, index }: Entry,
     { idempotency }: CommandItem,
     result: TransactionResult,
   ): Result {
     if (idempotency === undefined) return result;
     const { key, fingerprint } = idempotency;
-    this.#uses.set(key, { fingerprint, result, term, index });
-    this.#usesBytes += bytesPerUse + encode(transactionResultShape, result).length;
+    this.#idempotency.set(key, { fingerprint, result, term, index });
+    this.#idempotencyBytes += bytesPerRecord + encode(transactionResultCodec, result).length;
     return { type: 'remembered', result, term, index, isReplay: false, windowMs };
   }
 
@@ -177,22 +185,22 @@ export class ModelLog {
   #transact(
     entry: Entry,
     transaction: Transaction,
-    isOfLeader: boolean,
+    isLeaderTick: boolean,
   ): { readonly result: TransactionResult; readonly steps: readonly ModelStep[] } {
     const before = this.#draftAt(entry);
     const after = this.#draftAt(entry);
-    const result = resultOf(after, transaction);
+    const result = runModelTransaction(after, transaction);
     if (result.type === 'aborted') return { result, steps: [] };
-    this.#now = passed(after);
+    this.#current = commitDraft(after);
     // Return the draft, because committing clears the list of appended journal batches.
-    return { result, steps: [{ isOfLeader, before, after }] };
+    return { result, steps: [{ isLeaderTick, before, after }] };
   }
 }
 
 const { lifetimeMs: windowMs } = stateLimits.idempotency;
 
-export const itemsText = (items: readonly ModelItem[]): string =>
-  canonical(
+export const serializeResults = (items: readonly ModelItem[]): string =>
+  toCanonicalJson(
     items.map(({ session, sequence, result, hadEffect }) => ({
       session,
       sequence,

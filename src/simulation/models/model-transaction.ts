@@ -1,6 +1,6 @@
 import type { Condition, Operation } from '../../machines/runtime/registry.ts';
 import type { Transaction, TransactionResult } from '../../machines/runtime/transaction.ts';
-import { ModelAborted, ModelDraft, type ModelMoment, type ModelStates } from './model-draft.ts';
+import { type EntryContext, ModelAborted, ModelDraft, type ModelStates } from './model-draft.ts';
 import { models } from './models.ts';
 
 /* Runs transactions and queries across all reference models. */
@@ -11,29 +11,29 @@ export const emptyStates = (): ModelStates => ({
   token: 0,
 });
 
-export const draftAt = (at: ModelMoment, states: ModelStates): ModelDraft =>
+export const createModelDraft = (at: EntryContext, states: ModelStates): ModelDraft =>
   new ModelDraft(at, states, leaseEnded);
 
 function leaseEnded(draft: ModelDraft, lease: number): void {
   for (const model of models) model.leaseEnded(draft, lease);
 }
 
-const modelOf = (name: string) => {
-  const model = models.find(one => name.startsWith(`${one.name}.`));
+const findModel = (name: string) => {
+  const model = models.find(candidate => name.startsWith(`${candidate.name}.`));
   if (model === undefined) throw new RangeError(`no reference model handles ${name}`);
   return model;
 };
 
 /** Runs a transaction on the draft. The caller must discard the draft if the transaction aborts. */
-export function resultOf(
+export function runModelTransaction(
   draft: ModelDraft,
   { compare, success, failure }: Transaction,
 ): TransactionResult {
-  const succeeded = compare.every(condition => holds(draft, condition));
+  const succeeded = compare.every(condition => evaluateCondition(draft, condition));
   const answers: object[] = [];
   try {
     for (const operation of succeeded ? success : failure) {
-      answers.push(operate(draft, operation));
+      answers.push(runModelOperation(draft, operation));
     }
   } catch (error) {
     if (!(error instanceof ModelAborted)) throw error;
@@ -43,21 +43,21 @@ export function resultOf(
 }
 
 /** Commits the draft's transaction and returns the resulting state. */
-export function passed(draft: ModelDraft): ModelStates {
-  const after = draftAt(draft.at, draft);
+export function commitDraft(draft: ModelDraft): ModelStates {
+  const after = createModelDraft(draft.at, draft);
   for (const model of models) model.passed(after);
   return { states: after.states, token: after.token };
 }
 
-const holds = (draft: ModelDraft, condition: Condition): boolean =>
-  modelOf(condition.on).conditions[condition.on]?.(draft, condition as never) ?? false;
+const evaluateCondition = (draft: ModelDraft, condition: Condition): boolean =>
+  findModel(condition.on).conditions[condition.on]?.(draft, condition as never) ?? false;
 
 /** Runs one operation and returns its result, tagged with `op`. May throw `ModelAborted`. */
-export const operate = (draft: ModelDraft, operation: Operation): object => ({
-  ...modelOf(operation.op).operations[operation.op]?.(draft, operation as never),
+export const runModelOperation = (draft: ModelDraft, operation: Operation): object => ({
+  ...findModel(operation.op).operations[operation.op]?.(draft, operation as never),
   op: operation.op,
 });
 
 /** Returns the expected result of a query, or undefined if the model does not implement it. */
-export const answerOf = (draft: ModelDraft, name: string, query: object): unknown =>
-  modelOf(name).queries[name]?.(draft, query as never);
+export const runModelQuery = (draft: ModelDraft, name: string, query: object): unknown =>
+  findModel(name).queries[name]?.(draft, query as never);

@@ -1,9 +1,9 @@
-import type { Answer, Condition, Operation } from '../../machines/runtime/registry.ts';
+import type { Condition, Operation, OperationResult } from '../../machines/runtime/registry.ts';
 import type { Random } from '../core/random.ts';
 import type { ModelDraft } from './model-draft.ts';
 
 /** Input for generating random operations. It exposes model state that a real client cannot see. */
-export type Known = {
+export type GeneratorContext = {
   /** The client's name as a lock holder or worker. */
   readonly holder: string;
   /** A unique value to write. */
@@ -14,11 +14,11 @@ export type Known = {
   readonly draft: ModelDraft;
 };
 
-type OpOf<Name extends string> = Extract<Operation['op'], `${Name}.${string}`>;
-type OnOf<Name extends string> = Extract<Condition['on'], `${Name}.${string}`>;
+type OperationName<Name extends string> = Extract<Operation['op'], `${Name}.${string}`>;
+type ConditionName<Name extends string> = Extract<Condition['on'], `${Name}.${string}`>;
 
 /** A query name and its arguments. */
-export type Question = { readonly name: string; readonly query: object };
+export type NamedQuery = { readonly name: string; readonly query: object };
 
 /**
  * The reference model of a state machine: a naive implementation of its documented behaviour, using
@@ -31,13 +31,13 @@ export type MachineModel<Name extends string> = Omit<
 > & {
   readonly name: Name;
   readonly operations: {
-    readonly [Op in OpOf<Name>]: (
+    readonly [Op in OperationName<Name>]: (
       draft: ModelDraft,
       operation: Extract<Operation, { readonly op: Op }>,
-    ) => Omit<Extract<Answer, { readonly op: Op }>, 'op'>;
+    ) => Omit<Extract<OperationResult, { readonly op: Op }>, 'op'>;
   };
   readonly conditions: {
-    readonly [On in OnOf<Name>]: (
+    readonly [On in ConditionName<Name>]: (
       draft: ModelDraft,
       condition: Extract<Condition, { readonly on: On }>,
     ) => boolean;
@@ -58,7 +58,7 @@ export type AnyModel = {
   /** Finalizes the state after a successful transaction. */
   passed(draft: ModelDraft): void;
   /** Generates a random operation. */
-  operation(random: Random, known: Known): Operation;
-  condition(random: Random, known: Known): Condition | undefined;
-  question(random: Random, known: Known): Question;
+  operation(random: Random, context: GeneratorContext): Operation;
+  condition(random: Random, context: GeneratorContext): Condition | undefined;
+  question(random: Random, context: GeneratorContext): NamedQuery;
 };

@@ -2,7 +2,7 @@ import type { MachineName } from '../../machines/runtime/registry.ts';
 import * as list from './list.ts';
 import type { AnyModel, MachineModel } from './model.ts';
 
-type Complete = { readonly [Name in MachineName as `${Name}Model`]: MachineModel<Name> };
+type ModelsByName = { readonly [Name in MachineName as `${Name}Model`]: MachineModel<Name> };
 
 /** All reference models, sorted by name. A state machine without a model is a compile error. */
-export const models: readonly AnyModel[] = Object.values(list satisfies Complete);
+export const models: readonly AnyModel[] = Object.values(list satisfies ModelsByName);

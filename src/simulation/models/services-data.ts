@@ -1,8 +1,13 @@
-import { utf8BytesOf } from '../../common/codec/byte-string.ts';
+import { encodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { Instance } from '../../machines/services/instance.ts';
-import { nameFor } from '../../machines/services/instance-names.ts';
+import { generateInstanceName } from '../../machines/services/instance-names.ts';
 import type { ServiceNode } from '../../machines/services/node.ts';
-import { emptyTally, judge, type NodeScore, unitKey } from '../../machines/services/placement.ts';
+import {
+  emptyUsage,
+  type NodeScore,
+  scoreNodes,
+  unitKey,
+} from '../../machines/services/placement.ts';
 import type { Balance, Deployment, Policy } from '../../machines/services/state.ts';
 import type { Unit } from '../../machines/services/unit.ts';
 import type { ModelDraft } from './model-draft.ts';
@@ -15,21 +20,21 @@ export type ServicesData = {
   readonly balance: Balance;
 };
 
-export type WantedUnit = { readonly of: string; readonly unit: Unit; readonly version: number };
+export type DesiredUnit = { readonly of: string; readonly unit: Unit; readonly version: number };
 
-const away: readonly Instance['state'][] = ['draining', 'stopping'];
-const nowhere: readonly Instance['state'][] = ['pending', 'failed', 'stopped'];
-export const isGoing = ({ state }: Instance): boolean => away.includes(state);
-export const isNowhere = ({ state }: Instance): boolean => nowhere.includes(state);
+const leavingStates: readonly Instance['state'][] = ['draining', 'stopping'];
+const inactiveStates: readonly Instance['state'][] = ['pending', 'failed', 'stopped'];
+export const isLeaving = ({ state }: Instance): boolean => leavingStates.includes(state);
+export const isInactive = ({ state }: Instance): boolean => inactiveStates.includes(state);
 
 /** Builds the message that explains why no node can run the unit. */
-export const againstAll = (scores: readonly NodeScore[]): Instance['message'] => {
+export const explainUnplaceable = (scores: readonly NodeScore[]): Instance['message'] => {
   const all = scores.map(({ node, why }) => `${node}: ${why}`);
-  return utf8BytesOf(all.join('; ') || 'no server runs services');
+  return encodeUtf8(all.join('; ') || 'no server runs services');
 };
 
 /** A mutable copy of the services state. `commit` writes it back to the draft. */
-export class ServicesNow {
+export class ServicesDraft {
   readonly deployments: Map<string, Deployment>;
   readonly nodes: Map<string, ServiceNode>;
   policy: Policy;
@@ -47,7 +52,7 @@ export class ServicesNow {
     this.balance = balance;
   }
 
-  keep(): void {
+  commit(): void {
     const { deployments, nodes, policy, balance } = this;
     this.draft.change<ServicesData>('services', {
       ...{ deployments, nodes, policy, balance },
@@ -56,12 +61,12 @@ export class ServicesNow {
   }
 
   /** Resets the failure backoff of the matching instances after the desired state changes. */
-  pardon(isMeant: (one: Instance) => boolean): void {
-    for (const one of this.instances) {
-      if (!isMeant(one)) continue;
-      const message = utf8BytesOf('');
-      if (one.state === 'healthy') this.put({ ...one, dueAtMs: 0, failures: 0, message });
-      if (one.state === 'unhealthy') this.put({ ...one, failures: 0 });
+  resetBackoff(matches: (instance: Instance) => boolean): void {
+    for (const instance of this.instances) {
+      if (!matches(instance)) continue;
+      const message = encodeUtf8('');
+      if (instance.state === 'healthy') this.put({ ...instance, dueAtMs: 0, failures: 0, message });
+      if (instance.state === 'unhealthy') this.put({ ...instance, failures: 0 });
     }
   }
 
@@ -74,10 +79,10 @@ export class ServicesNow {
     return this.#instances.get(id ?? '');
   }
 
-  put(one: Instance): void {
-    const isOther = this.get(one.id)?.state !== one.state;
-    const changedAtMs = isOther ? this.draft.at.wallMs : one.changedAtMs;
-    this.#instances.set(one.id, { ...one, changedAtMs });
+  put(instance: Instance): void {
+    const stateChanged = this.get(instance.id)?.state !== instance.state;
+    const changedAtMs = stateChanged ? this.draft.at.wallMs : instance.changedAtMs;
+    this.#instances.set(instance.id, { ...instance, changedAtMs });
   }
 
   drop({ id }: Instance): void {
@@ -87,94 +92,103 @@ export class ServicesNow {
     }
   }
 
-  wantedFor({ deployment, unit: name }: Instance): WantedUnit | undefined {
+  findDesired({ deployment, unit: name }: Instance): DesiredUnit | undefined {
     const units = this.deployments.get(deployment)?.plan.units ?? [];
-    const found = units.find(({ unit }) => unit.name === name);
-    return found && { of: deployment, ...found };
+    const match = units.find(({ unit }) => unit.name === name);
+    return match && { of: deployment, ...match };
   }
 
-  newFor({ of, unit, version }: WantedUnit, replica: number): Instance {
-    const id = nameFor(this.draft.nextToken(), name => this.#instances.has(name));
+  createInstance({ of, unit, version }: DesiredUnit, replica: number): Instance {
+    const id = generateInstanceName(this.draft.nextToken(), name => this.#instances.has(name));
     return {
       ...{ id, deployment: of, unit: unit.name, replica, version, needs: unit.needs },
       services: unit.services,
       ...{ state: 'pending', node: undefined, epoch: 0, prefers: undefined, dueAtMs: 0 },
       ...{ replaces: undefined, comesFrom: undefined, failures: 0, starts: 0, addresses: [] },
-      message: utf8BytesOf(''),
+      message: encodeUtf8(''),
       changedAtMs: this.draft.at.wallMs,
     };
   }
 
   /** Scores the candidate nodes for a unit and returns all scores and the best node. */
-  choose(
-    { of, unit }: WantedUnit,
+  chooseNode(
+    { of, unit }: DesiredUnit,
     replica: number,
-    isMeant: (node: string) => boolean,
+    matches: (node: string) => boolean,
     without?: Instance,
   ) {
     const nodes = [...this.nodes.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
-    const tallyOf = (name: string) => {
-      const counts = emptyTally();
-      const shown = this.nodes.get(name)?.standing?.shownEpoch ?? 0;
-      for (const one of this.instances) {
-        if (one.node !== name || isNowhere(one) || one.id === without?.id) continue;
-        counts.cpuMille += one.needs.cpuMille;
-        counts.memoryMib += one.needs.memoryMib;
-        if (isGoing(one)) continue;
-        if (one.epoch > shown) counts.recent += 1;
-        counts.units.set(unitKey(one), (counts.units.get(unitKey(one)) ?? 0) + 1);
+    const countUsage = (name: string) => {
+      const counts = emptyUsage();
+      const reportedEpoch = this.nodes.get(name)?.standing?.shownEpoch ?? 0;
+      for (const instance of this.instances) {
+        if (instance.node !== name || isInactive(instance) || instance.id === without?.id) continue;
+        counts.cpuMille += instance.needs.cpuMille;
+        counts.memoryMib += instance.needs.memoryMib;
+        if (isLeaving(instance)) continue;
+        if (instance.epoch > reportedEpoch) counts.recent += 1;
+        counts.units.set(unitKey(instance), (counts.units.get(unitKey(instance)) ?? 0) + 1);
       }
       return counts;
     };
-    return judge(nodes, tallyOf, { deployment: of, unit, replica, isMeant }, this.policy.weights);
+    return scoreNodes(
+      nodes,
+      countUsage,
+      { deployment: of, unit, replica, isCandidate: matches },
+      this.policy.weights,
+    );
   }
 
   /** Returns whether the instance's unit was removed or now has a different set of services. */
-  isOther(one: Instance): boolean {
-    const now = this.wantedFor(one)?.unit.services ?? [];
+  isRegrouped(instance: Instance): boolean {
+    const desired = this.findDesired(instance)?.unit.services ?? [];
     return (
-      new Set([...now, ...one.services]).size !== now.length || now.length !== one.services.length
+      new Set([...desired, ...instance.services]).size !== desired.length ||
+      desired.length !== instance.services.length
     );
   }
 
   /** Returns an outdated instance that still runs one of the unit's services. */
-  holder({ of, unit }: WantedUnit): Instance | undefined {
+  findBlocker({ of, unit }: DesiredUnit): Instance | undefined {
     return this.instances
-      .filter(one => one.deployment === of && !isNowhere(one) && this.isOther(one))
-      .find(one => one.services.some(service => unit.services.includes(service)));
+      .filter(
+        instance =>
+          instance.deployment === of && !isInactive(instance) && this.isRegrouped(instance),
+      )
+      .find(instance => instance.services.some(service => unit.services.includes(service)));
   }
 
   /** Places an instance, trying each node filter in order. It stays pending if no node fits. */
   place(
-    wanted: WantedUnit,
-    one: Instance,
-    ...kinds: readonly ((node: string) => boolean)[]
+    desired: DesiredUnit,
+    instance: Instance,
+    ...filters: readonly ((node: string) => boolean)[]
   ): Instance {
-    let found = this.choose(wanted, one.replica, kinds[0] ?? (() => true));
-    for (const kind of kinds.slice(1)) {
-      if (found.best === undefined) found = this.choose(wanted, one.replica, kind);
+    let match = this.chooseNode(desired, instance.replica, filters[0] ?? (() => true));
+    for (const filter of filters.slice(1)) {
+      if (match.best === undefined) match = this.chooseNode(desired, instance.replica, filter);
     }
-    const holder = this.holder(wanted);
-    if (holder !== undefined) found = { scores: [], best: undefined };
-    const { version, unit } = wanted;
+    const blocker = this.findBlocker(desired);
+    if (blocker !== undefined) match = { scores: [], best: undefined };
+    const { version, unit } = desired;
     const placed = {
-      ...{ ...one, version, needs: unit.needs, addresses: [], node: found.best },
+      ...{ ...instance, version, needs: unit.needs, addresses: [], node: match.best },
       services: unit.services,
       comesFrom: undefined,
     };
-    if (found.best === undefined) {
+    if (match.best === undefined) {
       const message =
-        holder === undefined
-          ? againstAll(found.scores)
-          : utf8BytesOf('what ran its services before has to end first');
-      const isBound = unit.order === 'stopFirst' && one.prefers === undefined;
-      const prefers = isBound ? holder?.node : one.prefers;
+        blocker === undefined
+          ? explainUnplaceable(match.scores)
+          : encodeUtf8('what ran its services before has to end first');
+      const isBound = unit.order === 'stopFirst' && instance.prefers === undefined;
+      const prefers = isBound ? blocker?.node : instance.prefers;
       this.put({ ...placed, state: 'pending', dueAtMs: 0, message, prefers });
     } else {
       const epoch = this.draft.nextToken();
       const dueAtMs = this.draft.at.nowMs + unit.startMaxMs;
-      const message = one.state === 'pending' ? utf8BytesOf('') : one.message;
-      const starts = one.starts + 1;
+      const message = instance.state === 'pending' ? encodeUtf8('') : instance.message;
+      const starts = instance.starts + 1;
       this.put({ ...placed, state: 'starting', epoch, dueAtMs, starts, message });
     }
     return placed;

@@ -1,11 +1,11 @@
-import { utf8BytesOf } from '../../common/codec/byte-string.ts';
+import { encodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Instance } from '../../machines/services/instance.ts';
 import { noPolicyChange } from '../../machines/services/state.ts';
 import type { Unit } from '../../machines/services/unit.ts';
 import type { Random } from '../core/random.ts';
-import type { Known } from './model.ts';
-import { ServicesNow } from './services-data.ts';
+import type { GeneratorContext } from './model.ts';
+import { ServicesDraft } from './services-data.ts';
 
 /* Generates random service operations for users, agents and the leader. Some are meant to fail. */
 
@@ -19,13 +19,13 @@ const published = { host: '127.0.0.1', service: 'web', target: 80 };
 /** Port 80 is privileged and always rejected. The others may conflict between deployments. */
 const ports = [80, 8080, 8081, 8082, 8083, 8084] as const;
 
-export function anyUnit(random: Random, name: string, ttlMs: number): Unit {
+export function randomUnit(random: Random, name: string, ttlMs: number): Unit {
   const ms = Math.ceil(ttlMs);
   return {
     name,
     services: [name],
     driver: random.chance(0.97) ? 'mock' : 'none',
-    content: utf8BytesOf(random.pick(['a', 'b'] as const)),
+    content: encodeUtf8(random.pick(['a', 'b'] as const)),
     replicas: random.pick([0, 1, 2, 3, 3]),
     publishes: random.chance(0.7) ? [] : [{ ...published, port: random.pick(ports) }],
     needs: { cpuMille: random.pick([0, 0, 700] as const), memoryMib: 0 },
@@ -38,29 +38,34 @@ export function anyUnit(random: Random, name: string, ttlMs: number): Unit {
   };
 }
 
-export function anyDeployment(random: Random, { ttlMs }: Known): Op<'services.deploy'> {
+export function randomDeployment(
+  random: Random,
+  { ttlMs }: GeneratorContext,
+): Op<'services.deploy'> {
   const units = unitNames.filter(() => random.chance(0.8));
   const [first] = units;
   // Sometimes group all services into a single unit.
-  const isOne = first !== undefined && random.chance(0.2);
-  const together = isOne ? [{ ...anyUnit(random, first, ttlMs), services: [...unitNames] }] : [];
+  const isGrouped = first !== undefined && random.chance(0.2);
+  const grouped = isGrouped
+    ? [{ ...randomUnit(random, first, ttlMs), services: [...unitNames] }]
+    : [];
   return {
     op: 'services.deploy',
     name: random.pick(deployments),
-    units: isOne ? together : units.map(name => anyUnit(random, name, ttlMs)),
-    source: utf8BytesOf(''),
+    units: isGrouped ? grouped : units.map(name => randomUnit(random, name, ttlMs)),
+    source: encodeUtf8(''),
     by,
   };
 }
 
-function anyRenewal(random: Random, known: Known): Op<'services.renew'> {
-  const { nodes } = new ServicesNow(known.draft);
-  const heard = nodeNames.filter(() => random.chance(0.7));
+function randomRenewal(random: Random, context: GeneratorContext): Op<'services.renew'> {
+  const { nodes } = new ServicesDraft(context.draft);
+  const liveNodes = nodeNames.filter(() => random.chance(0.7));
   return {
     op: 'services.renew',
     leader: random.pick(nodeNames),
     isFirst: random.chance(0.1),
-    nodes: heard.map(name => ({
+    nodes: liveNodes.map(name => ({
       name,
       incarnation: Math.max(
         1,
@@ -72,7 +77,7 @@ function anyRenewal(random: Random, known: Known): Op<'services.renew'> {
         : {
             ...{ level: 1 + random.below(10), cpuMille: 100, memoryMille: 100 },
             capacity: { cpuMille: 2000, memoryMib: 1000 },
-            shownEpoch: random.chance(0.5) ? known.draft.token : 0,
+            shownEpoch: random.chance(0.5) ? context.draft.token : 0,
             drivers: random.chance(0.9) ? ['mock'] : [],
             ...{ labels: [], driverNotes: [], door: undefined, listensOn: [] },
           },
@@ -80,46 +85,46 @@ function anyRenewal(random: Random, known: Known): Op<'services.renew'> {
   };
 }
 
-const spans = [
+const fenceAndGraceMs = [
   [2000, 3500],
   [5000, 8000],
   [10_000, 15_500],
 ] as const;
 
-const reported = ['running', 'healthy', 'healthy', 'unhealthy', 'ended', 'givenUp'] as const;
+const reportKinds = ['running', 'healthy', 'healthy', 'unhealthy', 'ended', 'givenUp'] as const;
 
-function anyReport(random: Random, one: Instance): Op<'services.report'> {
+function randomReport(random: Random, instance: Instance): Op<'services.report'> {
   return {
     op: 'services.report',
-    instance: one.id,
-    epoch: one.epoch - (random.chance(0.1) ? 1 : 0),
-    is: random.pick(reported),
+    instance: instance.id,
+    epoch: instance.epoch - (random.chance(0.1) ? 1 : 0),
+    is: random.pick(reportKinds),
     isSuccess: random.chance(0.3),
     addresses: [],
-    message: utf8BytesOf('told'),
+    message: encodeUtf8('told'),
   };
 }
 
 /** Returns an operation that starts or stops an agent, sometimes with a wrong epoch. */
-function anyAgent(random: Random, { draft }: Known): Operation {
+function randomAgent(random: Random, { draft }: GeneratorContext): Operation {
   const node = random.pick(nodeNames);
   if (random.chance(0.5)) return { op: 'services.begin', node };
-  const { agentEpoch = 0 } = new ServicesNow(draft).nodes.get(node) ?? {};
+  const { agentEpoch = 0 } = new ServicesDraft(draft).nodes.get(node) ?? {};
   return { op: 'services.leave', node, epoch: agentEpoch + (random.chance(0.3) ? 1 : 0) };
 }
 
 /** Returns a random operation from a user, an agent or the leader. */
-export function anyServiceOperation(random: Random, known: Known): Operation {
-  const one = anyInstance(random, known);
-  const what = random.next();
-  if (what < 0.55 && one !== undefined) return anyReport(random, one);
-  if (what < 0.75) return anyRenewal(random, known);
-  if (what < 0.78) return anyAgent(random, known);
-  return anyWish(random, known);
+export function randomServiceOperation(random: Random, context: GeneratorContext): Operation {
+  const instance = randomInstance(random, context);
+  const roll = random.next();
+  if (roll < 0.55 && instance !== undefined) return randomReport(random, instance);
+  if (roll < 0.75) return randomRenewal(random, context);
+  if (roll < 0.78) return randomAgent(random, context);
+  return randomUserOperation(random, context);
 }
 
-function anyInstance(random: Random, { draft }: Known): Instance | undefined {
-  const instances = new ServicesNow(draft).instances.filter(({ epoch }) => epoch > 0);
+function randomInstance(random: Random, { draft }: GeneratorContext): Instance | undefined {
+  const instances = new ServicesDraft(draft).instances.filter(({ epoch }) => epoch > 0);
   // Prefer replacement instances, which are rare but exercise many transitions.
   const successor = instances.find(({ replaces }) => replaces !== undefined);
   if (successor !== undefined && random.chance(0.3)) return successor;
@@ -127,21 +132,21 @@ function anyInstance(random: Random, { draft }: Known): Instance | undefined {
 }
 
 /** Returns a random user operation, such as deploy, scale or move. */
-export function anyWish(random: Random, known: Known): Operation {
+export function randomUserOperation(random: Random, context: GeneratorContext): Operation {
   const name = random.pick(deployments);
   const service = random.pick(unitNames);
-  const one = anyInstance(random, known);
-  const ttlMs = Math.ceil(known.ttlMs);
-  const what = random.next();
-  if (what < 0.4) return anyDeployment(random, known);
-  if (what < 0.6 && one !== undefined) {
+  const instance = randomInstance(random, context);
+  const ttlMs = Math.ceil(context.ttlMs);
+  const roll = random.next();
+  if (roll < 0.4) return randomDeployment(random, context);
+  if (roll < 0.6 && instance !== undefined) {
     const to = random.pick([undefined, ...nodeNames]);
-    const deployment = random.pick([undefined, one.deployment, one.deployment, 'other']);
-    return { op: 'services.move', deployment, instance: one.id, to, by };
+    const deployment = random.pick([undefined, instance.deployment, instance.deployment, 'other']);
+    return { op: 'services.move', deployment, instance: instance.id, to, by };
   }
   const weights = { level: undefined, recent: random.below(20), same: undefined };
   const balancing = { levels: random.pick([0, 3]), afterMs: ttlMs, quietMs: 2 * ttlMs };
-  const [fenceMs, graceMs] = random.pick<readonly [number, number]>(spans);
+  const [fenceMs, graceMs] = random.pick<readonly [number, number]>(fenceAndGraceMs);
   return random.pick<Operation>([
     { op: 'services.configure', change: { ...noPolicyChange, fenceMs, graceMs }, by },
     { op: 'services.configure', change: { ...noPolicyChange, weights }, by },

@@ -1,292 +1,364 @@
-import { cutText, utf8BytesOf } from '../../common/codec/byte-string.ts';
+import { encodeUtf8, truncateUtf8 } from '../../common/codec/byte-string.ts';
 import type { Instance } from '../../machines/services/instance.ts';
 import type { Unit } from '../../machines/services/unit.ts';
 import {
-  againstAll,
-  isGoing,
-  isNowhere,
-  type ServicesNow,
-  type WantedUnit,
+  type DesiredUnit,
+  explainUnplaceable,
+  isInactive,
+  isLeaving,
+  type ServicesDraft,
 } from './services-data.ts';
 
 /* Models how timers, agent reports and the desired state change service instances. */
 
 const anywhere = (): boolean => true;
-const there = (node: string | undefined) => (name: string) => name === node;
-const notThere = (node: string | undefined) => (name: string) => name !== node;
+const onlyNode = (node: string | undefined) => (name: string) => name === node;
+const exceptNode = (node: string | undefined) => (name: string) => name !== node;
 
-export function letGo(now: ServicesNow, one: Instance): void {
-  if (isNowhere(one)) now.drop(one);
-  else if (one.state !== 'stopping') now.put({ ...one, state: 'stopping', dueAtMs: 0 });
+export function stopInstance(fleet: ServicesDraft, instance: Instance): void {
+  if (isInactive(instance)) fleet.drop(instance);
+  else if (instance.state !== 'stopping') fleet.put({ ...instance, state: 'stopping', dueAtMs: 0 });
 }
 
 /** Starts replacing an instance on a candidate node. Returns whether the replacement started. */
-export function supersede(
-  now: ServicesNow,
-  wanted: WantedUnit,
-  one: Instance,
-  isMeant: (node: string) => boolean,
+export function startReplacement(
+  fleet: ServicesDraft,
+  desired: DesiredUnit,
+  instance: Instance,
+  matches: (node: string) => boolean,
   why: string,
 ): boolean {
-  const { best } = now.choose(wanted, one.replica, isMeant);
-  return takeOver(now, wanted, one, { best, isMeant, why });
+  const { best } = fleet.chooseNode(desired, instance.replica, matches);
+  return createReplacement(fleet, desired, instance, { best, isCandidate: matches, why });
 }
 
 /**
  * Starts replacing an instance on the best node. A stop-first unit prefers to stay with its volume.
  */
-function renew(now: ServicesNow, wanted: WantedUnit, one: Instance, why: string): boolean {
-  const found =
-    wanted.unit.order === 'startFirst'
-      ? now.choose(wanted, one.replica, anywhere)
-      : atHome(now, wanted, one);
-  if (found.best === undefined && one.state === 'healthy') {
-    now.put({ ...one, message: againstAll(found.scores) });
+function replaceOnBestNode(
+  fleet: ServicesDraft,
+  desired: DesiredUnit,
+  instance: Instance,
+  why: string,
+): boolean {
+  const choice =
+    desired.unit.order === 'startFirst'
+      ? fleet.chooseNode(desired, instance.replica, anywhere)
+      : preferCurrentNode(fleet, desired, instance);
+  if (choice.best === undefined && instance.state === 'healthy') {
+    fleet.put({ ...instance, message: explainUnplaceable(choice.scores) });
   }
-  return takeOver(now, wanted, one, { best: found.best, isMeant: anywhere, why });
+  return createReplacement(fleet, desired, instance, {
+    best: choice.best,
+    isCandidate: anywhere,
+    why,
+  });
 }
 
-function atHome(now: ServicesNow, wanted: WantedUnit, one: Instance) {
-  const here = now.choose(wanted, one.replica, there(one.node), one);
-  return here.best === undefined ? now.choose(wanted, one.replica, anywhere, one) : here;
+function preferCurrentNode(fleet: ServicesDraft, desired: DesiredUnit, instance: Instance) {
+  const current = fleet.chooseNode(desired, instance.replica, onlyNode(instance.node), instance);
+  return current.best === undefined
+    ? fleet.chooseNode(desired, instance.replica, anywhere, instance)
+    : current;
 }
 
-function takeOver(
-  now: ServicesNow,
-  wanted: WantedUnit,
-  one: Instance,
+function createReplacement(
+  fleet: ServicesDraft,
+  desired: DesiredUnit,
+  instance: Instance,
   {
     best,
-    isMeant,
+    isCandidate: matches,
     why,
-  }: { best: string | undefined; isMeant: (node: string) => boolean; why: string },
-  hasToGo = false,
+  }: { best: string | undefined; isCandidate: (node: string) => boolean; why: string },
+  isForced = false,
 ): boolean {
-  if (!hasToGo && (best === undefined || now.holder(wanted) !== undefined)) return false;
-  const next = { ...now.newFor(wanted, one.replica), replaces: one.id, prefers: best };
-  if (wanted.unit.order === 'startFirst') now.place(wanted, next, isMeant);
+  if (!isForced && (best === undefined || fleet.findBlocker(desired) !== undefined)) return false;
+  const next = {
+    ...fleet.createInstance(desired, instance.replica),
+    replaces: instance.id,
+    prefers: best,
+  };
+  if (desired.unit.order === 'startFirst') fleet.place(desired, next, matches);
   else {
-    now.put({ ...next, comesFrom: one.node, message: utf8BytesOf(why) });
-    letGo(now, one);
+    fleet.put({ ...next, comesFrom: instance.node, message: encodeUtf8(why) });
+    stopInstance(fleet, instance);
   }
   return true;
 }
 
 /** Moves every unit one step towards its desired state. */
-export function tidyUp(now: ServicesNow): void {
-  const wanted = [...now.deployments.values()]
+export function reconcile(fleet: ServicesDraft): void {
+  const desired = [...fleet.deployments.values()]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .flatMap(({ name, plan }) => plan.units.map(unit => ({ of: name, ...unit })));
-  const before = now.instances;
-  for (const one of wanted) {
-    const own = before.filter(
-      ({ deployment, unit }) => deployment === one.of && unit === one.unit.name,
+  const before = fleet.instances;
+  for (const item of desired) {
+    const instances = before.filter(
+      ({ deployment, unit }) => deployment === item.of && unit === item.unit.name,
     );
-    tidyUnit(now, one, own);
+    reconcileUnit(fleet, item, instances);
   }
-  for (const one of before) if (now.wantedFor(one) === undefined) letGo(now, one);
+  for (const item of before) if (fleet.findDesired(item) === undefined) stopInstance(fleet, item);
 }
 
-function tidyUnit(now: ServicesNow, wanted: WantedUnit, own: readonly Instance[]): void {
-  const { replicas } = wanted.unit;
-  const [moving, bad] = busyIn(wanted, own);
-  let left = (replicas < 20 ? 1 : Math.floor(replicas / 10)) - moving;
-  const mayMove = ({ version }: Instance): boolean => left > (version === wanted.version ? 0 : bad);
+function reconcileUnit(
+  fleet: ServicesDraft,
+  desired: DesiredUnit,
+  instances: readonly Instance[],
+): void {
+  const { replicas } = desired.unit;
+  const [moving, failing] = countUnavailable(desired, instances);
+  let freeSlots = (replicas < 20 ? 1 : Math.floor(replicas / 10)) - moving;
+  const mayMove = ({ version }: Instance): boolean =>
+    freeSlots > (version === desired.version ? 0 : failing);
   for (let replica = 0; replica < replicas; replica += 1) {
-    const here = own.filter(one => one.replica === replica);
-    if (here.length === 0) now.place(wanted, now.newFor(wanted, replica));
-    if (here.length === 0 || tidyReplica(now, wanted, here, mayMove)) left -= 1;
+    const current = instances.filter(instance => instance.replica === replica);
+    if (current.length === 0) fleet.place(desired, fleet.createInstance(desired, replica));
+    if (current.length === 0 || reconcileReplica(fleet, desired, current, mayMove)) freeSlots -= 1;
   }
-  for (const one of own) if (one.replica >= replicas) dismiss(now, one, wanted);
+  for (const instance of instances)
+    if (instance.replica >= replicas) removeSurplus(fleet, instance, desired);
 }
 
 /** Reconciles one replica. Returns whether it used one of the unit's concurrent update slots. */
-function tidyReplica(
-  now: ServicesNow,
-  wanted: WantedUnit,
-  here: readonly Instance[],
-  mayMove: (one: Instance) => boolean,
+function reconcileReplica(
+  fleet: ServicesDraft,
+  desired: DesiredUnit,
+  current: readonly Instance[],
+  mayMove: (instance: Instance) => boolean,
 ): boolean {
-  const [one, another] = here;
-  if (one === undefined || another !== undefined) {
-    for (const next of here) if (isVain(now, wanted, next)) letGo(now, next);
+  const [instance, another] = current;
+  if (instance === undefined || another !== undefined) {
+    for (const next of current) if (isObsolete(fleet, desired, next)) stopInstance(fleet, next);
     return false;
   }
-  if (one.state === 'pending') return placeAgain(now, wanted, one).node !== undefined;
-  return !isGoing(one) && moveOn(now, wanted, one, mayMove(one));
+  if (instance.state === 'pending') return placeAgain(fleet, desired, instance).node !== undefined;
+  return !isLeaving(instance) && replaceIfNeeded(fleet, desired, instance, mayMove(instance));
 }
 
 /** Returns whether the instance is an unfinished replacement whose version is no longer desired. */
-function isVain(now: ServicesNow, { version }: WantedUnit, next: Instance): boolean {
-  const old = now.get(next.replaces);
-  return old !== undefined && !isGoing(old) && next.version !== version;
+function isObsolete(fleet: ServicesDraft, { version }: DesiredUnit, next: Instance): boolean {
+  const old = fleet.get(next.replaces);
+  return old !== undefined && !isLeaving(old) && next.version !== version;
 }
 
 /** Counts the replicas in transition and, for stop-first units, the failing up-to-date replicas. */
-function busyIn({ unit, version: newest }: WantedUnit, own: readonly Instance[]): [number, number] {
+function countUnavailable(
+  { unit, version: newest }: DesiredUnit,
+  instances: readonly Instance[],
+): [number, number] {
   const isMoving = ({ state }: Instance): boolean =>
     ['starting', 'running', 'overdue', 'draining', 'stopping'].includes(state);
-  const isBad = ({ state, version }: Instance): boolean =>
+  const isFailing = ({ state, version }: Instance): boolean =>
     unit.order === 'stopFirst' && version === newest && ['failed', 'unhealthy'].includes(state);
-  const countOf = (isMeant: (one: Instance) => boolean): number =>
-    new Set(own.filter(isMeant).map(({ replica }) => replica)).size;
-  return [countOf(isMoving), countOf(one => isMoving(one) || isBad(one)) - countOf(isMoving)];
+  const countReplicas = (matches: (instance: Instance) => boolean): number =>
+    new Set(instances.filter(matches).map(({ replica }) => replica)).size;
+  return [
+    countReplicas(isMoving),
+    countReplicas(instance => isMoving(instance) || isFailing(instance)) - countReplicas(isMoving),
+  ];
 }
 
 /** Removes a surplus instance after a scale-down. */
-function dismiss(now: ServicesNow, one: Instance, { unit }: WantedUnit): void {
-  const isOpen = unit.publishes.length > 0 && unit.replicas > 0;
-  if (!isOpen) letGo(now, one);
-  else if (one.state === 'healthy') fade(now, one, unit);
-  else if (one.state !== 'draining') letGo(now, one);
+function removeSurplus(fleet: ServicesDraft, instance: Instance, { unit }: DesiredUnit): void {
+  const servesTraffic = unit.publishes.length > 0 && unit.replicas > 0;
+  if (!servesTraffic) stopInstance(fleet, instance);
+  else if (instance.state === 'healthy') drain(fleet, instance, unit);
+  else if (instance.state !== 'draining') stopInstance(fleet, instance);
 }
 
-function placeAgain(now: ServicesNow, wanted: WantedUnit, one: Instance): Instance {
-  const kinds = one.prefers === undefined ? [anywhere] : [there(one.prefers), anywhere];
-  return now.place(wanted, one, ...kinds);
+function placeAgain(fleet: ServicesDraft, desired: DesiredUnit, instance: Instance): Instance {
+  const filters =
+    instance.prefers === undefined ? [anywhere] : [onlyNode(instance.prefers), anywhere];
+  return fleet.place(desired, instance, ...filters);
 }
 
 const isUp = ({ state }: Instance): boolean => state === 'healthy' || state === 'unhealthy';
 
 /** Stops an instance even if no replacement can be placed. */
-function clear(now: ServicesNow, wanted: WantedUnit, one: Instance, why: string): void {
-  if (wanted.unit.order === 'startFirst') letGo(now, one);
-  else takeOver(now, wanted, one, { best: one.node, isMeant: anywhere, why }, true);
+function forceReplace(
+  fleet: ServicesDraft,
+  desired: DesiredUnit,
+  instance: Instance,
+  why: string,
+): void {
+  if (desired.unit.order === 'startFirst') stopInstance(fleet, instance);
+  else
+    createReplacement(
+      fleet,
+      desired,
+      instance,
+      { best: instance.node, isCandidate: anywhere, why },
+      true,
+    );
 }
 
 /** Replaces an instance that is outdated or on a draining node. Returns whether it acted. */
-function moveOn(now: ServicesNow, wanted: WantedUnit, one: Instance, mayMove: boolean): boolean {
-  const isOld = one.version !== wanted.version;
-  const why = isOld ? 'its deployment has changed' : `${one.node} drains`;
-  const isUnwelcome = now.nodes.get(one.node ?? '')?.isDraining === true;
-  if (!isOld && !isUnwelcome) return false;
-  if (isNowhere(one)) {
+function replaceIfNeeded(
+  fleet: ServicesDraft,
+  desired: DesiredUnit,
+  instance: Instance,
+  mayMove: boolean,
+): boolean {
+  const isOld = instance.version !== desired.version;
+  const why = isOld ? 'its deployment has changed' : `${instance.node} drains`;
+  const isNodeDraining = fleet.nodes.get(instance.node ?? '')?.isDraining === true;
+  if (!isOld && !isNodeDraining) return false;
+  if (isInactive(instance)) {
     if (!isOld) return false;
-    const isHome = wanted.unit.order === 'stopFirst' && one.node !== undefined;
-    const kinds = isHome ? [there(one.node), anywhere] : [anywhere];
-    now.place(wanted, { ...one, failures: 0 }, ...kinds);
+    const staysOnNode = desired.unit.order === 'stopFirst' && instance.node !== undefined;
+    const filters = staysOnNode ? [onlyNode(instance.node), anywhere] : [anywhere];
+    fleet.place(desired, { ...instance, failures: 0 }, ...filters);
     return true;
   }
-  if (!isUp(one) || now.isOther(one)) {
-    clear(now, wanted, one, why);
+  if (!isUp(instance) || fleet.isRegrouped(instance)) {
+    forceReplace(fleet, desired, instance, why);
     return true;
   }
-  const isCalm = one.dueAtMs === 0 || (one.state === 'unhealthy' && one.failures === 0);
-  return mayMove && isCalm && renew(now, wanted, one, why);
+  const isBackoffOver =
+    instance.dueAtMs === 0 || (instance.state === 'unhealthy' && instance.failures === 0);
+  return mayMove && isBackoffOver && replaceOnBestNode(fleet, desired, instance, why);
 }
 
 /** Drains an instance so that in-flight requests can finish before it stops. */
-function fade(now: ServicesNow, one: Instance, unit: Unit | undefined): void {
+function drain(fleet: ServicesDraft, instance: Instance, unit: Unit | undefined): void {
   const { drainMs = 0, publishes = [] } = unit ?? {};
   const leftMs = publishes.length > 0 && drainMs < 1000 ? 1000 : drainMs;
-  if (leftMs === 0) now.put({ ...one, state: 'stopping', dueAtMs: 0 });
-  else now.put({ ...one, state: 'draining', dueAtMs: now.draft.at.nowMs + leftMs });
+  if (leftMs === 0) fleet.put({ ...instance, state: 'stopping', dueAtMs: 0 });
+  else fleet.put({ ...instance, state: 'draining', dueAtMs: fleet.draft.at.nowMs + leftMs });
 }
 
-export function thrives(now: ServicesNow, one: Instance, addresses: Instance['addresses']): void {
-  const message = utf8BytesOf('');
-  now.put({ ...one, state: 'healthy', dueAtMs: 0, addresses, message });
-  const old = now.get(one.replaces);
-  if (old === undefined || isGoing(old)) return;
-  fade(now, old, now.wantedFor(one)?.unit);
-}
-
-export function ails(now: ServicesNow, one: Instance, message: Instance['message']): void {
-  const endsAtMs = now.draft.at.nowMs + (now.wantedFor(one)?.unit.startMaxMs ?? 0);
-  const dueAtMs = one.state === 'unhealthy' ? one.dueAtMs : endsAtMs;
-  now.put({ ...one, state: 'unhealthy', dueAtMs, message });
-}
-
-const pausesMs = [1, 2, 4, 8, 16, 32, 60].map(seconds => 1000 * seconds);
-const pauseOf = (failures: number): number => pausesMs[failures - 1] ?? 60_000;
-
-export function ends(
-  now: ServicesNow,
-  one: Instance,
-  told: { readonly message: Instance['message']; readonly isSuccess: boolean },
+export function markHealthy(
+  fleet: ServicesDraft,
+  instance: Instance,
+  addresses: Instance['addresses'],
 ): void {
-  const hasNext = now.instances.some(({ replaces }) => replaces === one.id);
-  const old = now.get(one.replaces);
-  const wanted = now.wantedFor(one);
-  if (wanted === undefined || isGoing(one) || hasNext) {
-    now.drop(one);
+  const message = encodeUtf8('');
+  fleet.put({ ...instance, state: 'healthy', dueAtMs: 0, addresses, message });
+  const old = fleet.get(instance.replaces);
+  if (old === undefined || isLeaving(old)) return;
+  drain(fleet, old, fleet.findDesired(instance)?.unit);
+}
+
+export function markUnhealthy(
+  fleet: ServicesDraft,
+  instance: Instance,
+  message: Instance['message'],
+): void {
+  const endsAtMs = fleet.draft.at.nowMs + (fleet.findDesired(instance)?.unit.startMaxMs ?? 0);
+  const dueAtMs = instance.state === 'unhealthy' ? instance.dueAtMs : endsAtMs;
+  fleet.put({ ...instance, state: 'unhealthy', dueAtMs, message });
+}
+
+const backoffsMs = [1, 2, 4, 8, 16, 32, 60].map(seconds => 1000 * seconds);
+const getBackoffMs = (failures: number): number => backoffsMs[failures - 1] ?? 60_000;
+
+export function handleExit(
+  fleet: ServicesDraft,
+  instance: Instance,
+  report: { readonly message: Instance['message']; readonly isSuccess: boolean },
+): void {
+  const hasReplacement = fleet.instances.some(({ replaces }) => replaces === instance.id);
+  const old = fleet.get(instance.replaces);
+  const desired = fleet.findDesired(instance);
+  if (desired === undefined || isLeaving(instance) || hasReplacement) {
+    fleet.drop(instance);
     return;
   }
   const hasSucceeded =
-    told.isSuccess && wanted.unit.restart !== 'always' && one.state !== 'overdue';
-  const isRival = old !== undefined && !isGoing(old);
-  if (isRival && !hasSucceeded) staysBehind(now, one, old, told.message);
+    report.isSuccess && desired.unit.restart !== 'always' && instance.state !== 'overdue';
+  const isReplacing = old !== undefined && !isLeaving(old);
+  if (isReplacing && !hasSucceeded) abortReplacement(fleet, instance, old, report.message);
   else {
-    if (isRival) fade(now, old, wanted.unit);
-    now.put({ ...one, addresses: [], message: told.message, ...afterEnd(now, one, told) });
+    if (isReplacing) drain(fleet, old, desired.unit);
+    fleet.put({
+      ...instance,
+      addresses: [],
+      message: report.message,
+      ...applyRestartPolicy(fleet, instance, report),
+    });
   }
 }
 
 /** Discards a failed replacement and keeps the old instance running. */
-function staysBehind(
-  now: ServicesNow,
-  one: Instance,
+function abortReplacement(
+  fleet: ServicesDraft,
+  instance: Instance,
   old: Instance,
   message: Instance['message'],
 ): void {
-  now.drop(one);
+  fleet.drop(instance);
   const failures = old.failures + 1;
   const text = Buffer.from(message, 'latin1').toString();
-  const why = utf8BytesOf(cutText(`migration failed: ${text}`, 200));
-  const isAiling = old.state === 'unhealthy' && old.dueAtMs > 0;
-  const dueAtMs = isAiling ? old.dueAtMs : now.draft.at.nowMs + pauseOf(failures);
-  now.put({ ...old, failures, dueAtMs, message: why });
+  const why = encodeUtf8(truncateUtf8(`migration failed: ${text}`, 200));
+  const isUnhealthy = old.state === 'unhealthy' && old.dueAtMs > 0;
+  const dueAtMs = isUnhealthy ? old.dueAtMs : fleet.draft.at.nowMs + getBackoffMs(failures);
+  fleet.put({ ...old, failures, dueAtMs, message: why });
 }
 
-function afterEnd(
-  now: ServicesNow,
-  one: Instance,
+function applyRestartPolicy(
+  fleet: ServicesDraft,
+  instance: Instance,
   { isSuccess }: { readonly isSuccess: boolean },
 ): Pick<Instance, 'state' | 'dueAtMs' | 'failures'> {
-  const { nowMs, wallMs } = now.draft.at;
-  const restart = now.wantedFor(one)?.unit.restart;
-  const isOver =
-    restart === 'never' || (isSuccess && restart === 'onFailure' && one.state !== 'overdue');
-  if (isOver) return { state: 'stopped', dueAtMs: 0, failures: one.failures };
-  const wasLong = one.state === 'healthy' && wallMs - one.changedAtMs >= 60_000;
-  const failures = wasLong ? 1 : one.failures + 1;
-  return { state: 'failed', dueAtMs: nowMs + pauseOf(failures), failures };
+  const { nowMs, wallMs } = fleet.draft.at;
+  const restart = fleet.findDesired(instance)?.unit.restart;
+  const isFinal =
+    restart === 'never' || (isSuccess && restart === 'onFailure' && instance.state !== 'overdue');
+  if (isFinal) return { state: 'stopped', dueAtMs: 0, failures: instance.failures };
+  const wasStable = instance.state === 'healthy' && wallMs - instance.changedAtMs >= 60_000;
+  const failures = wasStable ? 1 : instance.failures + 1;
+  return { state: 'failed', dueAtMs: nowMs + getBackoffMs(failures), failures };
 }
 
 /** Handles an instance whose deadline has passed. */
-export function comesDue(now: ServicesNow, one: Instance): void {
-  const wanted = now.wantedFor(one);
-  if (one.state === 'failed' && wanted !== undefined) {
-    const isEnough = one.failures % 3 === 0 && wanted.unit.order === 'startFirst';
-    now.place(wanted, one, isEnough ? notThere(one.node) : there(one.node), anywhere);
-  } else if (['starting', 'running', 'unhealthy'].includes(one.state)) {
-    now.put({ ...one, state: 'overdue', dueAtMs: 0 });
-  } else if (one.state === 'draining') now.put({ ...one, state: 'stopping', dueAtMs: 0 });
-  else now.put({ ...one, dueAtMs: 0 });
+export function handleDeadline(fleet: ServicesDraft, instance: Instance): void {
+  const desired = fleet.findDesired(instance);
+  if (instance.state === 'failed' && desired !== undefined) {
+    const shouldRelocate = instance.failures % 3 === 0 && desired.unit.order === 'startFirst';
+    fleet.place(
+      desired,
+      instance,
+      shouldRelocate ? exceptNode(instance.node) : onlyNode(instance.node),
+      anywhere,
+    );
+  } else if (['starting', 'running', 'unhealthy'].includes(instance.state)) {
+    fleet.put({ ...instance, state: 'overdue', dueAtMs: 0 });
+  } else if (instance.state === 'draining')
+    fleet.put({ ...instance, state: 'stopping', dueAtMs: 0 });
+  else fleet.put({ ...instance, dueAtMs: 0 });
 }
 
-export function loseNode(now: ServicesNow, name: string): void {
-  for (const { id } of now.instances.filter(({ node }) => node === name)) {
-    const one = now.get(id);
-    if (one !== undefined && !isNowhere(one)) departs(now, one, `${name} is lost`);
+export function loseNode(fleet: ServicesDraft, name: string): void {
+  for (const { id } of fleet.instances.filter(({ node }) => node === name)) {
+    const instance = fleet.get(id);
+    if (instance !== undefined && !isInactive(instance))
+      reschedule(fleet, instance, `${name} is lost`);
   }
 }
 
-export function departs(now: ServicesNow, one: Instance, why: string): void {
-  const wanted = now.wantedFor(one);
-  const old = now.get(one.replaces);
-  const hasNext = now.instances.some(({ replaces }) => replaces === one.id);
-  if (wanted === undefined || isGoing(one) || hasNext) now.drop(one);
-  else if (old !== undefined && !isGoing(old)) staysBehind(now, one, old, utf8BytesOf(why));
+export function reschedule(fleet: ServicesDraft, instance: Instance, why: string): void {
+  const desired = fleet.findDesired(instance);
+  const old = fleet.get(instance.replaces);
+  const hasReplacement = fleet.instances.some(({ replaces }) => replaces === instance.id);
+  if (desired === undefined || isLeaving(instance) || hasReplacement) fleet.drop(instance);
+  else if (old !== undefined && !isLeaving(old))
+    abortReplacement(fleet, instance, old, encodeUtf8(why));
   else {
-    const node = now.nodes.get(one.node ?? '');
-    const isBack = (node?.agentEpoch ?? 0) > one.epoch;
-    const mayReturn = wanted.unit.order === 'stopFirst' && node?.isLost === false;
-    if (isBack || !mayReturn) {
-      now.place(wanted, one, isBack ? there(one.node) : notThere(one.node), anywhere);
+    const node = fleet.nodes.get(instance.node ?? '');
+    const agentRestarted = (node?.agentEpoch ?? 0) > instance.epoch;
+    const mayReturn = desired.unit.order === 'stopFirst' && node?.isLost === false;
+    if (agentRestarted || !mayReturn) {
+      fleet.place(
+        desired,
+        instance,
+        agentRestarted ? onlyNode(instance.node) : exceptNode(instance.node),
+        anywhere,
+      );
       return;
     }
-    const waiting = { state: 'failed', dueAtMs: now.draft.at.nowMs + 2000 } as const;
-    now.put({ ...one, ...waiting, addresses: [], message: utf8BytesOf(why) });
+    const waiting = { state: 'failed', dueAtMs: fleet.draft.at.nowMs + 2000 } as const;
+    fleet.put({ ...instance, ...waiting, addresses: [], message: encodeUtf8(why) });
   }
 }

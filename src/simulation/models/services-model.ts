@@ -1,40 +1,44 @@
 import { encode } from '../../common/codec/codec.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { newNode, type ServiceNode } from '../../machines/services/node.ts';
-import { even, type Plan, usualPolicy } from '../../machines/services/state.ts';
-import { type Unit, unitShape } from '../../machines/services/unit.ts';
+import { defaultPolicy, initialBalance, type Plan } from '../../machines/services/state.ts';
+import { type Unit, unitCodec } from '../../machines/services/unit.ts';
 import type { MachineModel } from './model.ts';
 import type { ModelDraft } from './model-draft.ts';
-import { evenOut } from './services-balance.ts';
-import { isGoing, isNowhere, type ServicesData, ServicesNow } from './services-data.ts';
-import { anyServiceOperation, nodeNames } from './services-generators.ts';
+import { rebalance } from './services-balance.ts';
+import { isInactive, isLeaving, type ServicesData, ServicesDraft } from './services-data.ts';
+import { nodeNames, randomServiceOperation } from './services-generators.ts';
 import {
-  ails,
-  comesDue,
-  departs,
-  ends,
+  handleDeadline,
+  handleExit,
   loseNode,
-  supersede,
-  thrives,
-  tidyUp,
+  markHealthy,
+  markUnhealthy,
+  reconcile,
+  reschedule,
+  startReplacement,
 } from './services-lifecycle.ts';
 
 type Op<Name extends Operation['op']> = Extract<Operation, { readonly op: Name }>;
 
 /** Applies a change to the services state and then reconciles. */
-function changing<Result>(draft: ModelDraft, change: (now: ServicesNow) => Result): Result {
-  const now = new ServicesNow(draft);
-  const result = change(now);
-  tidyUp(now);
-  now.keep();
+function updateAndReconcile<Result>(
+  draft: ModelDraft,
+  change: (fleet: ServicesDraft) => Result,
+): Result {
+  const fleet = new ServicesDraft(draft);
+  const result = change(fleet);
+  reconcile(fleet);
+  fleet.commit();
   return result;
 }
 
-const textOf = (unit: Unit): string => encode(unitShape, { ...unit, replicas: 1 }).toString('hex');
+const fingerprintUnit = (unit: Unit): string =>
+  encode(unitCodec, { ...unit, replicas: 1 }).toString('hex');
 
-function deploy(now: ServicesNow, wanted: Omit<Op<'services.deploy'>, 'op'>): boolean {
-  const { name, units, source, by } = wanted;
-  const { draft, deployments } = now;
+function deploy(fleet: ServicesDraft, desired: Omit<Op<'services.deploy'>, 'op'>): boolean {
+  const { name, units, source, by } = desired;
+  const { draft, deployments } = fleet;
   draft.demand(new Set(units.map(unit => unit.name)).size === units.length, 'doubleUnit');
   const taken = [...deployments.values()].flatMap(other =>
     other.name === name ? [] : other.plan.units.flatMap(({ unit }) => unit.publishes),
@@ -46,33 +50,33 @@ function deploy(now: ServicesNow, wanted: Omit<Op<'services.deploy'>, 'op'>): bo
     taken.push(published);
   }
   for (const { driver } of units) {
-    const nodes = [...now.nodes.values()].filter(({ standing }) => standing !== undefined);
-    const isHad = nodes.some(({ standing }) => standing?.drivers.includes(driver));
+    const nodes = [...fleet.nodes.values()].filter(({ standing }) => standing !== undefined);
+    const isAvailable = nodes.some(({ standing }) => standing?.drivers.includes(driver));
     const isKnown = nodes.length > 0 && nodes.every(({ standing }) => standing?.drivers.length);
-    draft.demand(isHad || !isKnown, `noDriver ${driver}`);
+    draft.demand(isAvailable || !isKnown, `noDriver ${driver}`);
   }
-  const known = deployments.get(name);
+  const existing = deployments.get(name);
   const plan: Plan = {
     source,
     units: units.map(unit => {
-      const same = [known?.plan, known?.before]
+      const same = [existing?.plan, existing?.before]
         .flatMap(plan => plan?.units ?? [])
-        .find(other => textOf(other.unit) === textOf(unit));
+        .find(other => fingerprintUnit(other.unit) === fingerprintUnit(unit));
       return { unit, version: same?.version ?? draft.nextToken() };
     }),
   };
-  const shown = ({ units: all }: Plan): string =>
+  const summarize = ({ units: all }: Plan): string =>
     all.map(({ unit, version }) => `${version}*${unit.replicas}`).join();
-  if (known !== undefined && shown(known.plan) === shown(plan)) return false;
-  deployments.set(name, { name, plan, before: known?.plan, by, changedAtMs: draft.at.wallMs });
-  now.pardon(({ deployment }) => deployment === name);
+  if (existing !== undefined && summarize(existing.plan) === summarize(plan)) return false;
+  deployments.set(name, { name, plan, before: existing?.plan, by, changedAtMs: draft.at.wallMs });
+  fleet.resetBackoff(({ deployment }) => deployment === name);
   return true;
 }
 
-function placed(draft: ModelDraft, name: string) {
-  const { instances, nodes } = new ServicesNow(draft);
+function listPlacements(draft: ModelDraft, name: string) {
+  const { instances, nodes } = new ServicesDraft(draft);
   return instances
-    .filter(one => one.deployment === name && !isGoing(one))
+    .filter(candidate => candidate.deployment === name && !isLeaving(candidate))
     .map(({ unit, id: instance, node, message }) => {
       const level = nodes.get(node ?? '')?.standing?.level ?? 0;
       return { unit, instance, node, level, message };
@@ -82,66 +86,71 @@ function placed(draft: ModelDraft, name: string) {
 function changeUnits(
   draft: ModelDraft,
   { name, service, by }: { name: string; service: string | undefined; by: string },
-  change: (one: Plan['units'][number]) => Plan['units'][number],
+  change: (entry: Plan['units'][number]) => Plan['units'][number],
 ): void {
-  changing(draft, now => {
-    const known = now.deployments.get(name);
-    if (known === undefined) return draft.demand(false, 'deploymentNotFound');
-    const isMeant = (one: Unit): boolean => service === undefined || one.services.includes(service);
-    const { plan } = known;
+  updateAndReconcile(draft, fleet => {
+    const existing = fleet.deployments.get(name);
+    if (existing === undefined) return draft.demand(false, 'deploymentNotFound');
+    const matches = (entry: Unit): boolean =>
+      service === undefined || entry.services.includes(service);
+    const { plan } = existing;
     draft.demand(
-      plan.units.some(({ unit }) => isMeant(unit)),
+      plan.units.some(({ unit }) => matches(unit)),
       'serviceNotFound',
     );
-    const units = plan.units.map(one => (isMeant(one.unit) ? change(one) : one));
-    const isOther = units.some(
-      ({ unit }, place) => unit.replicas !== plan.units[place]?.unit.replicas,
+    const units = plan.units.map(entry => (matches(entry.unit) ? change(entry) : entry));
+    const isScaled = units.some(
+      ({ unit }, index) => unit.replicas !== plan.units[index]?.unit.replicas,
     );
-    const before = isOther ? plan : known.before;
+    const before = isScaled ? plan : existing.before;
     const changed = { by, before, plan: { ...plan, units }, changedAtMs: draft.at.wallMs };
-    now.deployments.set(name, { name, ...changed });
-    now.pardon(({ deployment }) => deployment === name);
+    fleet.deployments.set(name, { name, ...changed });
+    fleet.resetBackoff(({ deployment }) => deployment === name);
     return undefined;
   });
 }
 
-function renew(now: ServicesNow, { nodes, isFirst }: Op<'services.renew'>): void {
-  const { nowMs } = now.draft.at;
-  for (const { standing, ...heard } of nodes) {
-    const known = now.nodes.get(heard.name) ?? newNode(heard.name);
-    if (isOldNews(known, heard)) continue;
-    const heardAtMs = now.draft.at.wallMs;
+function renew(fleet: ServicesDraft, { nodes, isFirst }: Op<'services.renew'>): void {
+  const { nowMs } = fleet.draft.at;
+  for (const { standing, ...renewal } of nodes) {
+    const existing = fleet.nodes.get(renewal.name) ?? newNode(renewal.name);
+    if (isStale(existing, renewal)) continue;
+    const heardAtMs = fleet.draft.at.wallMs;
     const alive = standing === undefined ? {} : { renewedAtMs: nowMs, heardAtMs, isLost: false };
-    now.nodes.set(heard.name, { ...known, ...heard, standing, ...alive });
+    fleet.nodes.set(renewal.name, { ...existing, ...renewal, standing, ...alive });
   }
-  for (const node of [...now.nodes.values()].sort((a, b) => (a.name < b.name ? -1 : 1))) {
+  for (const node of [...fleet.nodes.values()].sort((a, b) => (a.name < b.name ? -1 : 1))) {
     const silentMs = nowMs - node.renewedAtMs;
-    if (!node.isLost && isFirst) now.nodes.set(node.name, { ...node, renewedAtMs: nowMs });
-    else if (!node.isLost && silentMs >= now.policy.graceMs && nowMs >= now.policy.settlesAtMs) {
-      now.nodes.set(node.name, { ...node, isLost: true });
-      loseNode(now, node.name);
+    if (!node.isLost && isFirst) fleet.nodes.set(node.name, { ...node, renewedAtMs: nowMs });
+    else if (
+      !node.isLost &&
+      silentMs >= fleet.policy.graceMs &&
+      nowMs >= fleet.policy.settlesAtMs
+    ) {
+      fleet.nodes.set(node.name, { ...node, isLost: true });
+      loseNode(fleet, node.name);
     }
   }
-  evenOut(now);
+  rebalance(fleet);
 }
 
-type Stamp = Pick<ServiceNode, 'incarnation' | 'sequence'>;
-function isOldNews(known: ServiceNode, { incarnation, sequence }: Stamp): boolean {
-  if (incarnation === known.incarnation) return sequence <= known.sequence;
-  return incarnation < known.incarnation && !known.isLost;
+type GossipVersion = Pick<ServiceNode, 'incarnation' | 'sequence'>;
+function isStale(existing: ServiceNode, { incarnation, sequence }: GossipVersion): boolean {
+  if (incarnation === existing.incarnation) return sequence <= existing.sequence;
+  return incarnation < existing.incarnation && !existing.isLost;
 }
 
-function report(draft: ModelDraft, told: Op<'services.report'>): { isCurrent: boolean } {
-  const one = new ServicesNow(draft).get(told.instance);
-  if (one?.epoch !== told.epoch || isNowhere(one)) return { isCurrent: false };
-  changing(draft, now => {
-    const isToEnd = ['draining', 'stopping', 'overdue'].includes(one.state);
-    if (told.is === 'ended') ends(now, one, told);
-    else if (told.is === 'givenUp') departs(now, one, `${one.node} gives it up`);
-    else if (isToEnd) return;
-    else if (told.is === 'healthy') thrives(now, one, told.addresses);
-    else if (told.is === 'unhealthy') ails(now, one, told.message);
-    else if (one.state === 'starting') now.put({ ...one, state: 'running' });
+function report(draft: ModelDraft, update: Op<'services.report'>): { isCurrent: boolean } {
+  const target = new ServicesDraft(draft).get(update.instance);
+  if (target?.epoch !== update.epoch || isInactive(target)) return { isCurrent: false };
+  updateAndReconcile(draft, fleet => {
+    const isStopping = ['draining', 'stopping', 'overdue'].includes(target.state);
+    if (update.is === 'ended') handleExit(fleet, target, update);
+    else if (update.is === 'givenUp') reschedule(fleet, target, `${target.node} gives it up`);
+    else if (isStopping) return;
+    else if (update.is === 'healthy') markHealthy(fleet, target, update.addresses);
+    else if (update.is === 'unhealthy') markUnhealthy(fleet, target, update.message);
+    else if (target.state === 'starting') fleet.put({ ...target, state: 'running' });
   });
   return { isCurrent: true };
 }
@@ -151,98 +160,103 @@ export const servicesModel: MachineModel<'services'> = {
   name: 'services',
   create: (): ServicesData => ({
     ...{ deployments: new Map(), instances: new Map(), nodes: new Map() },
-    policy: usualPolicy,
-    balance: even,
+    policy: defaultPolicy,
+    balance: initialBalance,
   }),
   operations: {
-    'services.deploy': (draft, wanted) => {
-      const isChanged = changing(draft, now => deploy(now, wanted));
-      return { isChanged, placed: placed(draft, wanted.name) };
+    'services.deploy': (draft, desired) => {
+      const isChanged = updateAndReconcile(draft, fleet => deploy(fleet, desired));
+      return { isChanged, placed: listPlacements(draft, desired.name) };
     },
     'services.remove': (draft, { name }) => {
-      const wasThere = new ServicesNow(draft).deployments.has(name);
+      const wasThere = new ServicesDraft(draft).deployments.has(name);
       // Removing an unknown deployment must not trigger reconciliation.
-      if (wasThere) changing(draft, ({ deployments }) => deployments.delete(name));
+      if (wasThere) updateAndReconcile(draft, ({ deployments }) => deployments.delete(name));
       return { wasThere };
     },
-    'services.scale': (draft, wanted) => {
-      const { replicas } = wanted;
-      changeUnits(draft, wanted, one => ({ ...one, unit: { ...one.unit, replicas } }));
-      return { placed: placed(draft, wanted.name) };
+    'services.scale': (draft, desired) => {
+      const { replicas } = desired;
+      changeUnits(draft, desired, target => ({ ...target, unit: { ...target.unit, replicas } }));
+      return { placed: listPlacements(draft, desired.name) };
     },
-    'services.restart': (draft, wanted) => {
-      changeUnits(draft, wanted, ({ unit }) => ({ unit, version: draft.nextToken() }));
+    'services.restart': (draft, desired) => {
+      changeUnits(draft, desired, ({ unit }) => ({ unit, version: draft.nextToken() }));
       return {};
     },
     'services.rollBack': (draft, { name, by }) => {
-      changing(draft, now => {
-        const known = now.deployments.get(name);
-        draft.demand(known !== undefined, 'deploymentNotFound');
-        const { before } = known ?? {};
+      updateAndReconcile(draft, fleet => {
+        const existing = fleet.deployments.get(name);
+        draft.demand(existing !== undefined, 'deploymentNotFound');
+        const { before } = existing ?? {};
         if (before === undefined) return draft.demand(false, 'nothingBefore');
         const units = before.units.map(({ unit }) => unit);
-        deploy(now, { name, units, source: before.source, by });
+        deploy(fleet, { name, units, source: before.source, by });
         return undefined;
       });
-      return { placed: placed(draft, name) };
+      return { placed: listPlacements(draft, name) };
     },
     'services.move': (draft, { deployment, instance, to, by }) => {
-      changing(draft, now => {
-        const one = now.get(instance);
-        const wanted = one && now.wantedFor(one);
-        const isMeant = deployment === undefined || one?.deployment === deployment;
-        if (one === undefined || wanted === undefined || !isMeant) {
+      updateAndReconcile(draft, fleet => {
+        const target = fleet.get(instance);
+        const desired = target && fleet.findDesired(target);
+        const matches = deployment === undefined || target?.deployment === deployment;
+        if (target === undefined || desired === undefined || !matches) {
           return draft.demand(false, 'instanceNotFound');
         }
-        const isPair = now.instances.some(({ replaces }) => replaces === one.id);
-        const isCalm = ['healthy', 'unhealthy'].includes(one.state);
-        draft.demand(isCalm && !isPair && one.replaces === undefined, 'notSettled');
-        draft.demand(to === undefined || now.nodes.has(to), 'nodeNotFound');
-        draft.demand(to !== one.node, `nowhereToGo it is on ${to}`);
-        draft.demand(now.holder(wanted) === undefined, 'notSettled');
-        const mayBe = (node: string): boolean =>
-          node !== one.node && (to === undefined || node === to);
-        const { scores } = now.choose(wanted, one.replica, mayBe);
-        const against = scores.map(({ node, why }) => `${node}: ${why}`).join('; ');
-        const isBegun = supersede(now, wanted, one, mayBe, `${by} moves it`);
-        draft.demand(isBegun, `nowhereToGo ${against || 'no server runs services'}`);
+        const isBeingReplaced = fleet.instances.some(({ replaces }) => replaces === target.id);
+        const isSettled = ['healthy', 'unhealthy'].includes(target.state);
+        draft.demand(isSettled && !isBeingReplaced && target.replaces === undefined, 'notSettled');
+        draft.demand(to === undefined || fleet.nodes.has(to), 'nodeNotFound');
+        draft.demand(to !== target.node, `nowhereToGo it is on ${to}`);
+        draft.demand(fleet.findBlocker(desired) === undefined, 'notSettled');
+        const isCandidate = (node: string): boolean =>
+          node !== target.node && (to === undefined || node === to);
+        const { scores } = fleet.chooseNode(desired, target.replica, isCandidate);
+        const reasons = scores.map(({ node, why }) => `${node}: ${why}`).join('; ');
+        const hasStarted = startReplacement(fleet, desired, target, isCandidate, `${by} moves it`);
+        draft.demand(hasStarted, `nowhereToGo ${reasons || 'no server runs services'}`);
         return undefined;
       });
       return {};
     },
     'services.mark': (draft, { node: name, as }) => {
-      changing(draft, now => {
-        const node = now.nodes.get(name);
+      updateAndReconcile(draft, fleet => {
+        const node = fleet.nodes.get(name);
         if (node === undefined) return draft.demand(false, 'nodeNotFound');
-        now.nodes.set(name, { ...node, isCordoned: as !== 'open', isDraining: as === 'draining' });
-        if (node.isDraining && as !== 'draining') now.pardon(one => one.node === name);
+        fleet.nodes.set(name, {
+          ...node,
+          isCordoned: as !== 'open',
+          isDraining: as === 'draining',
+        });
+        if (node.isDraining && as !== 'draining')
+          fleet.resetBackoff(target => target.node === name);
         return undefined;
       });
       return {};
     },
-    'services.renew': (draft, heard) => {
-      changing(draft, now => renew(now, heard));
+    'services.renew': (draft, renewal) => {
+      updateAndReconcile(draft, fleet => renew(fleet, renewal));
       return {};
     },
     'services.begin': (draft, { node: name }) => {
       const agentEpoch = draft.nextToken();
-      changing(draft, now => {
-        const known = now.nodes.get(name) ?? { ...newNode(name), renewedAtMs: draft.at.nowMs };
-        now.nodes.set(name, { ...known, agentEpoch });
+      updateAndReconcile(draft, fleet => {
+        const existing = fleet.nodes.get(name) ?? { ...newNode(name), renewedAtMs: draft.at.nowMs };
+        fleet.nodes.set(name, { ...existing, agentEpoch });
       });
       return { epoch: agentEpoch };
     },
     'services.leave': (draft, { node: name, epoch }) =>
-      changing(draft, now => {
-        const node = now.nodes.get(name);
+      updateAndReconcile(draft, fleet => {
+        const node = fleet.nodes.get(name);
         if (node?.agentEpoch !== epoch) return { isCurrent: false };
-        now.nodes.set(name, { ...node, isLost: true });
-        loseNode(now, name);
+        fleet.nodes.set(name, { ...node, isLost: true });
+        loseNode(fleet, name);
         return { isCurrent: true };
       }),
     'services.report': report,
     'services.configure': (draft, { change }) => {
-      const { policy: before } = new ServicesNow(draft);
+      const { policy: before } = new ServicesDraft(draft);
       const { fenceMs = before.fenceMs, graceMs = before.graceMs } = change;
       const { level, recent, same } = change.weights;
       const { levels, afterMs, quietMs } = change.balancing;
@@ -264,8 +278,8 @@ export const servicesModel: MachineModel<'services'> = {
         },
       };
       draft.demand(policy.graceMs >= 1.5 * policy.fenceMs + 500, 'graceTooShort');
-      changing(draft, now => {
-        now.policy = policy;
+      updateAndReconcile(draft, fleet => {
+        fleet.policy = policy;
       });
       return { policy };
     },
@@ -273,31 +287,31 @@ export const servicesModel: MachineModel<'services'> = {
   conditions: {},
   queries: {
     'services.instances': (draft, { node }: { readonly node: string | undefined }) => ({
-      instances: new ServicesNow(draft).instances.filter(
-        one => node === undefined || one.node === node,
+      instances: new ServicesDraft(draft).instances.filter(
+        target => node === undefined || target.node === node,
       ),
     }),
     'services.nodes': draft => {
-      const { nodes, policy } = new ServicesNow(draft);
+      const { nodes, policy } = new ServicesDraft(draft);
       return { nodes: [...nodes.values()].sort((a, b) => (a.name < b.name ? -1 : 1)), policy };
     },
   },
   due: draft => {
     const { nowMs } = draft.at;
-    const due = new ServicesNow(draft).instances.filter(
+    const due = new ServicesDraft(draft).instances.filter(
       ({ dueAtMs }) => dueAtMs > 0 && dueAtMs <= nowMs,
     );
     if (due.length === 0) return;
-    changing(draft, now => {
+    updateAndReconcile(draft, fleet => {
       for (const { id } of due) {
-        const one = now.get(id);
-        if (one !== undefined) comesDue(now, one);
+        const target = fleet.get(id);
+        if (target !== undefined) handleDeadline(fleet, target);
       }
     });
   },
   leaseEnded: () => undefined,
   passed: () => undefined,
-  operation: anyServiceOperation,
+  operation: randomServiceOperation,
   condition: () => undefined,
   question: random =>
     random.chance(0.3)

@@ -1,225 +1,230 @@
-import { utf8BytesOf } from '../../common/codec/byte-string.ts';
-import type { Answer, Operation, QueryAnswer } from '../../machines/runtime/registry.ts';
-import { only } from '../../machines/runtime/transaction.ts';
-import { Agent, type AgentMemory } from '../../orchestrator/agent/agent.ts';
-import type { Surroundings } from '../cluster/environment.ts';
+import { encodeUtf8 } from '../../common/codec/byte-string.ts';
+import type { Operation, OperationResult, QueryResult } from '../../machines/runtime/registry.ts';
+import { singleOperation } from '../../machines/runtime/transaction.ts';
+import { Agent, type AgentState } from '../../orchestrator/agent/agent.ts';
+import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { mix, Random } from '../core/random.ts';
 import { SimulatedClient, type Write } from './client.ts';
-import type { FleetYard } from './service-driver.ts';
+import type { SimulatedRuntime } from './service-driver.ts';
 
-const askMaxMs = 2000;
+const queryTimeoutMs = 2000;
 /** The mean time between agent faults. */
 const faultMeanMs = 8000;
 /** The time an agent needs to start and to stop leftover instances. */
 const startMs = 1000;
 
 /** Runs a callback unless the agent process has exited. Defers it while the agent is paused. */
-type Live = (run: () => void) => void;
+type ProcessRunner = (run: () => void) => void;
 /** An operation that the agent has queued for submission, with its result callback. */
-type Told = {
+type PendingOperation = {
   readonly operation: Operation;
-  readonly heard: (answer: Answer | undefined, index?: number) => void;
+  readonly onResult: (answer: OperationResult | undefined, index?: number) => void;
 };
 
 /** Runs the production agent on a server's simulated clock and restarts it after crashes. */
 export class SimulatedAgent {
   readonly #server: SimulatedServer;
-  readonly #around: Surroundings;
-  readonly #yard: FleetYard;
+  readonly #env: Environment;
+  readonly #runtime: SimulatedRuntime;
   readonly #random: Random;
   readonly #client: SimulatedClient;
-  #told: Told[] = [];
+  #pending: PendingOperation[] = [];
   /** The contents of the agent's state file, which survive restarts. */
-  #memory: AgentMemory | undefined;
+  #savedState: AgentState | undefined;
   #boot = 1;
   /** The highest log index that the current agent process has observed. */
   #seenIndex = 0;
   #agent: Agent | undefined;
-  #life = 0;
-  #missed: (() => void)[] | undefined;
-  #isCalm = false;
+  #generation = 0;
+  #deferred: (() => void)[] | undefined;
+  #isStable = false;
 
   constructor(
-    place: number,
+    index: number,
     servers: readonly SimulatedServer[],
-    around: Surroundings,
-    yard: FleetYard,
+    env: Environment,
+    runtime: SimulatedRuntime,
   ) {
-    const server = servers[place];
-    if (server === undefined) throw new RangeError(`there is no server ${place}`);
+    const server = servers[index];
+    if (server === undefined) throw new RangeError(`there is no server ${index}`);
     this.#server = server;
-    this.#around = around;
-    this.#yard = yard;
-    this.#random = new Random(mix(around.options.seed, 81, place));
-    this.#client = new SimulatedClient(300 + place, servers, around, () => this.#next());
+    this.#env = env;
+    this.#runtime = runtime;
+    this.#random = new Random(mix(env.options.seed, 81, index));
+    this.#client = new SimulatedClient(300 + index, servers, env, () => this.#next());
   }
 
   start(): void {
-    this.#begin();
+    this.#startAgent();
     this.#client.start();
-    this.#plan();
+    this.#scheduleFault();
   }
 
   /** Stops injecting faults into the agent. */
-  calmDown(): void {
-    this.#isCalm = true;
-    this.#client.calmDown();
+  stabilize(): void {
+    this.#isStable = true;
+    this.#client.stabilize();
     this.#resume();
   }
 
   stop(): void {
     this.#client.stop();
-    this.#end();
+    this.#killAgent();
   }
 
   /** Simulates a reboot of the machine, which restarts the agent. */
   powerLost(): void {
     this.#boot += 1;
-    this.#end();
-    this.#after(startMs, () => this.#begin());
+    this.#killAgent();
+    this.#after(startMs, () => this.#startAgent());
   }
 
-  #begin(): void {
+  #startAgent(): void {
     if (this.#agent !== undefined) return;
-    this.#life += 1;
-    this.#around.trace?.(`${this.#server.id} agent starts`);
+    this.#generation += 1;
+    this.#env.trace?.(`${this.#server.id} agent starts`);
     const { clock } = this.#server;
-    const { now, awaitRest } = this.#around;
-    const live = this.#within(this.#life);
+    const { now, flushPromises } = this.#env;
+    const runIfAlive = this.#createRunner(this.#generation);
     this.#agent = new Agent({
-      door: {
-        duties: () => this.#ask(live),
-        begin: async () => {
-          const answer = await this.#say(live, { op: 'services.begin', node: this.#server.id });
+      backend: {
+        getAssignments: () => this.#queryAssignments(runIfAlive),
+        register: async () => {
+          const answer = await this.#submit(runIfAlive, {
+            op: 'services.begin',
+            node: this.#server.id,
+          });
           if (answer?.op !== 'services.begin') throw new Error('agent registration failed');
           return answer.epoch;
         },
         report: async report => {
-          this.#around.marks.note(`report: ${report.is}`);
-          const message = utf8BytesOf(report.message);
-          await this.#say(live, { op: 'services.report', ...report, message });
+          this.#env.coverage.increment(`report: ${report.is}`);
+          const message = encodeUtf8(report.message);
+          await this.#submit(runIfAlive, { op: 'services.report', ...report, message });
         },
         leave: async epoch => {
-          await this.#say(live, { op: 'services.leave', node: this.#server.id, epoch });
+          await this.#submit(runIfAlive, { op: 'services.leave', node: this.#server.id, epoch });
         },
       },
-      drivers: new Map([['mock', this.#yard.driverOn(this.#server.id, this.#random)]]),
+      drivers: new Map([['mock', this.#runtime.createDriver(this.#server.id, this.#random)]]),
       now: () => clock.at(now()),
       after: (delayMs, run) => {
-        let isWanted = true;
+        let isActive = true;
         this.#after(clock.trueDuration(Math.max(1, delayMs)), () => {
-          if (isWanted) live(run);
+          if (isActive) runIfAlive(run);
         });
         return () => {
-          isWanted = false;
+          isActive = false;
         };
       },
       boot: `${this.#boot}`,
-      memory: this.#memory,
+      memory: this.#savedState,
       keepMemory: memory => {
-        this.#memory = memory;
+        this.#savedState = memory;
       },
     });
-    awaitRest();
-    this.#agent.start().catch((error: Error) => this.#around.fail(error.message));
+    flushPromises();
+    this.#agent.start().catch((error: Error) => this.#env.fail(error.message));
   }
 
-  #within(life: number): Live {
-    const live: Live = run => {
-      if (life !== this.#life) return;
-      if (this.#missed !== undefined) this.#missed.push(() => live(run));
+  #createRunner(generation: number): ProcessRunner {
+    const runIfAlive: ProcessRunner = run => {
+      if (generation !== this.#generation) return;
+      if (this.#deferred !== undefined) this.#deferred.push(() => runIfAlive(run));
       else {
-        this.#around.awaitRest();
+        this.#env.flushPromises();
         run();
       }
     };
-    return live;
+    return runIfAlive;
   }
 
-  #end(): void {
+  #killAgent(): void {
     this.#agent?.stop();
     this.#agent = undefined;
-    this.#life += 1;
-    this.#missed = undefined;
-    this.#told = [];
+    this.#generation += 1;
+    this.#deferred = undefined;
+    this.#pending = [];
     this.#seenIndex = 0;
   }
 
   #resume(): void {
-    const missed = this.#missed ?? [];
-    this.#missed = undefined;
-    for (const hear of missed) hear();
+    const missed = this.#deferred ?? [];
+    this.#deferred = undefined;
+    for (const callback of missed) callback();
   }
 
   /** Schedules the next agent fault. */
-  #plan(): void {
+  #scheduleFault(): void {
     this.#after(2 * faultMeanMs * this.#random.next(), () => {
-      if (this.#isCalm) return;
-      const awayMs = 3000 * this.#random.next();
+      if (this.#isStable) return;
+      const downtimeMs = 3000 * this.#random.next();
       if (this.#random.chance(0.2)) {
-        this.#close(awayMs).catch((error: Error) => this.#around.fail(error.message));
-        this.#plan();
+        this.#close(downtimeMs).catch((error: Error) => this.#env.fail(error.message));
+        this.#scheduleFault();
         return;
       }
       // The agent cannot stop instances while it is down, so tolerate duplicates until it is back.
-      this.#yard.unguarded(this.#server.id, this.#around.now() + awayMs + startMs);
+      this.#runtime.markAgentDown(this.#server.id, this.#env.now() + downtimeMs + startMs);
       if (this.#random.chance(0.5)) {
-        this.#note('agent paused');
-        this.#missed ??= [];
-        this.#after(awayMs, () => this.#resume());
+        this.#recordEvent('agent paused');
+        this.#deferred ??= [];
+        this.#after(downtimeMs, () => this.#resume());
       } else {
-        this.#note('agent crashed');
-        this.#end();
-        this.#after(awayMs, () => this.#begin());
+        this.#recordEvent('agent crashed');
+        this.#killAgent();
+        this.#after(downtimeMs, () => this.#startAgent());
       }
-      this.#plan();
+      this.#scheduleFault();
     });
   }
 
   /** Shuts the agent down gracefully, so that its instances are rescheduled immediately. */
-  async #close(awayMs: number): Promise<void> {
-    if (this.#agent === undefined || this.#missed !== undefined) return;
-    this.#note('agent shut down');
+  async #close(downtimeMs: number): Promise<void> {
+    if (this.#agent === undefined || this.#deferred !== undefined) return;
+    this.#recordEvent('agent shut down');
     const { clock } = this.#server;
-    const live = this.#within(this.#life);
+    const runIfAlive = this.#createRunner(this.#generation);
     // This promise never resolves if the agent crashes during shutdown.
     await this.#agent.close(
       ms =>
         new Promise(resolve =>
-          this.#after(clock.trueDuration(ms), () => live(() => resolve(undefined))),
+          this.#after(clock.trueDuration(ms), () => runIfAlive(() => resolve(undefined))),
         ),
     );
-    this.#end();
-    this.#after(awayMs, () => this.#begin());
+    this.#killAgent();
+    this.#after(downtimeMs, () => this.#startAgent());
   }
 
-  #note(what: string): void {
-    this.#around.marks.note(what);
-    this.#around.trace?.(`${this.#server.id} ${what}`);
+  #recordEvent(event: string): void {
+    this.#env.coverage.increment(event);
+    this.#env.trace?.(`${this.#server.id} ${event}`);
   }
 
-  #ask(live: Live): Promise<QueryAnswer<'services.duties'> | undefined> {
-    const query = { node: this.#server.id, standing: this.#standing() };
+  #queryAssignments(
+    runIfAlive: ProcessRunner,
+  ): Promise<QueryResult<'services.duties'> | undefined> {
+    const query = { node: this.#server.id, standing: this.#nodeStatus() };
     const minIndex = this.#seenIndex;
     const demand = { consistency: 'local', maxStalenessMs: 0, minIndex } as const;
     return new Promise(resolve => {
-      const answer = (told: QueryAnswer<'services.duties'> | undefined, index = 0): void =>
-        live(() => {
+      const answer = (response: QueryResult<'services.duties'> | undefined, index = 0): void =>
+        runIfAlive(() => {
           this.#seenIndex = Math.max(this.#seenIndex, index);
-          resolve(told);
+          resolve(response);
         });
-      this.#server.door.ask({ name: 'services.duties', query, demand }, told =>
+      this.#server.endpoint.query({ name: 'services.duties', query, demand }, response =>
         // Simulate the latency of the response.
         this.#after(5 * this.#random.next(), () =>
-          answer(told?.answer as QueryAnswer<'services.duties'> | undefined, told?.index),
+          answer(response?.answer as QueryResult<'services.duties'> | undefined, response?.index),
         ),
       );
-      this.#after(askMaxMs, () => answer(undefined));
+      this.#after(queryTimeoutMs, () => answer(undefined));
     });
   }
 
-  #standing() {
+  #nodeStatus() {
     return {
       level: 1 + this.#random.below(5),
       ...{ cpuMille: 100, memoryMille: 100, labels: [], driverNotes: [] },
@@ -230,12 +235,12 @@ export class SimulatedAgent {
     };
   }
 
-  #say(live: Live, operation: Operation): Promise<Answer | undefined> {
+  #submit(runIfAlive: ProcessRunner, operation: Operation): Promise<OperationResult | undefined> {
     return new Promise(resolve =>
-      this.#told.push({
+      this.#pending.push({
         operation,
-        heard: (answer, index = 0) =>
-          live(() => {
+        onResult: (answer, index = 0) =>
+          runIfAlive(() => {
             this.#seenIndex = Math.max(this.#seenIndex, index);
             resolve(answer);
           }),
@@ -244,18 +249,18 @@ export class SimulatedAgent {
   }
 
   #next(): Write | undefined {
-    const [told] = this.#told.splice(0, 1);
-    if (told === undefined) return undefined;
-    const { operation, heard } = told;
+    const [pending] = this.#pending.splice(0, 1);
+    if (pending === undefined) return undefined;
+    const { operation, onResult } = pending;
     return {
-      transaction: only(operation),
+      transaction: singleOperation(operation),
       done: (result, { index }) =>
-        heard(result.type === 'done' ? result.answers[0] : undefined, index),
-      notAdmitted: () => heard(undefined),
+        onResult(result.type === 'done' ? result.answers[0] : undefined, index),
+      notAdmitted: () => onResult(undefined),
     };
   }
 
   #after(delayMs: number, run: () => void): void {
-    this.#around.queue.push(this.#around.now() + delayMs, run);
+    this.#env.queue.push(this.#env.now() + delayMs, run);
   }
 }

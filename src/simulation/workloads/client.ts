@@ -1,4 +1,4 @@
-import type { NotAdmitted } from '../../host/core/admission.ts';
+import type { AdmissionRejection } from '../../host/core/admission.ts';
 import type { Acknowledgement } from '../../host/core/pending-requests.ts';
 import {
   encodeCommand,
@@ -7,22 +7,22 @@ import {
   type Idempotency,
 } from '../../machines/runtime/command.ts';
 import {
-  only,
+  singleOperation,
   type Transaction,
   type TransactionResult,
 } from '../../machines/runtime/transaction.ts';
-import type { Surroundings } from '../cluster/environment.ts';
+import type { Environment } from '../cluster/environment.ts';
 import type { ProposalOutcome } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
-import { demand, SimulationFailure } from '../core/failure.ts';
-import { levelIn } from '../core/options.ts';
+import { assertInvariant, SimulationFailure } from '../core/failure.ts';
+import { getInitialLevel } from '../core/options.ts';
 import { mix, Random } from '../core/random.ts';
-import { anyKey, randomKeyWrite } from './key-write.ts';
+import { randomKey, randomKeyWrite } from './key-write.ts';
 import { randomTransaction } from './random-transaction.ts';
-import { randomStoreWrite, toldBy } from './store-write.ts';
+import { randomStoreWrite, toObservedResult } from './store-write.ts';
 
 /** The probability that a response to a client is lost. */
-const lossOfAnswers = 0.05;
+const responseLossRate = 0.05;
 
 const quorum = { consistency: 'quorum', maxStalenessMs: 0 } as const;
 
@@ -30,7 +30,7 @@ export type Write = {
   readonly transaction: Transaction;
   readonly idempotency?: Idempotency | undefined;
   /** Receives the write's result and log position. */
-  readonly done: (result: TransactionResult, place: Place) => void;
+  readonly done: (result: TransactionResult, position: LogPosition) => void;
   /** Called if admission control rejects the write. */
   readonly notAdmitted?: () => void;
 };
@@ -42,7 +42,7 @@ type Outstanding = Write & {
   readonly payload: Uint8Array;
   tries: number;
 };
-type Place = Acknowledgement['position'];
+type LogPosition = Acknowledgement['position'];
 
 /**
  * A client that, like the gateway, retries each write with the same session and sequence number.
@@ -50,12 +50,12 @@ type Place = Acknowledgement['position'];
 export class SimulatedClient {
   /** The number of writes that received a final response. */
   ackedCount = 0;
-  readonly #place: number;
-  readonly #around: Surroundings;
+  readonly #index: number;
+  readonly #env: Environment;
   readonly #servers: readonly SimulatedServer[];
   readonly #random: Random;
-  readonly #later: Random;
-  readonly #ofStore: Random;
+  readonly #extraRandom: Random;
+  readonly #storeRandom: Random;
   readonly #task: ClientTask;
   #session: number | undefined;
   #sequence = 0;
@@ -67,21 +67,21 @@ export class SimulatedClient {
   #isStopped = false;
 
   constructor(
-    place: number,
+    index: number,
     servers: readonly SimulatedServer[],
-    around: Surroundings,
+    env: Environment,
     task?: ClientTask,
   ) {
-    this.#place = place;
-    this.#task = task ?? (name => this.#anyWrite(name));
+    this.#index = index;
+    this.#task = task ?? (name => this.#randomWrite(name));
     this.#servers = servers;
-    this.#around = around;
-    const { seed } = around.options;
-    this.#random = new Random(mix(seed, 5, place));
-    this.#later = new Random(mix(seed, 15, place));
-    this.#ofStore = new Random(mix(seed, 42, place));
+    this.#env = env;
+    const { seed } = env.options;
+    this.#random = new Random(mix(seed, 5, index));
+    this.#extraRandom = new Random(mix(seed, 15, index));
+    this.#storeRandom = new Random(mix(seed, 42, index));
     this.#target = this.#random.below(servers.length);
-    this.#timeoutMs = around.options.clients.timeoutMs;
+    this.#timeoutMs = env.options.clients.timeoutMs;
   }
 
   /** Whether the client has an unacknowledged write that it will retry. */
@@ -90,14 +90,14 @@ export class SimulatedClient {
   }
 
   start(): void {
-    this.#after(this.#around.options.clients.pauseMs * this.#random.next(), () => this.#next());
+    this.#after(this.#env.options.clients.pauseMs * this.#random.next(), () => this.#next());
   }
 
   /**
    * Raises the request timeout for the liveness phase, since a short timeout can prevent progress.
    */
-  calmDown(): void {
-    const { electionTimeoutMs } = this.#around.options.timings;
+  stabilize(): void {
+    const { electionTimeoutMs } = this.#env.options.timings;
     this.#timeoutMs = Math.max(this.#timeoutMs, 2 * electionTimeoutMs);
   }
 
@@ -107,7 +107,7 @@ export class SimulatedClient {
   }
 
   #after(delayMs: number, run: () => void): void {
-    this.#around.queue.push(this.#around.now() + delayMs, run);
+    this.#env.queue.push(this.#env.now() + delayMs, run);
   }
 
   /** Starts the next request. No write may be outstanding. */
@@ -116,14 +116,14 @@ export class SimulatedClient {
     else if (this.#random.chance(0.2)) this.#read();
     else {
       this.#outstanding = this.#newWrite(this.#session);
-      if (this.#outstanding === undefined) this.#rest();
+      if (this.#outstanding === undefined) this.#scheduleNext();
       else this.#write();
     }
   }
 
   #newWrite(session: number): Outstanding | undefined {
     const sequence = this.#sequence + 1;
-    const write = this.#task(`${this.#place}-${sequence}`);
+    const write = this.#task(`${this.#index}-${sequence}`);
     if (write === undefined) return undefined;
     this.#sequence = sequence;
     const { transaction, idempotency } = write;
@@ -132,95 +132,103 @@ export class SimulatedClient {
     return { ...write, session, sequence, payload, tries: 0 };
   }
 
-  #anyWrite(name: string): Write {
-    if (this.#around.options.workload.hasStore) {
-      return this.#ofStore.chance(0.7) ? this.#newStoreWrite(name) : this.#newPut(name);
+  #randomWrite(name: string): Write {
+    if (this.#env.options.workload.hasStore) {
+      return this.#storeRandom.chance(0.7) ? this.#newStoreWrite(name) : this.#newPut(name);
     }
-    if (this.#later.chance(0.3)) return this.#newMixture(name);
+    if (this.#extraRandom.chance(0.3)) return this.#newMixedWrite(name);
     return this.#random.chance(0.5) ? this.#newPut(name) : this.#newKeyWrite(name);
   }
 
   #openSession(): void {
-    const attempt = this.#begin();
-    const nonce = `${this.#place} ${this.#attempt}`;
-    this.#server().door.openSession(encodeCommand({ type: 'openSession', nonce }), answer => {
-      this.#answered(attempt, () => {
-        if (answer.type === 'opened') this.#session = answer.session;
-        else this.#refused(answer);
-        this.#rest();
+    const attempt = this.#beginAttempt();
+    const nonce = `${this.#index} ${this.#attempt}`;
+    this.#server().endpoint.openSession(encodeCommand({ type: 'openSession', nonce }), response => {
+      this.#deliverResponse(attempt, () => {
+        if (response.type === 'opened') this.#session = response.session;
+        else this.#followRedirect(response);
+        this.#scheduleNext();
       });
     });
   }
 
   #newPut(batchId: string): Write {
-    const count = 1 + this.#random.below(this.#around.options.clients.batchMax);
-    const { hasWeakReads } = this.#around.options.workload;
+    const count = 1 + this.#random.below(this.#env.options.clients.batchMax);
+    const { hasWeakReads } = this.#env.options.workload;
     // Use unique contents so that readers can detect misplaced journal entries.
-    const object = (place: number): string => (hasWeakReads ? `"${batchId}.${place}"` : '{}');
-    const objects = Array.from({ length: count }, (_, place) => object(place));
+    const object = (index: number): string => (hasWeakReads ? `"${batchId}.${index}"` : '{}');
+    const objects = Array.from({ length: count }, (_, index) => object(index));
     const data = new TextEncoder().encode(`[${objects.join()}]`);
     const append = { op: 'journal.append', batchId, count, data } as const;
     return {
-      transaction: only(append),
+      transaction: singleOperation(append),
       idempotency: this.#idempotency('put'),
-      done: (result, place) => {
-        demand(result.type === 'done', `a journal append returned ${result.type}, expected done`);
-        const [answer] = result.answers;
-        if (answer?.op !== 'journal.append')
+      done: (result, position) => {
+        assertInvariant(
+          result.type === 'done',
+          `a journal append returned ${result.type}, expected done`,
+        );
+        const [response] = result.answers;
+        if (response?.op !== 'journal.append')
           throw new SimulationFailure('missing journal.append result');
-        this.#around.oracle.acknowledged({ ...answer, ...place });
+        this.#env.checker.checkAck({ ...response, ...position });
       },
     };
   }
 
   /** Sometimes picks an idempotency key from a small rotating set, so that clients collide. */
   #idempotency(kind: string): Idempotency | undefined {
-    const { workload, timings } = this.#around.options;
-    if (!workload.hasIdempotencyKeys || !this.#later.chance(0.4)) return undefined;
-    const round = Math.floor(this.#around.now() / (2 * timings.electionTimeoutMs));
-    const key = `${round}-${this.#later.below(3)}`;
-    const use = this.#later.chance(0.1) ? `another ${kind}` : kind;
-    return { key, fingerprint: `${key} for ${use}` };
+    const { workload, timings } = this.#env.options;
+    if (!workload.hasIdempotencyKeys || !this.#extraRandom.chance(0.4)) return undefined;
+    const round = Math.floor(this.#env.now() / (2 * timings.electionTimeoutMs));
+    const key = `${round}-${this.#extraRandom.below(3)}`;
+    const purpose = this.#extraRandom.chance(0.1) ? `another ${kind}` : kind;
+    return { key, fingerprint: `${key} for ${purpose}` };
   }
 
   /** Creates a random transaction across state machines. `StateChecker` verifies its result. */
-  #newMixture(value: string): Write {
-    const { oracle, options } = this.#around;
+  #newMixedWrite(value: string): Write {
+    const { checker, options } = this.#env;
     const { ttlMs } = options.workload;
-    const known = { holder: `${this.#place}`, value, ttlMs, draft: oracle.chronicle.newest };
+    const context = { holder: `${this.#index}`, value, ttlMs, draft: checker.stateChecker.latest };
     return {
-      transaction: randomTransaction(this.#later, known, levelIn(options)),
+      transaction: randomTransaction(this.#extraRandom, context, getInitialLevel(options)),
       idempotency: this.#idempotency('mixture'),
-      done: ({ type }) => this.#around.marks.note(`transaction across machines ${type}`),
+      done: ({ type }) => this.#env.coverage.increment(`transaction across machines ${type}`),
     };
   }
 
   #newKeyWrite(value: string): Write {
     const write = randomKeyWrite(this.#random, value);
-    const answered = this.#around.oracle.keys.begin(write.key, write.action);
+    const recordResult = this.#env.checker.keys.begin(write.key, write.action);
     const { transaction } = write;
-    return { transaction, done: result => answered(write.actionDone(result)) };
+    return { transaction, done: result => recordResult(write.withResult(result)) };
   }
 
   #newStoreWrite(value: string): Write {
-    const { oracle, options, marks } = this.#around;
-    const { store } = oracle;
+    const { checker, options, coverage } = this.#env;
+    const { store } = checker;
     const { leases, newestRevision: seen } = store;
     const { ttlMs } = options.workload;
-    const { asked, transaction } = randomStoreWrite(this.#ofStore, { value, ttlMs, leases, seen });
-    marks.note('store write');
-    if (asked.type === 'transaction') {
-      const { done } = store.begin(asked);
-      return { transaction, done: result => done(toldBy(result)) };
+    const { request, transaction } = randomStoreWrite(this.#storeRandom, {
+      value,
+      ttlMs,
+      leases,
+      seen,
+    });
+    coverage.increment('store write');
+    if (request.type === 'transaction') {
+      const { done } = store.begin(request);
+      return { transaction, done: result => done(toObservedResult(result)) };
     }
     const calledAt = store.now();
     return {
       transaction,
       done: result => {
-        const [answer] = result.type === 'done' ? result.answers : [];
-        if (answer?.op !== 'leases.grant')
+        const [response] = result.type === 'done' ? result.answers : [];
+        if (response?.op !== 'leases.grant')
           throw new SimulationFailure('missing leases.grant result');
-        store.answered(calledAt, { ...asked, lease: answer.lease });
+        store.record(calledAt, { ...request, lease: response.lease });
       },
     };
   }
@@ -229,13 +237,13 @@ export class SimulatedClient {
     const outstanding = this.#outstanding;
     if (outstanding === undefined) return;
     outstanding.tries += 1;
-    if (outstanding.tries === 2) this.#around.marks.note('write retried');
-    const attempt = this.#begin();
-    this.#server().door.submit(outstanding, outstanding.payload, answer => {
-      this.#answered(attempt, () => {
-        if (answer.type === 'acknowledged') this.#acknowledged(outstanding, answer.ack);
-        else if (answer.type === 'notAdmitted') this.#notAdmitted(outstanding, answer.reason);
-        else this.#refused(answer);
+    if (outstanding.tries === 2) this.#env.coverage.increment('write retried');
+    const attempt = this.#beginAttempt();
+    this.#server().endpoint.submit(outstanding, outstanding.payload, response => {
+      this.#deliverResponse(attempt, () => {
+        if (response.type === 'acknowledged') this.#acknowledged(outstanding, response.ack);
+        else if (response.type === 'notAdmitted') this.#notAdmitted(outstanding, response.reason);
+        else this.#followRedirect(response);
       });
     });
   }
@@ -245,8 +253,8 @@ export class SimulatedClient {
       case 'remembered': {
         const { term, index, isReplay } = result;
         if (!isReplay && index < position.index)
-          this.#around.marks.note('retried write deduplicated');
-        done(result.result, { term, index } as Place);
+          this.#env.coverage.increment('retried write deduplicated');
+        done(result.result, { term, index } as LogPosition);
         this.#done(isReplay ? 'idempotent write replayed' : 'idempotent write recorded');
         break;
       }
@@ -264,37 +272,37 @@ export class SimulatedClient {
     }
   }
 
-  #notAdmitted({ notAdmitted }: Outstanding, reason: NotAdmitted['reason']): void {
+  #notAdmitted({ notAdmitted }: Outstanding, reason: AdmissionRejection['reason']): void {
     notAdmitted?.();
     const isFull = reason === 'idempotencyFull';
     this.#done(isFull ? 'idempotency table full' : 'command above the feature level');
   }
 
-  #done(what: string): void {
-    this.#around.marks.note(what);
+  #done(counter: string): void {
+    this.#env.coverage.increment(counter);
     this.#outstanding = undefined;
     this.ackedCount += 1;
-    this.#rest();
+    this.#scheduleNext();
   }
 
   #read(): void {
-    const { oracle } = this.#around;
-    const ackedBefore = oracle.lastAckedSeq;
-    const key = anyKey(this.#random);
-    const calledAt = oracle.keys.now();
-    const attempt = this.#begin();
-    const shownBefore = oracle.chronicle.shownBy(this.#server().lifeName);
-    this.#server().door.read(quorum, key, found => {
-      if (found === undefined) {
-        this.#answered(attempt, () => this.#elsewhere());
+    const { checker } = this.#env;
+    const ackedBefore = checker.lastAckedSeq;
+    const key = randomKey(this.#random);
+    const calledAt = checker.keys.now();
+    const attempt = this.#beginAttempt();
+    const lastReadIndex = checker.stateChecker.lastReadIndex(this.#server().processName);
+    this.#server().endpoint.read(quorum, key, result => {
+      if (result === undefined) {
+        this.#deliverResponse(attempt, () => this.#switchServer());
         return;
       }
       // Check the read when the server responds, since it may become stale in transit.
-      oracle.chronicle.judgeRead(found, shownBefore);
-      oracle.read(found.lastSeq, ackedBefore);
-      oracle.keys.read(key, calledAt, found.value);
-      this.#around.marks.note('linearizable read');
-      this.#answered(attempt, () => this.#rest());
+      checker.stateChecker.checkRead(result, lastReadIndex);
+      checker.checkRead(result.lastSeq, ackedBefore);
+      checker.keys.read(key, calledAt, result.value);
+      this.#env.coverage.increment('linearizable read');
+      this.#deliverResponse(attempt, () => this.#scheduleNext());
     });
   }
 
@@ -305,39 +313,39 @@ export class SimulatedClient {
   }
 
   /** Starts an attempt and its timeout. Returns the attempt number. */
-  #begin(): number {
+  #beginAttempt(): number {
     this.#attempt += 1;
     const attempt = this.#attempt;
     this.#after(this.#timeoutMs, () => {
-      if (attempt === this.#attempt) this.#elsewhere();
+      if (attempt === this.#attempt) this.#switchServer();
     });
     return attempt;
   }
 
-  #answered(attempt: number, run: () => void): void {
-    if (this.#random.chance(lossOfAnswers)) return;
-    this.#after(this.#around.options.network.delayMs, () => {
+  #deliverResponse(attempt: number, run: () => void): void {
+    if (this.#random.chance(responseLossRate)) return;
+    this.#after(this.#env.options.network.delayMs, () => {
       if (attempt === this.#attempt) run();
     });
   }
 
-  #refused(answer: ProposalOutcome): void {
-    const leader = answer.type === 'refused' ? answer.leader : undefined;
+  #followRedirect(response: ProposalOutcome): void {
+    const leader = response.type === 'refused' ? response.leader : undefined;
     const hinted = this.#servers.findIndex(({ id }) => id === leader);
     if (hinted >= 0) this.#target = hinted;
     else this.#target = this.#random.below(this.#servers.length);
-    this.#rest();
+    this.#scheduleNext();
   }
 
-  #elsewhere(): void {
+  #switchServer(): void {
     this.#target = this.#random.below(this.#servers.length);
-    this.#rest();
+    this.#scheduleNext();
   }
 
-  #rest(): void {
+  #scheduleNext(): void {
     this.#attempt += 1;
     const attempt = this.#attempt;
-    this.#after(this.#around.options.clients.pauseMs * this.#random.between(0.2, 1.8), () => {
+    this.#after(this.#env.options.clients.pauseMs * this.#random.between(0.2, 1.8), () => {
       if (attempt !== this.#attempt || this.#isStopped) return;
       if (this.#outstanding === undefined) this.#next();
       else this.#write();

@@ -1,45 +1,49 @@
-import type { Desk } from '../../host/jobs/dispatcher.ts';
-import type { TakerWanting } from '../../machines/jobs/worker-operations.ts';
-import type { Surroundings } from '../cluster/environment.ts';
-import type { HandedJobs, HandedListener } from '../cluster/replies.ts';
+import type { DispatcherConnection } from '../../host/jobs/dispatcher.ts';
+import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
+import type { Environment } from '../cluster/environment.ts';
+import type { ClaimedJobs, ClaimListener } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import type { Random } from '../core/random.ts';
 
-type Want = {
-  readonly taker: TakerWanting;
-  readonly got: (jobs: HandedJobs) => void;
+type PendingClaim = {
+  readonly request: ClaimRequest;
+  readonly onJobs: (jobs: ClaimedJobs) => void;
   /** The time at which the worker stopped waiting and requested the claim's final result. */
   settlingAtMs: number | undefined;
 };
-type Stream = { readonly server: SimulatedServer; readonly life: number; readonly desk: Desk };
+type Stream = {
+  readonly server: SimulatedServer;
+  readonly startCount: number;
+  readonly dispatcher: DispatcherConnection;
+};
 
 /**
  * A gateway that claims jobs for its workers over one stream to the leader. The stream breaks at
  * random, often with a response in flight. The gateway then resends all claims with the same IDs.
  */
-export class SimulatedDesk {
-  readonly #around: Surroundings;
+export class SimulatedJobGateway {
+  readonly #env: Environment;
   readonly #servers: readonly SimulatedServer[];
   readonly #random: Random;
-  readonly #breaks: number;
-  readonly #wants = new Map<string, Want>();
+  readonly #disconnectRate: number;
+  readonly #pendingClaims = new Map<string, PendingClaim>();
   #stream: Stream | undefined;
   #isStopped = false;
 
   constructor(
     servers: readonly SimulatedServer[],
-    around: Surroundings,
-    draws: { readonly random: Random; readonly breaks: number },
+    env: Environment,
+    options: { readonly random: Random; readonly disconnectRate: number },
   ) {
     this.#servers = servers;
-    this.#around = around;
-    this.#random = draws.random;
-    this.#breaks = draws.breaks;
+    this.#env = env;
+    this.#random = options.random;
+    this.#disconnectRate = options.disconnectRate;
   }
 
   start(): void {
-    const pauseMs = this.#around.options.timings.heartbeatIntervalMs * this.#random.between(0.2, 1);
-    this.#around.queue.push(this.#around.now() + pauseMs, () => {
+    const pauseMs = this.#env.options.timings.heartbeatIntervalMs * this.#random.between(0.2, 1);
+    this.#env.queue.push(this.#env.now() + pauseMs, () => {
       if (this.#isStopped) return;
       if (this.#isBroken()) this.#connect();
       this.start();
@@ -48,84 +52,84 @@ export class SimulatedDesk {
 
   stop(): void {
     this.#isStopped = true;
-    this.#leave();
+    this.#disconnect();
   }
 
   /** Returns whether any claim has waited longer than `timeoutMs` for its final result. */
-  hasForgotten(patienceMs: number): boolean {
-    const longAgoMs = this.#around.now() - patienceMs;
-    return [...this.#wants.values()].some(
-      ({ settlingAtMs = Number.POSITIVE_INFINITY }) => settlingAtMs < longAgoMs,
+  hasOverdueClaim(timeoutMs: number): boolean {
+    const cutoffMs = this.#env.now() - timeoutMs;
+    return [...this.#pendingClaims.values()].some(
+      ({ settlingAtMs = Number.POSITIVE_INFINITY }) => settlingAtMs < cutoffMs,
     );
   }
 
-  want(taker: TakerWanting, got: Want['got']): void {
-    const want: Want = { taker, got, settlingAtMs: undefined };
-    this.#wants.set(taker.id, want);
-    if (this.#stream !== undefined) this.#ask(this.#stream, want);
+  claim(request: ClaimRequest, onJobs: PendingClaim['onJobs']): void {
+    const pending: PendingClaim = { request, onJobs, settlingAtMs: undefined };
+    this.#pendingClaims.set(request.id, pending);
+    if (this.#stream !== undefined) this.#sendClaim(this.#stream, pending);
   }
 
   /** Stops waiting for jobs and requests the claim's final result. */
-  settle(id: string): void {
-    const want = this.#wants.get(id);
-    if (want === undefined) return;
-    want.settlingAtMs = this.#around.now();
-    this.#later(() => this.#stream?.desk.settle(id));
+  stopWaiting(id: string): void {
+    const pending = this.#pendingClaims.get(id);
+    if (pending === undefined) return;
+    pending.settlingAtMs = this.#env.now();
+    this.#afterLatency(() => this.#stream?.dispatcher.stopWaiting(id));
   }
 
-  #ask({ desk }: Stream, { taker, settlingAtMs }: Want): void {
-    this.#later(() => {
-      desk.want(taker);
-      if (settlingAtMs !== undefined) desk.settle(taker.id);
+  #sendClaim({ dispatcher }: Stream, { request, settlingAtMs }: PendingClaim): void {
+    this.#afterLatency(() => {
+      dispatcher.claim(request);
+      if (settlingAtMs !== undefined) dispatcher.stopWaiting(request.id);
     });
   }
 
   #isBroken(): boolean {
-    const { server, life } = this.#stream ?? {};
-    const isGone = server?.process === undefined || server.life !== life;
+    const { server, startCount } = this.#stream ?? {};
+    const isGone = server?.process === undefined || server.startCount !== startCount;
     // Like the real gateway, eventually abandon an unresponsive server.
     const isSilent = server?.isPaused === true && this.#random.chance(0.1);
-    return isGone || isSilent || this.#random.chance(this.#breaks / 5);
+    return isGone || isSilent || this.#random.chance(this.#disconnectRate / 5);
   }
 
   #connect(): void {
-    this.#leave();
+    this.#disconnect();
     const leaders = this.#servers.filter(({ isLeader }) => isLeader);
     const server = leaders[this.#random.below(leaders.length)];
     // Messages that arrive on a closed stream are dropped.
     let isOpen = true;
-    const listener: HandedListener = {
-      handed: (id, jobs) => this.#later(() => isOpen && this.#hear(id, jobs)),
-      ended: () => this.#later(() => isOpen && this.#leave()),
+    const listener: ClaimListener = {
+      onClaimed: (id, jobs) => this.#afterLatency(() => isOpen && this.#receiveJobs(id, jobs)),
+      ended: () => this.#afterLatency(() => isOpen && this.#disconnect()),
     };
-    const desk = server?.door.openDesk(listener);
-    if (server === undefined || desk === undefined) return;
+    const dispatcher = server?.endpoint.connectDispatcher(listener);
+    if (server === undefined || dispatcher === undefined) return;
     const close = (): void => {
       isOpen = false;
-      desk.close();
+      dispatcher.close();
     };
-    this.#stream = { server, life: server.life, desk: { ...desk, close } };
-    for (const want of this.#wants.values()) this.#ask(this.#stream, want);
+    this.#stream = { server, startCount: server.startCount, dispatcher: { ...dispatcher, close } };
+    for (const pending of this.#pendingClaims.values()) this.#sendClaim(this.#stream, pending);
   }
 
-  #hear(id: string, jobs: HandedJobs): void {
-    if (this.#random.chance(this.#breaks)) {
-      this.#around.marks.note('claim response lost');
-      this.#leave();
+  #receiveJobs(id: string, jobs: ClaimedJobs): void {
+    if (this.#random.chance(this.#disconnectRate)) {
+      this.#env.coverage.increment('claim response lost');
+      this.#disconnect();
       return;
     }
-    const want = this.#wants.get(id);
-    this.#wants.delete(id);
-    this.#around.oracle.chronicle.jobs.received(jobs.map(({ run }) => run.token));
-    want?.got(jobs);
+    const pending = this.#pendingClaims.get(id);
+    this.#pendingClaims.delete(id);
+    this.#env.checker.stateChecker.jobs.recordDelivery(jobs.map(({ run }) => run.token));
+    pending?.onJobs(jobs);
   }
 
-  #leave(): void {
-    this.#stream?.desk.close();
+  #disconnect(): void {
+    this.#stream?.dispatcher.close();
     this.#stream = undefined;
   }
 
-  #later(run: () => void): void {
-    this.#around.queue.push(this.#around.now() + this.#around.options.network.delayMs, run);
+  #afterLatency(run: () => void): void {
+    this.#env.queue.push(this.#env.now() + this.#env.options.network.delayMs, run);
   }
 }

@@ -1,41 +1,44 @@
-import { idOf, isAtRest, type JobRecord, usualRules } from '../../machines/jobs/job.ts';
-import { readableMs } from '../../machines/jobs/lifecycle.ts';
+import { defaultRules, getJobId, isTerminal, type JobRecord } from '../../machines/jobs/job.ts';
+import { evictionGraceMs } from '../../machines/jobs/lifecycle.ts';
 import { jobs as machine } from '../../machines/jobs/machine.ts';
-import type { Answer, Operation } from '../../machines/runtime/registry.ts';
-import { only, type TransactionResult } from '../../machines/runtime/transaction.ts';
-import type { Surroundings } from '../cluster/environment.ts';
-import type { HandedJobs } from '../cluster/replies.ts';
+import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
+import { singleOperation, type TransactionResult } from '../../machines/runtime/transaction.ts';
+import type { Environment } from '../cluster/environment.ts';
+import type { ClaimedJobs } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
-import { demand, SimulationFailure } from '../core/failure.ts';
+import { assertInvariant, SimulationFailure } from '../core/failure.ts';
 import { mix, Random } from '../core/random.ts';
-import { newestLeader } from '../faults/operator.ts';
-import { configuredIn, jobsDataOf, jobsIn } from '../models/jobs-data.ts';
-import { anyNewJob, anyRules, usualAgain } from '../models/jobs-generators.ts';
+import { findLatestLeader } from '../faults/operator.ts';
+import { getJobsData, listConfiguredQueues, listJobs } from '../models/jobs-data.ts';
+import { randomNewJob, randomRules, resetQueue } from '../models/jobs-generators.ts';
 import type { ModelDraft } from '../models/model-draft.ts';
-import { schedulesIn } from '../models/schedules-model.ts';
+import { listSchedules } from '../models/schedules-model.ts';
 import { SimulatedClient, type Write } from './client.ts';
-import { SimulatedDesk } from './job-gateway.ts';
-import { type Say, SimulatedWorker, type WordOfWorker } from './worker.ts';
+import { SimulatedJobGateway } from './job-gateway.ts';
+import { type SettleRequest, SimulatedWorker, type SubmitSettle } from './worker.ts';
 
 /** Limits the number of jobs, because the reference model takes quadratic time. */
 const jobsMax = 300;
-const openMax = 30;
+const unfinishedMax = 30;
 /** The maximum number of settle requests in one batch. */
-const wordsMax = 5;
+const settleBatchMax = 5;
 
-type Said = {
-  readonly job: HandedJobs[number];
-  readonly word: WordOfWorker;
-  readonly heard: () => void;
+type PendingSettle = {
+  readonly job: ClaimedJobs[number];
+  readonly request: SettleRequest;
+  readonly onResponse: () => void;
 };
-type AnswerOf<Op extends Answer['op']> = Extract<Answer, { readonly op: Op }>;
+type ResultFor<Op extends OperationResult['op']> = Extract<OperationResult, { readonly op: Op }>;
 
 /** Returns the result of a single-operation transaction that is expected to succeed. */
-function answerIn<Op extends Answer['op']>(result: TransactionResult, op: Op): AnswerOf<Op> {
+function requireResult<Op extends OperationResult['op']>(
+  result: TransactionResult,
+  op: Op,
+): ResultFor<Op> {
   const [answer] = result.type === 'done' ? result.answers : [];
   if (answer?.op !== op)
     throw new SimulationFailure(`unexpected result of ${op}: ${JSON.stringify(result)}`);
-  return answer as AnswerOf<Op>;
+  return answer as ResultFor<Op>;
 }
 
 /**
@@ -45,58 +48,62 @@ function answerIn<Op extends Answer['op']>(result: TransactionResult, op: Op): A
 type RunUntil = (endMs: number, isDone?: () => boolean) => Promise<boolean>;
 
 /** The job queue workload: a producer, several workers and their gateway. */
-export class JobShop {
-  readonly #around: Surroundings;
+export class JobWorkload {
+  readonly #env: Environment;
   readonly #servers: readonly SimulatedServer[];
   readonly #name: string;
   readonly #random: Random;
-  readonly #desk: SimulatedDesk;
-  readonly #said: Said[] = [];
+  readonly #gateway: SimulatedJobGateway;
+  readonly #pendingSettles: PendingSettle[] = [];
   readonly #parts: readonly { start(): void; stop(): void }[];
   /** Submits the workers' settle requests. */
-  readonly #speaker: SimulatedClient;
+  readonly #settleClient: SimulatedClient;
   /** Adds jobs, or cleans up at the end of the run. */
-  readonly #other: SimulatedClient;
+  readonly #producer: SimulatedClient;
   #isClosed = false;
 
   /**
    * Workload 0 adds jobs and has faulty workers. Workload 1 only drains the queues, without faults.
    */
-  constructor(place: number, servers: readonly SimulatedServer[], around: Surroundings) {
-    const isMoody = place === 0;
-    const draw = (of: number): Random => new Random(mix(around.options.seed, 61, place, of));
-    this.#around = around;
+  constructor(index: number, servers: readonly SimulatedServer[], env: Environment) {
+    const isFaulty = index === 0;
+    const createRandom = (offset: number): Random =>
+      new Random(mix(env.options.seed, 61, index, offset));
+    this.#env = env;
     this.#servers = servers;
-    this.#name = `shop ${place}`;
-    this.#random = draw(0);
-    this.#desk = new SimulatedDesk(servers, around, {
-      random: draw(1),
-      breaks: isMoody ? 0.1 : 0,
+    this.#name = `shop ${index}`;
+    this.#random = createRandom(0);
+    this.#gateway = new SimulatedJobGateway(servers, env, {
+      random: createRandom(1),
+      disconnectRate: isFaulty ? 0.1 : 0,
     });
-    const say: Say = (job, word, heard) => this.#said.push({ job, word, heard });
+    const settle: SubmitSettle = (job, request, onResponse) =>
+      this.#pendingSettles.push({ job, request, onResponse });
     const workers = Array.from(
       { length: 1 + this.#random.below(4) },
       (_, worker) =>
         new SimulatedWorker(
           `${this.#name}, worker ${worker}`,
-          around,
-          { desk: this.#desk, say },
-          { random: draw(2 + worker), isMoody },
+          env,
+          { gateway: this.#gateway, settle },
+          { random: createRandom(2 + worker), isFaulty },
         ),
     );
-    const clientOf = (of: number, task: (name: string) => Write | undefined): SimulatedClient =>
-      new SimulatedClient(100 + 10 * place + of, servers, around, task);
-    this.#speaker = clientOf(0, () => this.#settling());
-    this.#other = clientOf(1, name => {
-      if (!isMoody) return this.#tidying();
-      return this.#isClosed ? this.#unscheduling() : this.#adding(name);
+    const createClient = (
+      offset: number,
+      task: (name: string) => Write | undefined,
+    ): SimulatedClient => new SimulatedClient(100 + 10 * index + offset, servers, env, task);
+    this.#settleClient = createClient(0, () => this.#nextSettle());
+    this.#producer = createClient(1, name => {
+      if (!isFaulty) return this.#nextCleanup();
+      return this.#isClosed ? this.#nextScheduleRemoval() : this.#nextAdd(name);
     });
-    if (!isMoody) for (const client of [this.#speaker, this.#other]) client.calmDown();
-    this.#parts = [this.#desk, ...workers, this.#speaker];
+    if (!isFaulty) for (const client of [this.#settleClient, this.#producer]) client.stabilize();
+    this.#parts = [this.#gateway, ...workers, this.#settleClient];
   }
 
   start(): void {
-    for (const part of [...this.#parts, this.#other]) part.start();
+    for (const part of [...this.#parts, this.#producer]) part.start();
   }
 
   /**
@@ -106,54 +113,57 @@ export class JobShop {
   stop(): void {
     for (const part of this.#parts) part.stop();
     this.#isClosed = true;
-    this.#other.calmDown();
+    this.#producer.stabilize();
   }
 
-  #unscheduling(): Write | undefined {
-    const schedules = schedulesIn(this.#around.oracle.chronicle.newest);
+  #nextScheduleRemoval(): Write | undefined {
+    const schedules = listSchedules(this.#env.checker.stateChecker.latest);
     if (schedules.length === 0) return undefined;
     const success = schedules.map(({ id }) => ({ op: 'schedules.remove', id }) as const);
     return { transaction: { compare: [], success, failure: [] }, done: () => undefined };
   }
 
   /** Batches the pending settle requests into one write. */
-  #settling(): Write | undefined {
-    const said = this.#said.splice(0, 1 + this.#random.below(wordsMax));
-    if (said.length === 0) return undefined;
-    const { marks, oracle } = this.#around;
+  #nextSettle(): Write | undefined {
+    const batch = this.#pendingSettles.splice(0, 1 + this.#random.below(settleBatchMax));
+    if (batch.length === 0) return undefined;
+    const { coverage, checker } = this.#env;
     return {
-      transaction: only({ op: 'jobs.settle', words: said.map(({ word }) => word) }),
+      transaction: singleOperation({
+        op: 'jobs.settle',
+        words: batch.map(({ request }) => request),
+      }),
       done: result => {
-        const { outcomes } = answerIn(result, 'jobs.settle');
-        for (const [place, { job, word, heard }] of said.entries()) {
-          const type = outcomes[place]?.type;
-          marks.note(`settle request ${type}`);
-          const isDone = word.type === 'complete' && type === 'accepted';
-          if (isDone) oracle.chronicle.jobs.completed(job.number, word.token);
-          heard();
+        const { outcomes } = requireResult(result, 'jobs.settle');
+        for (const [index, { job, request, onResponse }] of batch.entries()) {
+          const type = outcomes[index]?.type;
+          coverage.increment(`settle request ${type}`);
+          const isDone = request.type === 'complete' && type === 'accepted';
+          if (isDone) checker.stateChecker.jobs.checkCompletion(job.number, request.token);
+          onResponse();
         }
       },
-      notAdmitted: () => this.#said.unshift(...said),
+      notAdmitted: () => this.#pendingSettles.unshift(...batch),
     };
   }
 
   /**
    * Removes the schedules, queue limits and stuck jobs that would keep the queues from draining.
    */
-  #tidying(): Write | undefined {
-    const { oracle, marks } = this.#around;
-    const draft = oracle.chronicle.newest;
-    const late = jobsIn(draft).filter(job => this.#isLate(draft, job));
+  #nextCleanup(): Write | undefined {
+    const { checker, coverage } = this.#env;
+    const draft = checker.stateChecker.latest;
+    const stuck = listJobs(draft).filter(job => this.#isStuck(draft, job));
     const operations: Operation[] = [
-      ...schedulesIn(draft).map(({ id }) => ({ op: 'schedules.remove', id }) as const),
-      ...configuredIn(draft).map(usualAgain),
+      ...listSchedules(draft).map(({ id }) => ({ op: 'schedules.remove', id }) as const),
+      ...listConfiguredQueues(draft).map(resetQueue),
     ];
-    if (late.length > 0)
-      operations.push({ op: 'jobs.steer', action: 'cancel', ids: late.map(idOf) });
+    if (stuck.length > 0)
+      operations.push({ op: 'jobs.steer', action: 'cancel', ids: stuck.map(getJobId) });
     if (operations.length === 0) return undefined;
     return {
       transaction: { compare: [], success: operations, failure: [] },
-      done: () => marks.note('stuck jobs cancelled', late.length),
+      done: () => coverage.increment('stuck jobs cancelled', stuck.length),
     };
   }
 
@@ -161,41 +171,43 @@ export class JobShop {
    * Returns whether a job may not finish within the run. Its start time may be days away on a new
    * leader's clock, another workload may hold a 30 s lease on it, or its parent may have failed.
    */
-  #isLate(draft: ModelDraft, { startsAtMs, run: { claim }, state, flow }: JobRecord): boolean {
-    const isLong = claim !== undefined && claim.leaseMs >= usualRules.leaseMs;
-    const { jobs } = jobsDataOf(draft);
-    const isLost = flow?.open.every(parent => isAtRest(jobs.get(parent) ?? { state: 'dead' }));
+  #isStuck(draft: ModelDraft, { startsAtMs, run: { claim }, state, flow }: JobRecord): boolean {
+    const isLong = claim !== undefined && claim.leaseMs >= defaultRules.leaseMs;
+    const { jobs } = getJobsData(draft);
+    const areParentsFinished = flow?.open.every(parent =>
+      isTerminal(jobs.get(parent) ?? { state: 'dead' }),
+    );
     return (
       startsAtMs > 0 ||
       (isLong && !claim.id.startsWith(this.#name)) ||
-      (state === 'blocked' && isLost === true)
+      (state === 'blocked' && areParentsFinished === true)
     );
   }
 
-  #adding(name: string): Write | undefined {
-    const { oracle, options } = this.#around;
-    const { newest: draft } = oracle.chronicle;
-    const all = jobsIn(draft);
-    const openCount = all.filter(job => !isAtRest(job)).length;
-    if (all.length >= jobsMax || openCount >= openMax) return undefined;
+  #nextAdd(name: string): Write | undefined {
+    const { checker, options } = this.#env;
+    const { latest: draft } = checker.stateChecker;
+    const all = listJobs(draft);
+    const openCount = all.filter(job => !isTerminal(job)).length;
+    if (all.length >= jobsMax || openCount >= unfinishedMax) return undefined;
     const { ttlMs } = options.workload;
-    const jobs = Array.from({ length: 1 + this.#random.below(4) }, (_, place) => {
-      const own = `${name}.${place}`;
-      const known = { holder: 'producer', value: own, ttlMs, draft };
-      const job = anyNewJob(this.#random, known);
-      const rules = anyRules(this.#random, ttlMs);
-      return { ...job, name: this.#random.chance(0.5) ? own : undefined, startsAtMs: 0, rules };
+    const jobs = Array.from({ length: 1 + this.#random.below(4) }, (_, index) => {
+      const jobName = `${name}.${index}`;
+      const context = { holder: 'producer', value: jobName, ttlMs, draft };
+      const job = randomNewJob(this.#random, context);
+      const rules = randomRules(this.#random, ttlMs);
+      return { ...job, name: this.#random.chance(0.5) ? jobName : undefined, startsAtMs: 0, rules };
     });
     return {
-      transaction: only({ op: 'jobs.add', jobs }),
+      transaction: singleOperation({ op: 'jobs.add', jobs }),
       done: result => {
         if (result.type === 'aborted' && /^(parentNotFound|queueAtLimit) /.test(result.reason)) {
-          this.#around.marks.note('jobs refused');
+          this.#env.coverage.increment('jobs refused');
           return;
         }
-        const added = answerIn(result, 'jobs.add').jobs;
-        this.#around.marks.note('jobs added');
-        oracle.chronicle.jobs.added(added.map(({ number }) => number));
+        const added = requireResult(result, 'jobs.add').jobs;
+        this.#env.coverage.increment('jobs added');
+        checker.stateChecker.jobs.checkAdded(added.map(({ number }) => number));
       },
     };
   }
@@ -204,48 +216,58 @@ export class JobShop {
    * Drains the queues with reliable workers. Checks that every job reaches a terminal state and
    * that idle workers then cause no log writes.
    */
-  async workOff(runUntil: RunUntil): Promise<void> {
-    const { options, oracle, now } = this.#around;
-    const { chronicle } = oracle;
+  async drain(runUntil: RunUntil): Promise<void> {
+    const { options, checker, now } = this.#env;
+    const { stateChecker } = checker;
     // An unreachable member may have kept the feature level too low for jobs.
-    if (chronicle.level < machine.since) return;
-    this.#other.stop();
-    const rest = new JobShop(1, this.#servers, this.#around);
-    rest.start();
+    if (stateChecker.level < machine.since) return;
+    this.#producer.stop();
+    const drainer = new JobWorkload(1, this.#servers, this.#env);
+    drainer.start();
     const { electionTimeoutMs } = options.timings;
-    const patienceMs = 20_000 + 100 * (electionTimeoutMs + options.clients.pauseMs);
-    const open = () => jobsIn(chronicle.newest).filter(job => !isAtRest(job));
-    await runUntil(now() + patienceMs, () => open().length === 0);
-    const [left] = open();
-    demand(left === undefined, `liveness: a job never finished: ${JSON.stringify(left)}`);
-    this.#around.marks.note('all jobs finished');
-    await rest.#demandSilence(runUntil, patienceMs);
-    const isServed = !rest.#desk.hasForgotten(5 * electionTimeoutMs);
-    demand(isServed, 'liveness: a waiting worker never received a response');
-    rest.stop();
-    rest.#other.stop();
-    chronicle.jobs.check(chronicle.newest);
-    for (const { process } of this.#servers) process?.judgeJobs();
+    const timeoutMs = 20_000 + 100 * (electionTimeoutMs + options.clients.pauseMs);
+    const listUnfinished = () => listJobs(stateChecker.latest).filter(job => !isTerminal(job));
+    await runUntil(now() + timeoutMs, () => listUnfinished().length === 0);
+    const [unfinished] = listUnfinished();
+    assertInvariant(
+      unfinished === undefined,
+      `liveness: a job never finished: ${JSON.stringify(unfinished)}`,
+    );
+    this.#env.coverage.increment('all jobs finished');
+    await drainer.#assertIdle(runUntil, timeoutMs);
+    const isServed = !drainer.#gateway.hasOverdueClaim(5 * electionTimeoutMs);
+    assertInvariant(isServed, 'liveness: a waiting worker never received a response');
+    drainer.stop();
+    drainer.#producer.stop();
+    stateChecker.jobs.check(stateChecker.latest);
+    for (const { process } of this.#servers) process?.checkJobs();
   }
 
-  async #demandSilence(runUntil: RunUntil, patienceMs: number): Promise<void> {
-    const { options, oracle, now, marks } = this.#around;
+  async #assertIdle(runUntil: RunUntil, timeoutMs: number): Promise<void> {
+    const { options, checker, now, coverage } = this.#env;
     const { electionTimeoutMs } = options.timings;
-    const termOf = (): number | undefined => newestLeader(this.#servers)?.term;
+    const currentTerm = (): number | undefined => findLatestLeader(this.#servers)?.term;
     // Wait for in-flight settle requests and for short retention periods to end.
     const { clients, workload } = options;
     await runUntil(now() + 10 * (electionTimeoutMs + clients.pauseMs + workload.ttlMs));
     // Jobs above the retention count are deleted only after their minimum readable period.
-    const isSurplus = (job: JobRecord): boolean => isAtRest(job) && job.dueAtMs < job.expiresAtMs;
-    const { chronicle } = oracle;
-    if (jobsIn(chronicle.newest).some(isSurplus)) await runUntil(now() + 1.5 * readableMs);
+    const isSurplus = (job: JobRecord): boolean => isTerminal(job) && job.dueAtMs < job.expiresAtMs;
+    const { stateChecker } = checker;
+    if (listJobs(stateChecker.latest).some(isSurplus))
+      await runUntil(now() + 1.5 * evictionGraceMs);
     // Responses may be lost several times in a row, and each retry appends an entry.
-    await runUntil(now() + patienceMs, () => !this.#speaker.isWriting && !this.#other.isWriting);
-    const { committedCount } = oracle;
-    const term = termOf();
+    await runUntil(
+      now() + timeoutMs,
+      () => !this.#settleClient.isWriting && !this.#producer.isWriting,
+    );
+    const { committedCount } = checker;
+    const term = currentTerm();
     await runUntil(now() + 10 * electionTimeoutMs);
-    if (term !== termOf()) return;
-    demand(committedCount === oracle.committedCount, 'the log grew while all workers were idle');
-    marks.note('idle workers wrote no entries');
+    if (term !== currentTerm()) return;
+    assertInvariant(
+      committedCount === checker.committedCount,
+      'the log grew while all workers were idle',
+    );
+    coverage.increment('idle workers wrote no entries');
   }
 }

@@ -1,5 +1,5 @@
-import { type ByteString, endOfKey, utf8BytesOf } from '../../common/codec/byte-string.ts';
-import type { Answer, Operation } from '../../machines/runtime/registry.ts';
+import { type ByteString, encodeUtf8, endOfKey } from '../../common/codec/byte-string.ts';
+import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
 import type { Transaction, TransactionResult } from '../../machines/runtime/transaction.ts';
 import { SimulationFailure } from '../core/failure.ts';
 import type { Random } from '../core/random.ts';
@@ -11,23 +11,24 @@ export type KeyWrite = {
   readonly transaction: Transaction;
   readonly action: RegisterAction;
   /** Returns the action with its observed result filled in. */
-  actionDone(result: TransactionResult): RegisterAction;
+  withResult(result: TransactionResult): RegisterAction;
 };
 
-const texts = ['a', 'b'].map(utf8BytesOf);
-const numbers = ['n', 'm'].map(utf8BytesOf);
+const stringKeys = ['a', 'b'].map(encodeUtf8);
+const counterKeys = ['n', 'm'].map(encodeUtf8);
 
-export const anyKey = (random: Random): ByteString =>
-  random.pick([...texts, ...numbers] as [ByteString, ...ByteString[]]);
+export const randomKey = (random: Random): ByteString =>
+  random.pick([...stringKeys, ...counterKeys] as [ByteString, ...ByteString[]]);
 
 export function randomKeyWrite(random: Random, value: string): KeyWrite {
-  if (random.chance(0.4)) return addition(random.pick(numbers as [ByteString, ...ByteString[]]));
-  const key = random.pick(texts as [ByteString, ...ByteString[]]);
+  if (random.chance(0.4))
+    return addition(random.pick(counterKeys as [ByteString, ...ByteString[]]));
+  const key = random.pick(stringKeys as [ByteString, ...ByteString[]]);
   if (random.chance(0.2)) return deletion(key);
   return random.chance(0.3) ? compareAndSet(key, value) : assignment(key, value);
 }
 
-const only = (operation: Operation): Transaction => ({
+const toTransaction = (operation: Operation): Transaction => ({
   compare: [],
   success: [operation],
   failure: [],
@@ -36,7 +37,7 @@ const only = (operation: Operation): Transaction => ({
 const put = (key: ByteString, value: string): Operation => ({
   op: 'keys.put',
   key,
-  value: utf8BytesOf(value),
+  value: encodeUtf8(value),
   type: 'text/plain',
   ttlMs: undefined,
   lease: undefined,
@@ -45,14 +46,14 @@ const put = (key: ByteString, value: string): Operation => ({
 
 function assignment(key: ByteString, value: string): KeyWrite {
   const action: RegisterAction = { type: 'write', value };
-  return { key, transaction: only(put(key, value)), action, actionDone: () => action };
+  return { key, transaction: toTransaction(put(key, value)), action, withResult: () => action };
 }
 
 function deletion(key: ByteString): KeyWrite {
   const action: RegisterAction = { type: 'write', value: undefined };
   const range = { start: key, end: endOfKey(key) };
-  const transaction = only({ op: 'keys.delete', ...range, wantsPrevious: false });
-  return { key, transaction, action, actionDone: () => action };
+  const transaction = toTransaction({ op: 'keys.delete', ...range, wantsPrevious: false });
+  return { key, transaction, action, withResult: () => action };
 }
 
 /** Creates the key if it does not exist. */
@@ -72,7 +73,7 @@ function compareAndSet(key: ByteString, value: string): KeyWrite {
       failure: [],
     },
     action,
-    actionDone: result => ({ ...action, wrote: done(result).succeeded }),
+    withResult: result => ({ ...action, wrote: requireDone(result).succeeded }),
   };
 }
 
@@ -80,17 +81,17 @@ function addition(key: ByteString): KeyWrite {
   const action: RegisterAction = { type: 'add', by: 1, saw: undefined };
   return {
     key,
-    transaction: only({ op: 'keys.add', key, by: 1 }),
+    transaction: toTransaction({ op: 'keys.add', key, by: 1 }),
     action,
-    actionDone: result => ({ ...action, saw: addedIn(done(result).answers) }),
+    withResult: result => ({ ...action, saw: extractSum(requireDone(result).answers) }),
   };
 }
 
-function addedIn([answer]: readonly Answer[]): string | undefined {
+function extractSum([answer]: readonly OperationResult[]): string | undefined {
   return answer?.op === 'keys.add' ? answer.item.value : undefined;
 }
 
-function done(result: TransactionResult): Extract<TransactionResult, { type: 'done' }> {
+function requireDone(result: TransactionResult): Extract<TransactionResult, { type: 'done' }> {
   if (result.type === 'done') return result;
   throw new SimulationFailure(`a transaction returned ${result.type}, expected done`);
 }

@@ -1,7 +1,7 @@
-import type { Surroundings } from '../cluster/environment.ts';
+import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { mix, Random } from '../core/random.ts';
-import { grantedIn } from '../models/leases-model.ts';
+import { getLeases } from '../models/leases-model.ts';
 
 /** The maximum number of leases in one keep-alive request. */
 const leasesMax = 4;
@@ -10,22 +10,22 @@ const leasesMax = 4;
  * Sends keep-alives for random leases to random servers. Checks that each returned TTL is honoured,
  * counted from the time of the request.
  */
-export class SimulatedHolder {
-  readonly #around: Surroundings;
+export class SimulatedLeaseHolder {
+  readonly #env: Environment;
   readonly #servers: readonly SimulatedServer[];
   readonly #random: Random;
   #isStopped = false;
 
-  constructor(place: number, servers: readonly SimulatedServer[], around: Surroundings) {
+  constructor(index: number, servers: readonly SimulatedServer[], env: Environment) {
     this.#servers = servers;
-    this.#around = around;
-    this.#random = new Random(mix(around.options.seed, 33, place));
+    this.#env = env;
+    this.#random = new Random(mix(env.options.seed, 33, index));
   }
 
   start(): void {
-    const { queue, options } = this.#around;
+    const { queue, options } = this.#env;
     const pauseMs = options.workload.ttlMs * this.#random.between(0.1, 0.5);
-    queue.push(this.#around.now() + pauseMs, () => {
+    queue.push(this.#env.now() + pauseMs, () => {
       if (this.#isStopped) return;
       this.#keepAlive();
       this.start();
@@ -37,38 +37,44 @@ export class SimulatedHolder {
   }
 
   #keepAlive(): void {
-    const { oracle, marks, now } = this.#around;
-    const there = [...grantedIn(oracle.chronicle.newest).keys()];
+    const { checker, coverage, now } = this.#env;
+    const live = [...getLeases(checker.stateChecker.latest).keys()];
     // Include a lease ID that has not been granted yet.
-    const known = [...there, oracle.chronicle.newest.token + 1];
-    const count = Math.min(leasesMax, known.length);
+    const candidates = [...live, checker.stateChecker.latest.token + 1];
+    const count = Math.min(leasesMax, candidates.length);
     const leases = Array.from(
       { length: count },
-      () => known[this.#random.below(known.length)] ?? 0,
+      () => candidates[this.#random.below(candidates.length)] ?? 0,
     );
     const consistency = this.#random.pick(['lease', 'quorum', 'quorum', 'local'] as const);
     const demand = { consistency, maxStalenessMs: 0, minIndex: 0 };
-    const mayEndAtMs = oracle.chronicle.mayEndAtMs(leases);
-    const calledAt = oracle.store.now();
-    const granted = new Set(oracle.store.leases);
-    this.#server()?.door.ask({ name: 'leases.keepAlive', query: { leases }, demand }, told => {
-      if (told === undefined) return;
-      const { index, fromMs } = told;
-      const kept = (told.answer as { leases: { lease: number; ttlMs: number }[] }).leases;
-      for (const { ttlMs } of kept)
-        marks.note(ttlMs > 0 ? 'lease kept alive' : 'keep-alive of an expired lease');
-      for (const { lease, ttlMs } of kept.filter(one => granted.has(one.lease))) {
-        const aliveMs = ttlMs > 0 ? ttlMs : undefined;
-        oracle.store.answered(calledAt, { type: 'keepAlive', lease, aliveMs });
-      }
-      oracle.chronicle.judgeKeptAlive({ leases: kept, index, fromMs, mayEndAtMs }, now());
-    });
+    const earliestExpiryMs = checker.stateChecker.earliestExpiryMs(leases);
+    const calledAt = checker.store.now();
+    const granted = new Set(checker.store.leases);
+    this.#pickServer()?.endpoint.query(
+      { name: 'leases.keepAlive', query: { leases }, demand },
+      response => {
+        if (response === undefined) return;
+        const { index, fromMs } = response;
+        const renewed = (response.answer as { leases: { lease: number; ttlMs: number }[] }).leases;
+        for (const { ttlMs } of renewed)
+          coverage.increment(ttlMs > 0 ? 'lease kept alive' : 'keep-alive of an expired lease');
+        for (const { lease, ttlMs } of renewed.filter(entry => granted.has(entry.lease))) {
+          const aliveMs = ttlMs > 0 ? ttlMs : undefined;
+          checker.store.record(calledAt, { type: 'keepAlive', lease, aliveMs });
+        }
+        checker.stateChecker.checkKeepAlive(
+          { leases: renewed, index, fromMs, earliestExpiryMs },
+          now(),
+        );
+      },
+    );
   }
 
   /** Picks a server, usually one that believes it is the leader. There may be more than one. */
-  #server(): SimulatedServer | undefined {
+  #pickServer(): SimulatedServer | undefined {
     const leaders = this.#servers.filter(({ isLeader }) => isLeader);
-    const asked = leaders.length > 0 && this.#random.chance(0.8) ? leaders : this.#servers;
-    return asked[this.#random.below(asked.length)];
+    const candidates = leaders.length > 0 && this.#random.chance(0.8) ? leaders : this.#servers;
+    return candidates[this.#random.below(candidates.length)];
   }
 }

@@ -1,114 +1,129 @@
-import type { ConsistencyDemand } from '../../host/core/read-barrier.ts';
-import type { Surroundings } from '../cluster/environment.ts';
-import type { KeyAnswer } from '../cluster/replies.ts';
+import type { ConsistencyOptions } from '../../host/core/read-barrier.ts';
+import type { Environment } from '../cluster/environment.ts';
+import type { KeyReadResult } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
-import { levelIn } from '../core/options.ts';
+import { getInitialLevel } from '../core/options.ts';
 import { mix, Random } from '../core/random.ts';
-import { revisionIn } from '../models/keys-data.ts';
-import { anyKey } from './key-write.ts';
-import { randomQuestion } from './random-transaction.ts';
+import { getRevision } from '../models/keys-data.ts';
+import { randomKey } from './key-write.ts';
+import { randomQuery } from './random-transaction.ts';
 
 /** Reads from random servers and checks that each result meets the requested consistency. */
 export class SimulatedReader {
-  readonly #around: Surroundings;
+  readonly #env: Environment;
   readonly #servers: readonly SimulatedServer[];
   readonly #random: Random;
-  readonly #later: Random;
-  readonly #past: Random;
-  readonly #questions: Random;
+  readonly #extraRandom: Random;
+  readonly #historyRandom: Random;
+  readonly #queryRandom: Random;
 
-  constructor(place: number, servers: readonly SimulatedServer[], around: Surroundings) {
+  constructor(index: number, servers: readonly SimulatedServer[], env: Environment) {
     this.#servers = servers;
-    this.#around = around;
-    this.#random = new Random(mix(around.options.seed, 7, place));
-    this.#later = new Random(mix(around.options.seed, 12, place));
-    this.#questions = new Random(mix(around.options.seed, 32, place));
-    this.#past = new Random(mix(around.options.seed, 24, place));
+    this.#env = env;
+    this.#random = new Random(mix(env.options.seed, 7, index));
+    this.#extraRandom = new Random(mix(env.options.seed, 12, index));
+    this.#queryRandom = new Random(mix(env.options.seed, 32, index));
+    this.#historyRandom = new Random(mix(env.options.seed, 24, index));
   }
 
-  #readObjects(server: SimulatedServer): void {
-    const { oracle, marks } = this.#around;
-    const from = 1 + this.#later.below(oracle.lastAckedSeq + 2);
-    server.door.readJournal(from, 1 + this.#later.below(20), entries => {
-      marks.note('journal entries read', entries.length);
-      oracle.chronicle.judgeObjects(from, entries);
+  #readJournal(server: SimulatedServer): void {
+    const { checker, coverage } = this.#env;
+    const from = 1 + this.#extraRandom.below(checker.lastAckedSeq + 2);
+    server.endpoint.readJournal(from, 1 + this.#extraRandom.below(20), entries => {
+      coverage.increment('journal entries read', entries.length);
+      checker.stateChecker.checkJournalEntries(from, entries);
     });
   }
 
-  #readPast(server: SimulatedServer): void {
-    const { oracle, marks } = this.#around;
-    const key = anyKey(this.#past);
+  #readHistorical(server: SimulatedServer): void {
+    const { checker, coverage } = this.#env;
+    const key = randomKey(this.#historyRandom);
     // The range includes one future revision.
-    const revision = 1 + this.#past.below(revisionIn(oracle.chronicle.newest) + 1);
-    const found = server.door.lookBack(key, revision);
-    if (found === undefined) return;
-    marks.note(
-      found.refused === undefined
+    const revision = 1 + this.#historyRandom.below(getRevision(checker.stateChecker.latest) + 1);
+    const result = server.endpoint.readAtRevision(key, revision);
+    if (result === undefined) return;
+    coverage.increment(
+      result.refused === undefined
         ? 'historical read'
-        : `historical read rejected: ${found.refused}`,
+        : `historical read rejected: ${result.refused}`,
     );
-    oracle.chronicle.judgePast(found);
+    checker.stateChecker.checkHistoricalRead(result);
   }
 
   /** Sends a random query, sometimes with a minimum applied index. */
-  #ask(server: SimulatedServer): void {
-    const { oracle, marks, options } = this.#around;
-    const { chronicle, committedCount } = oracle;
+  #query(server: SimulatedServer): void {
+    const { checker, coverage, options } = this.#env;
+    const { stateChecker, committedCount } = checker;
     const { ttlMs } = options.workload;
-    const known = { holder: 'reader', value: 'v', ttlMs, draft: chronicle.newest };
-    const { name, query } = randomQuestion(this.#questions, known, levelIn(options));
-    const minIndex = this.#questions.chance(0.3) ? this.#questions.below(committedCount + 1) : 0;
-    const consistency = this.#questions.pick(['lease', 'quorum', 'local', 'bounded'] as const);
+    const context = { holder: 'reader', value: 'v', ttlMs, draft: stateChecker.latest };
+    const { name, query } = randomQuery(this.#queryRandom, context, getInitialLevel(options));
+    const minIndex = this.#queryRandom.chance(0.3)
+      ? this.#queryRandom.below(committedCount + 1)
+      : 0;
+    const consistency = this.#queryRandom.pick(['lease', 'quorum', 'local', 'bounded'] as const);
     const maxStalenessMs = 2 * options.timings.electionTimeoutMs;
-    const by = server.lifeName;
-    const shownBefore = chronicle.shownBy(by);
-    server.door.ask({ name, query, demand: { consistency, maxStalenessMs, minIndex } }, told => {
-      if (told === undefined) return;
-      marks.note(`query ${name}`);
-      chronicle.judgeAnswer(name, query, { ...told, by }, Math.max(minIndex, shownBefore));
-    });
+    const by = server.processName;
+    const lastReadIndex = stateChecker.lastReadIndex(by);
+    server.endpoint.query(
+      { name, query, demand: { consistency, maxStalenessMs, minIndex } },
+      response => {
+        if (response === undefined) return;
+        coverage.increment(`query ${name}`);
+        stateChecker.checkQuery(
+          name,
+          query,
+          { ...response, by },
+          Math.max(minIndex, lastReadIndex),
+        );
+      },
+    );
   }
 
-  #demand(): ConsistencyDemand {
-    const { workload, timings } = this.#around.options;
-    if (workload.hasWeakReads && this.#later.chance(0.5)) {
-      if (this.#later.chance(0.3)) return { consistency: 'local', maxStalenessMs: 0 };
-      const maxStalenessMs = this.#later.between(0, 3) * timings.electionTimeoutMs;
+  #pickConsistency(): ConsistencyOptions {
+    const { workload, timings } = this.#env.options;
+    if (workload.hasWeakReads && this.#extraRandom.chance(0.5)) {
+      if (this.#extraRandom.chance(0.3)) return { consistency: 'local', maxStalenessMs: 0 };
+      const maxStalenessMs = this.#extraRandom.between(0, 3) * timings.electionTimeoutMs;
       return { consistency: 'bounded', maxStalenessMs };
     }
     return { consistency: this.#random.chance(0.5) ? 'quorum' : 'lease', maxStalenessMs: 0 };
   }
 
   start(): void {
-    const { queue, oracle, options, marks } = this.#around;
+    const { queue, checker, options, coverage } = this.#env;
     const pauseMs = this.#random.next() * options.timings.heartbeatIntervalMs * 0.5;
-    queue.push(this.#around.now() + pauseMs, () => {
+    queue.push(this.#env.now() + pauseMs, () => {
       const server = this.#servers[this.#random.below(this.#servers.length)];
-      const ackedBefore = oracle.lastAckedSeq;
-      const key = anyKey(this.#random);
-      const calledAt = oracle.keys.now();
-      const beganAtMs = this.#around.now();
-      const demand = this.#demand();
-      const judge = ({ lastSeq, value }: KeyAnswer): void => {
-        oracle.read(lastSeq, ackedBefore);
+      const ackedBefore = checker.lastAckedSeq;
+      const key = randomKey(this.#random);
+      const calledAt = checker.keys.now();
+      const beganAtMs = this.#env.now();
+      const readOptions = this.#pickConsistency();
+      const checkLinearizable = ({ lastSeq, value }: KeyReadResult): void => {
+        checker.checkRead(lastSeq, ackedBefore);
         // Skip slow reads: too many overlapping reads exhaust the linearizability search (seed
         // 157).
-        const tookMs = this.#around.now() - beganAtMs;
-        if (tookMs <= options.timings.electionTimeoutMs) oracle.keys.read(key, calledAt, value);
+        const tookMs = this.#env.now() - beganAtMs;
+        if (tookMs <= options.timings.electionTimeoutMs) checker.keys.read(key, calledAt, value);
       };
-      if (server !== undefined && this.#later.chance(0.05)) this.#readObjects(server);
-      if (server !== undefined && this.#past.chance(0.1)) this.#readPast(server);
-      if (server !== undefined && this.#questions.chance(0.2)) this.#ask(server);
-      const shownBefore = oracle.chronicle.shownBy(server?.lifeName ?? '');
-      server?.door.read(demand, key, found => {
-        if (found === undefined) return;
-        const { consistency } = found.warrant;
-        marks.note(`${consistency === 'quorum' ? 'linearizable' : consistency} read`);
-        oracle.chronicle.judgeRead(found, shownBefore);
+      if (server !== undefined && this.#extraRandom.chance(0.05)) this.#readJournal(server);
+      if (server !== undefined && this.#historyRandom.chance(0.1)) this.#readHistorical(server);
+      if (server !== undefined && this.#queryRandom.chance(0.2)) this.#query(server);
+      const lastReadIndex = checker.stateChecker.lastReadIndex(server?.processName ?? '');
+      server?.endpoint.read(readOptions, key, result => {
+        if (result === undefined) return;
+        const { consistency } = result.guarantee;
+        coverage.increment(`${consistency === 'quorum' ? 'linearizable' : consistency} read`);
+        checker.stateChecker.checkRead(result, lastReadIndex);
         if (consistency === 'bounded') {
-          oracle.chronicle.judgeAge(found, found.warrant, demand, found.answeredAtMs);
+          checker.stateChecker.checkStaleness(
+            result,
+            result.guarantee,
+            readOptions,
+            result.answeredAtMs,
+          );
         }
-        if (consistency !== 'bounded' && consistency !== 'local') judge(found);
+        if (consistency !== 'bounded' && consistency !== 'local') checkLinearizable(result);
       });
       this.start();
     });

@@ -1,144 +1,152 @@
 import type { NodeId } from '../../common/types.ts';
-import type { Driver, End, Running, Start, Work } from '../../orchestrator/spec/driver.ts';
-import type { Surroundings } from '../cluster/environment.ts';
+import type {
+  Driver,
+  ExitResult,
+  InstanceSpec,
+  RunId,
+  RunningInstance,
+} from '../../orchestrator/spec/driver.ts';
+import type { Environment } from '../cluster/environment.ts';
 import type { Random } from '../core/random.ts';
-import { ServicesNow } from '../models/services-data.ts';
+import { ServicesDraft } from '../models/services-data.ts';
 
 /** A service instance that is actually running, regardless of the replicated state. */
-type Thing = Start & {
+type SimulatedTask = RunId & {
   readonly node: NodeId;
-  readonly place: string;
+  readonly replicaKey: string;
   readonly deployment: string;
   readonly services: readonly string[];
-  readonly end: (how: End) => void;
-  readonly running: Running;
+  readonly end: (exit: ExitResult) => void;
+  readonly running: RunningInstance;
 };
 
 /** The maximum time that the driver takes to start or stop an instance. */
 const startMaxMs = 300;
 const killMaxMs = 50;
-const lifeMeanMs = 60_000;
+const meanLifetimeMs = 60_000;
 
 /**
  * Tracks the instances running on all machines, which outlive agents and servers. Checks that a
  * service replica never runs twice, except while one instance is replacing another.
  */
-export class FleetYard {
-  readonly #around: Surroundings;
-  readonly #things = new Set<Thing>();
+export class SimulatedRuntime {
+  readonly #env: Environment;
+  readonly #tasks = new Set<SimulatedTask>();
   /** For each node, the time until which its agent is down and cannot stop instances. */
-  readonly #unguardedUntilMs = new Map<NodeId, number>();
+  readonly #agentDownUntilMs = new Map<NodeId, number>();
   /** Whether instances fail at random. Disabled for the convergence check. */
   isFaulty = true;
 
-  constructor(around: Surroundings) {
-    this.#around = around;
+  constructor(env: Environment) {
+    this.#env = env;
   }
 
   /** The sorted IDs of the running instances. */
   get running(): readonly string[] {
-    return [...this.#things].map(({ instance }) => instance).sort((a, b) => (a < b ? -1 : 1));
+    return [...this.#tasks].map(({ instance }) => instance).sort((a, b) => (a < b ? -1 : 1));
   }
 
   powerLost(node: NodeId): void {
-    for (const thing of this.#on(node)) thing.end({ isSuccess: false, message: 'no power' });
+    for (const task of this.#listOnNode(node)) task.end({ isSuccess: false, message: 'no power' });
   }
 
   /** Records that a node's agent is unavailable until `untilMs`. */
-  unguarded(node: NodeId, untilMs: number): void {
-    this.#unguardedUntilMs.set(node, untilMs);
+  markAgentDown(node: NodeId, untilMs: number): void {
+    this.#agentDownUntilMs.set(node, untilMs);
   }
 
   /** Returns a driver for one node, with random delays and start failures. */
-  driverOn(node: NodeId, random: Random): Driver {
+  createDriver(node: NodeId, random: Random): Driver {
     return {
-      problem: async () => undefined,
+      checkAvailability: async () => undefined,
       version: async () => '1',
-      found: async () => this.#on(node).map(thing => ({ ...thing, ...thing.running })),
+      listRunning: async () => this.#listOnNode(node).map(task => ({ ...task, ...task.running })),
       start: async work => {
         const isFailure = this.isFaulty && random.chance(0.1);
         // The instance exists from now on, even if the agent crashes before the call returns.
-        const thing = isFailure ? undefined : this.#begin(node, work, random);
+        const task = isFailure ? undefined : this.#startInstance(node, work, random);
         await this.#wait(startMaxMs * random.next());
-        if (thing === undefined) throw new Error('it does not start');
-        return thing.running;
+        if (task === undefined) throw new Error('it does not start');
+        return task.running;
       },
     };
   }
 
-  #on(node: NodeId): Thing[] {
-    return [...this.#things].filter(thing => thing.node === node);
+  #listOnNode(node: NodeId): SimulatedTask[] {
+    return [...this.#tasks].filter(task => task.node === node);
   }
 
-  #begin(
+  #startInstance(
     node: NodeId,
-    { instance, epoch, deployment, unit, replica }: Work,
+    { instance, epoch, deployment, unit, replica }: InstanceSpec,
     random: Random,
-  ): Thing {
-    let end = (_: End): void => undefined;
-    const ended = new Promise<End>(resolve => {
-      end = how => {
-        if (!this.#things.delete(thing)) return;
-        this.#around.awaitRest();
-        this.#around.trace?.(`${node} ${instance} has ended: ${how.message}`);
-        resolve(how);
+  ): SimulatedTask {
+    let end = (_: ExitResult): void => undefined;
+    const ended = new Promise<ExitResult>(resolve => {
+      end = exit => {
+        if (!this.#tasks.delete(task)) return;
+        this.#env.flushPromises();
+        this.#env.trace?.(`${node} ${instance} has ended: ${exit.message}`);
+        resolve(exit);
       };
     });
     const endLater = (maxMs: number): void =>
       this.#after(maxMs * random.next(), () => end({ isSuccess: false, message: 'told to end' }));
-    const isWellAtMs = this.#around.now() + 2 * startMaxMs * random.next();
-    const running: Running = {
+    const healthyAtMs = this.#env.now() + 2 * startMaxMs * random.next();
+    const running: RunningInstance = {
       addresses: [],
       ended,
       stop: () => endLater(startMaxMs),
       kill: () => endLater(killMaxMs),
       check: async () => {
-        if (this.#around.now() < isWellAtMs) return undefined;
+        if (this.#env.now() < healthyAtMs) return undefined;
         return this.isFaulty && random.chance(0.02) ? 'unwell' : '';
       },
     };
-    const place = `${deployment}/${unit}/${replica}`;
-    const known = new ServicesNow(this.#around.oracle.chronicle.newest).get(instance);
+    const replicaKey = `${deployment}/${unit}/${replica}`;
+    const recorded = new ServicesDraft(this.#env.checker.stateChecker.latest).get(instance);
     // The replicated state may already describe a later start, with different services.
-    const services = known?.epoch === epoch ? known.services : [];
-    const thing = {
-      ...{ instance, epoch, node, place, deployment, services, running },
-      end: (how: End) => end(how),
+    const services = recorded?.epoch === epoch ? recorded.services : [];
+    const task = {
+      ...{ instance, epoch, node, replicaKey, deployment, services, running },
+      end: (exit: ExitResult) => end(exit),
     };
-    this.#judge(thing);
-    this.#things.add(thing);
-    this.#around.trace?.(`${node} ${instance} runs for ${place}, epoch ${epoch}`);
-    this.#after(lifeMeanMs * 2 * random.next(), () => {
+    this.#checkNoDuplicate(task);
+    this.#tasks.add(task);
+    this.#env.trace?.(`${node} ${instance} runs for ${replicaKey}, epoch ${epoch}`);
+    this.#after(meanLifetimeMs * 2 * random.next(), () => {
       if (this.isFaulty) end({ isSuccess: random.chance(0.3), message: 'by itself' });
     });
-    return thing;
+    return task;
   }
 
-  #judge(thing: Thing): void {
-    const { instance, place, node } = thing;
-    const { oracle, marks, now, fail } = this.#around;
-    const known = new ServicesNow(oracle.chronicle.newest);
-    for (const other of this.#things) {
-      if (other.place !== place && !haveSame(thing, other)) continue;
-      const isPair =
-        known.get(instance)?.replaces === other.instance ||
-        known.get(other.instance)?.replaces === instance;
-      if (isPair) marks.note('instances overlap during a replacement');
-      else if ((this.#unguardedUntilMs.get(other.node) ?? 0) >= now()) {
-        marks.note('instances overlap while an agent is down');
+  #checkNoDuplicate(task: SimulatedTask): void {
+    const { instance, replicaKey, node } = task;
+    const { checker, coverage, now, fail } = this.#env;
+    const recorded = new ServicesDraft(checker.stateChecker.latest);
+    for (const other of this.#tasks) {
+      if (other.replicaKey !== replicaKey && !shareService(task, other)) continue;
+      const isReplacement =
+        recorded.get(instance)?.replaces === other.instance ||
+        recorded.get(other.instance)?.replaces === instance;
+      if (isReplacement) coverage.increment('instances overlap during a replacement');
+      else if ((this.#agentDownUntilMs.get(other.node) ?? 0) >= now()) {
+        coverage.increment('instances overlap while an agent is down');
       } else
-        fail(`${place} runs twice: ${other.instance} on ${other.node}, ${instance} on ${node}`);
+        fail(
+          `${replicaKey} runs twice: ${other.instance} on ${other.node}, ${instance} on ${node}`,
+        );
     }
   }
 
   #after(delayMs: number, run: () => void): void {
-    this.#around.queue.push(this.#around.now() + delayMs, run);
+    this.#env.queue.push(this.#env.now() + delayMs, run);
   }
 
   #wait(delayMs: number): Promise<void> {
     return new Promise(resolve =>
       this.#after(delayMs, () => {
-        this.#around.awaitRest();
+        this.#env.flushPromises();
         resolve();
       }),
     );
@@ -146,7 +154,7 @@ export class FleetYard {
 }
 
 /** Returns whether instances of two different units run the same service, which is forbidden. */
-const haveSame = (one: Thing, other: Thing): boolean =>
-  one.deployment === other.deployment &&
-  one.place.split('/')[1] !== other.place.split('/')[1] &&
-  one.services.some(service => other.services.includes(service));
+const shareService = (task: SimulatedTask, other: SimulatedTask): boolean =>
+  task.deployment === other.deployment &&
+  task.replicaKey.split('/')[1] !== other.replicaKey.split('/')[1] &&
+  task.services.some(service => other.services.includes(service));

@@ -1,14 +1,14 @@
 import type { NodeId } from '../../common/types.ts';
-import { only } from '../../machines/runtime/transaction.ts';
-import type { Surroundings } from '../cluster/environment.ts';
+import { singleOperation } from '../../machines/runtime/transaction.ts';
+import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
-import { demand } from '../core/failure.ts';
+import { assertInvariant } from '../core/failure.ts';
 import { mix, Random } from '../core/random.ts';
-import { type ServicesData, ServicesNow } from '../models/services-data.ts';
-import { anyDeployment, anyWish } from '../models/services-generators.ts';
+import { type ServicesData, ServicesDraft } from '../models/services-data.ts';
+import { randomDeployment, randomUserOperation } from '../models/services-generators.ts';
 import { SimulatedAgent } from './agent.ts';
 import { SimulatedClient, type Write } from './client.ts';
-import { FleetYard } from './service-driver.ts';
+import { SimulatedRuntime } from './service-driver.ts';
 
 /**
  * Runs the simulation until `isDone` returns true or `endMs` is reached. Returns whether it is
@@ -16,90 +16,94 @@ import { FleetYard } from './service-driver.ts';
  */
 type RunUntil = (endMs: number, isDone?: () => boolean) => Promise<boolean>;
 
-const settledMaxMs = 300_000;
-const wishMeanMs = 6000;
+const convergenceTimeoutMs = 300_000;
+const meanChangeIntervalMs = 6000;
 
 /** The services workload: one agent per server and a user who keeps changing the deployments. */
-export class SimulatedFleet {
-  readonly #around: Surroundings;
-  readonly #yard: FleetYard;
+export class ServiceWorkload {
+  readonly #env: Environment;
+  readonly #runtime: SimulatedRuntime;
   readonly #agents: readonly SimulatedAgent[];
-  readonly #people: SimulatedClient;
+  readonly #user: SimulatedClient;
   readonly #random: Random;
-  #nextWishMs = 0;
-  #isContent = false;
+  #nextChangeAtMs = 0;
+  #isConverging = false;
 
-  constructor(_place: number, servers: readonly SimulatedServer[], around: Surroundings) {
-    this.#around = around;
-    this.#random = new Random(mix(around.options.seed, 80));
-    this.#yard = new FleetYard(around);
+  constructor(_index: number, servers: readonly SimulatedServer[], env: Environment) {
+    this.#env = env;
+    this.#random = new Random(mix(env.options.seed, 80));
+    this.#runtime = new SimulatedRuntime(env);
     this.#agents = servers.map(
-      (_, place) => new SimulatedAgent(place, servers, around, this.#yard),
+      (_, index) => new SimulatedAgent(index, servers, env, this.#runtime),
     );
-    this.#people = new SimulatedClient(400, servers, around, name => this.#wish(name));
+    this.#user = new SimulatedClient(400, servers, env, name => this.#nextChange(name));
   }
 
   start(): void {
     for (const agent of this.#agents) agent.start();
-    this.#people.start();
+    this.#user.start();
   }
 
   powerLost(id: NodeId): void {
-    this.#yard.powerLost(id);
+    this.#runtime.powerLost(id);
     this.#agents[Number(id.slice(1))]?.powerLost();
   }
 
-  #wish(value: string): Write | undefined {
-    const { now, oracle, marks, options } = this.#around;
-    const { newest: draft } = oracle.chronicle;
-    if (now() < this.#nextWishMs) return undefined;
-    this.#nextWishMs = now() + 2 * wishMeanMs * this.#random.next();
-    const known = { holder: 'people', value, ttlMs: options.workload.ttlMs, draft };
+  #nextChange(value: string): Write | undefined {
+    const { now, checker, coverage, options } = this.#env;
+    const { latest: draft } = checker.stateChecker;
+    if (now() < this.#nextChangeAtMs) return undefined;
+    this.#nextChangeAtMs = now() + 2 * meanChangeIntervalMs * this.#random.next();
+    const context = { holder: 'people', value, ttlMs: options.workload.ttlMs, draft };
     const isEmpty = draft.get<ServicesData>('services').deployments.size === 0;
-    const wish = isEmpty ? anyDeployment : anyWish;
-    const operation = this.#isContent ? this.#opening(draft) : wish(this.#random, known);
+    const generate = isEmpty ? randomDeployment : randomUserOperation;
+    const operation = this.#isConverging
+      ? this.#nextUncordon(draft)
+      : generate(this.#random, context);
     if (operation === undefined) return undefined;
     return {
-      transaction: only(operation),
-      done: ({ type }) => marks.note(`${operation.op} ${type}`),
+      transaction: singleOperation(operation),
+      done: ({ type }) => coverage.increment(`${operation.op} ${type}`),
     };
   }
 
   /**
    * Returns an operation that uncordons a node, if any is cordoned, so that services can converge.
    */
-  #opening(draft: Parameters<typeof anyWish>[1]['draft']) {
-    const closed = [...new ServicesNow(draft).nodes.values()].find(({ isCordoned }) => isCordoned);
-    if (closed === undefined) return undefined;
-    return { op: 'services.mark', node: closed.name, as: 'open', by: 'people' } as const;
+  #nextUncordon(draft: Parameters<typeof randomUserOperation>[1]['draft']) {
+    const cordoned = [...new ServicesDraft(draft).nodes.values()].find(
+      ({ isCordoned }) => isCordoned,
+    );
+    if (cordoned === undefined) return undefined;
+    return { op: 'services.mark', node: cordoned.name, as: 'open', by: 'people' } as const;
   }
 
   /** Stops all faults and checks that the running instances converge to the desired state. */
-  async settle(runUntil: RunUntil): Promise<void> {
-    const { now, oracle, marks } = this.#around;
-    this.#isContent = true;
-    this.#yard.isFaulty = false;
-    this.#people.calmDown();
-    for (const agent of this.#agents) agent.calmDown();
-    const wrong = (): string | undefined => {
-      const { instances, deployments } = new ServicesNow(oracle.chronicle.newest);
-      const wanted = [...deployments.values()].flatMap(({ plan }) => plan.units);
-      const count = wanted.reduce((sum, { unit }) => sum + unit.replicas, 0);
+  async converge(runUntil: RunUntil): Promise<void> {
+    const { now, checker, coverage } = this.#env;
+    this.#isConverging = true;
+    this.#runtime.isFaulty = false;
+    this.#user.stabilize();
+    for (const agent of this.#agents) agent.stabilize();
+    const findMismatch = (): string | undefined => {
+      const { instances, deployments } = new ServicesDraft(checker.stateChecker.latest);
+      const desired = [...deployments.values()].flatMap(({ plan }) => plan.units);
+      const count = desired.reduce((sum, { unit }) => sum + unit.replicas, 0);
       const serving = instances.filter(({ state }) => state === 'healthy');
       const idle = instances.filter(({ state }) => state === 'stopped' || state === 'pending');
       const names = serving.map(({ id }) => id).sort();
       if (serving.length + idle.length !== count)
         return `expected ${count} instances, healthy: ${names}`;
-      const { running } = this.#yard;
+      const { running } = this.#runtime;
       return names.join() === running.join()
         ? undefined
         : `running: ${running}, expected: ${names}`;
     };
-    await runUntil(now() + settledMaxMs, () => wrong() === undefined);
-    const left = wrong();
-    demand(left === undefined, `liveness: services did not converge: ${left}`);
-    marks.note('services converged');
-    this.#people.stop();
+    await runUntil(now() + convergenceTimeoutMs, () => findMismatch() === undefined);
+    const mismatch = findMismatch();
+    assertInvariant(mismatch === undefined, `liveness: services did not converge: ${mismatch}`);
+    coverage.increment('services converged');
+    this.#user.stop();
     for (const agent of this.#agents) agent.stop();
   }
 }

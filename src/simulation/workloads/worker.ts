@@ -1,19 +1,23 @@
-import { utf8BytesOf } from '../../common/codec/byte-string.ts';
-import { idOf } from '../../machines/jobs/job.ts';
+import { encodeUtf8 } from '../../common/codec/byte-string.ts';
+import { getJobId } from '../../machines/jobs/job.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
-import type { Surroundings } from '../cluster/environment.ts';
-import type { HandedJobs } from '../cluster/replies.ts';
+import type { Environment } from '../cluster/environment.ts';
+import type { ClaimedJobs } from '../cluster/replies.ts';
 import type { Random } from '../core/random.ts';
 import { queues } from '../models/jobs-generators.ts';
-import type { SimulatedDesk } from './job-gateway.ts';
+import type { SimulatedJobGateway } from './job-gateway.ts';
 
-type Settling = Extract<Operation, { readonly op: 'jobs.settle' }>;
-export type WordOfWorker = Settling['words'][number];
+type SettleOperation = Extract<Operation, { readonly op: 'jobs.settle' }>;
+export type SettleRequest = SettleOperation['words'][number];
 /** Submits a settle request for a job and runs the callback when the response arrives. */
-export type Say = (job: HandedJobs[number], word: WordOfWorker, heard: () => void) => void;
+export type SubmitSettle = (
+  job: ClaimedJobs[number],
+  request: SettleRequest,
+  onResponse: () => void,
+) => void;
 
-const whims = ['works', 'works', 'works', 'sleeps', 'dies'] as const;
-type Whim = (typeof whims)[number];
+const behaviours = ['works', 'works', 'works', 'sleeps', 'dies'] as const;
+type Behaviour = (typeof behaviours)[number];
 
 /** The maximum number of jobs in one claim. */
 const jobsMax = 3;
@@ -24,89 +28,91 @@ const jobsMax = 3;
  */
 export class SimulatedWorker {
   readonly #name: string;
-  readonly #around: Surroundings;
-  readonly #desk: SimulatedDesk;
-  readonly #say: Say;
+  readonly #env: Environment;
+  readonly #gateway: SimulatedJobGateway;
+  readonly #settle: SubmitSettle;
   readonly #random: Random;
-  readonly #isMoody: boolean;
-  #lives = 0;
+  readonly #isFaulty: boolean;
+  #restartCount = 0;
   #requests = 0;
   #isStopped = false;
 
   constructor(
     name: string,
-    around: Surroundings,
-    by: { readonly desk: SimulatedDesk; readonly say: Say },
-    draws: { readonly random: Random; readonly isMoody: boolean },
+    env: Environment,
+    services: { readonly gateway: SimulatedJobGateway; readonly settle: SubmitSettle },
+    options: { readonly random: Random; readonly isFaulty: boolean },
   ) {
     this.#name = name;
-    this.#around = around;
-    this.#desk = by.desk;
-    this.#say = by.say;
-    this.#random = draws.random;
-    this.#isMoody = draws.isMoody;
+    this.#env = env;
+    this.#gateway = services.gateway;
+    this.#settle = services.settle;
+    this.#random = options.random;
+    this.#isFaulty = options.isFaulty;
   }
 
   start(): void {
-    this.#after(this.#random.next() * this.#around.options.clients.pauseMs, () => this.#ask());
+    this.#after(this.#random.next() * this.#env.options.clients.pauseMs, () => this.#claim());
   }
 
   stop(): void {
     this.#isStopped = true;
   }
 
-  #ask(): void {
+  #claim(): void {
     this.#requests += 1;
     const id = `${this.#name} ${this.#requests}`;
-    const { electionTimeoutMs } = this.#around.options.timings;
+    const { electionTimeoutMs } = this.#env.options.timings;
     const [first, second] = this.#random.chance(0.5) ? queues : [queues[1], queues[0]];
-    const taker = {
+    const request = {
       id,
-      worker: `${this.#name}, life ${this.#lives}`,
+      worker: `${this.#name}, life ${this.#restartCount}`,
       queues: [first, second],
       max: 1 + this.#random.below(jobsMax),
-      leaseMs: this.#random.chance(0.5) ? this.#around.options.workload.ttlMs : undefined,
+      leaseMs: this.#random.chance(0.5) ? this.#env.options.workload.ttlMs : undefined,
     };
-    this.#desk.want(taker, jobs => this.#got(jobs));
+    this.#gateway.claim(request, jobs => this.#runJobs(jobs));
     // End the long poll after a random timeout.
-    this.#after(this.#random.between(1, 5) * electionTimeoutMs, () => this.#desk.settle(id));
+    this.#after(this.#random.between(1, 5) * electionTimeoutMs, () =>
+      this.#gateway.stopWaiting(id),
+    );
   }
 
-  #got(jobs: HandedJobs): void {
-    const { marks, options } = this.#around;
+  #runJobs(jobs: ClaimedJobs): void {
+    const { coverage, options } = this.#env;
     if (jobs.length === 0) {
-      marks.note('claim returned no jobs');
+      coverage.increment('claim returned no jobs');
       this.start();
       return;
     }
-    marks.note('job delivered to a worker', jobs.length);
-    const whim: Whim = this.#isMoody ? this.#random.pick(whims) : 'works';
-    if (whim !== 'works') marks.note(`worker ${whim}`);
-    if (whim === 'dies') {
-      this.#lives += 1;
-      this.#after(options.workload.ttlMs, () => this.#ask());
+    coverage.increment('job delivered to a worker', jobs.length);
+    const behaviour: Behaviour = this.#isFaulty ? this.#random.pick(behaviours) : 'works';
+    if (behaviour !== 'works') coverage.increment(`worker ${behaviour}`);
+    if (behaviour === 'dies') {
+      this.#restartCount += 1;
+      this.#after(options.workload.ttlMs, () => this.#claim());
       return;
     }
-    let left = jobs.length;
+    let remaining = jobs.length;
     for (const job of jobs) {
-      this.#work(job, whim, () => {
-        left -= 1;
-        if (left === 0) this.start();
+      this.#work(job, behaviour, () => {
+        remaining -= 1;
+        if (remaining === 0) this.start();
       });
     }
   }
 
-  #work(job: HandedJobs[number], whim: Whim, ended: () => void): void {
-    const { ttlMs } = this.#around.options.workload;
+  #work(job: ClaimedJobs[number], behaviour: Behaviour, ended: () => void): void {
+    const { ttlMs } = this.#env.options.workload;
     const leaseMs = Math.min(job.run.claim?.leaseMs ?? ttlMs, 2 * ttlMs);
-    const takesMs = leaseMs * this.#leasesTaken(whim);
-    const held = { id: idOf(job), token: job.run.token };
-    if (whim === 'works' && this.#random.chance(0.5)) {
-      const heartbeat = { type: 'heartbeat', ...held, progress: utf8BytesOf('"half"') } as const;
-      this.#after(takesMs / 2, () => this.#say(job, heartbeat, () => undefined));
+    const durationMs = leaseMs * this.#pickDuration(behaviour);
+    const claim = { id: getJobId(job), token: job.run.token };
+    if (behaviour === 'works' && this.#random.chance(0.5)) {
+      const heartbeat = { type: 'heartbeat', ...claim, progress: encodeUtf8('"half"') } as const;
+      this.#after(durationMs / 2, () => this.#settle(job, heartbeat, () => undefined));
     }
-    const word = this.#lastWord(held);
-    this.#after(takesMs, () => this.#say(job, word, ended));
+    const request = this.#pickOutcome(claim);
+    this.#after(durationMs, () => this.#settle(job, request, ended));
   }
 
   /**
@@ -114,21 +120,21 @@ export class SimulatedWorker {
    * because settle requests queue up and the lease could otherwise expire on every attempt (seed
    * 1064).
    */
-  #leasesTaken(whim: Whim): number {
-    if (whim === 'sleeps') return this.#random.between(1, 3);
-    return this.#random.next() * (this.#isMoody ? 1 : 0.5);
+  #pickDuration(behaviour: Behaviour): number {
+    if (behaviour === 'sleeps') return this.#random.between(1, 3);
+    return this.#random.next() * (this.#isFaulty ? 1 : 0.5);
   }
 
-  #lastWord(held: { readonly id: string; readonly token: number }): WordOfWorker {
-    const what = this.#isMoody ? this.#random.next() : 0;
-    if (what < 0.7) return { type: 'complete', ...held, result: utf8BytesOf(`${held.token}`) };
-    if (what < 0.85) return { type: 'release', ...held };
+  #pickOutcome(claim: { readonly id: string; readonly token: number }): SettleRequest {
+    const roll = this.#isFaulty ? this.#random.next() : 0;
+    if (roll < 0.7) return { type: 'complete', ...claim, result: encodeUtf8(`${claim.token}`) };
+    if (roll < 0.85) return { type: 'release', ...claim };
     const isFinal = this.#random.chance(0.2);
-    return { type: 'fail', ...held, error: utf8BytesOf('"moody"'), isFinal, delayMs: undefined };
+    return { type: 'fail', ...claim, error: encodeUtf8('"moody"'), isFinal, delayMs: undefined };
   }
 
   #after(delayMs: number, run: () => void): void {
-    this.#around.queue.push(this.#around.now() + delayMs, () => {
+    this.#env.queue.push(this.#env.now() + delayMs, () => {
       if (!this.#isStopped) run();
     });
   }

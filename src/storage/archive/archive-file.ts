@@ -1,6 +1,6 @@
-import { type ArchivedBatch, batchOf } from '../../formats/journal-batch.ts';
+import { type ArchivedBatch, decodeBatch } from '../../formats/journal-batch.ts';
 import type { FileSystem } from '../fs/file-system.ts';
-import { DamagedFile, FrameReader } from '../fs/frames.ts';
+import { CorruptFileError, FrameReader } from '../fs/frames.ts';
 
 /* A journal archive file is a sequence of frames, each holding a batch and its log position. */
 export const archiveMagic = Buffer.from('GRAFTJNL');
@@ -17,7 +17,7 @@ export type ArchiveFile = {
 };
 
 /** Yields a file's batches. Throws a CorruptFileError unless they cover the range in its name. */
-export async function* batchesIn(
+export async function* readArchiveFile(
   fileSystem: Pick<FileSystem, 'openToRead'>,
   file: ArchiveFile,
 ): AsyncGenerator<ArchivedBatch> {
@@ -25,16 +25,17 @@ export async function* batchesIn(
   const opened = await fileSystem.openToRead(path);
   try {
     const reader = new FrameReader(opened, path);
-    await reader.begin(archiveMagic, 'journal archive file');
+    await reader.readMagic(archiveMagic, 'journal archive file');
     let next = firstSeq;
     for (let frame = await reader.next(); frame !== undefined; frame = await reader.next()) {
-      const batch = batchOf(frame);
-      if (batch.firstSeq !== next) throw new DamagedFile(`${path} has unexpected sequence numbers`);
+      const batch = decodeBatch(frame);
+      if (batch.firstSeq !== next)
+        throw new CorruptFileError(`${path} has unexpected sequence numbers`);
       yield batch;
       next += batch.count;
     }
     // Only this check detects a truncation that falls exactly between two frames.
-    if (next !== lastSeq + 1) throw new DamagedFile(`${path} is truncated`);
+    if (next !== lastSeq + 1) throw new CorruptFileError(`${path} is truncated`);
   } finally {
     await opened.close();
   }

@@ -1,16 +1,16 @@
 import { basename, join } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { mebibyte } from '../../common/types.ts';
-import { type ArchivedBatch, headerOf } from '../../formats/journal-batch.ts';
+import { type ArchivedBatch, encodeBatchHeader } from '../../formats/journal-batch.ts';
 import type { FileSystem, LogFile } from '../fs/file-system.ts';
-import { DamagedFile, FrameWriter } from '../fs/frames.ts';
-import type { ArchiveFloor } from '../metadata/metadata-document.ts';
-import { type ArchiveFile, archiveMagic, batchesIn } from './archive-file.ts';
+import { CorruptFileError, FrameWriter } from '../fs/frames.ts';
+import type { ArchiveManifest } from '../metadata/metadata-document.ts';
+import { type ArchiveFile, archiveMagic, readArchiveFile } from './archive-file.ts';
 import {
-  type ArchiveFloorStore,
-  floorOf,
-  forgetfulFloor,
-  gapsIn,
+  type ArchiveManifestStore,
+  computeManifest,
+  createMemoryManifestStore,
+  findGaps,
   type SeqRange,
 } from './archive-manifest.ts';
 
@@ -18,7 +18,7 @@ import {
  * Journal batches are copied to archive files before the log is compacted. A file gets its final
  * name once it is durable and is immutable from then on. The name encodes the range it contains.
  */
-const writeBytes = mebibyte;
+const flushBytes = mebibyte;
 const temporaryName = 'entries.new';
 const namePattern = /^entries-(\d+)-(\d+)-(\d+)-(\d+)\.jrn$/;
 export const isArchiveName = (name: string): boolean => namePattern.test(name);
@@ -38,43 +38,43 @@ export type Retention = {
 export class JournalArchive {
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
-  readonly #store: ArchiveFloorStore;
+  readonly #store: ArchiveManifestStore;
   /** The files not known to be corrupt, in sequence order. */
   #files: ArchiveFile[];
-  #floor: ArchiveFloor;
+  #manifest: ArchiveManifest;
   /** Maps the path of each corrupt file to its error message. */
-  readonly #damaged = new Map<string, string>();
+  readonly #corrupt = new Map<string, string>();
   /** May exceed the index in the newest file's name, if later log entries carried no batches. */
   #throughIndex = 0;
   /** Start positions of active readers. Retention drops nothing at or after them. */
   readonly #holds = new Set<{ readonly fromSeq: number }>();
   /** Serializes writes, so that only one file is written at a time. */
-  #adding: Promise<void> = Promise.resolve();
+  #writeQueue: Promise<void> = Promise.resolve();
   /** The temporary file currently being written. */
-  #writing: Writing | undefined;
+  #pending: PendingFile | undefined;
 
   private constructor(
     fileSystem: FileSystem,
     directory: string,
     files: ArchiveFile[],
-    store: ArchiveFloorStore,
+    store: ArchiveManifestStore,
   ) {
     this.#fileSystem = fileSystem;
     this.#directory = directory;
     this.#files = files;
     this.#store = store;
-    this.#floor = floorOf(files, store.archiveFloor);
+    this.#manifest = computeManifest(files, store.archiveFloor);
   }
 
   static async open(
     fileSystem: FileSystem,
     directory: string,
-    store: ArchiveFloorStore = forgetfulFloor(),
+    store: ArchiveManifestStore = createMemoryManifestStore(),
   ): Promise<JournalArchive> {
     fileSystem.remove(join(directory, temporaryName));
     const files: ArchiveFile[] = [];
     for (const name of fileSystem.list(directory)) {
-      const [throughIndex, firstSeq, lastSeq, wallMs] = numbersOf(name) ?? [];
+      const [throughIndex, firstSeq, lastSeq, wallMs] = parseFileName(name) ?? [];
       if (throughIndex === undefined || firstSeq === undefined) continue;
       if (lastSeq === undefined || wallMs === undefined) continue;
       const path = join(directory, name);
@@ -84,37 +84,37 @@ export class JournalArchive {
     }
     files.sort((a, b) => a.firstSeq - b.firstSeq);
     const archive = new JournalArchive(fileSystem, directory, files, store);
-    if (files.length > 0) archive.#keep(archive.#floor);
+    if (files.length > 0) archive.#saveManifest(archive.#manifest);
     // Finish any removal that a crash interrupted.
-    await archive.#removeBefore(archive.#floor.firstSeq);
+    await archive.#removeBefore(archive.#manifest.firstSeq);
     return archive;
   }
 
-  #keep(floor: ArchiveFloor): void {
-    this.#floor = floor;
-    if (!isDeepStrictEqual(this.#store.archiveFloor, floor)) {
-      this.#store.update({ archiveFloor: floor });
+  #saveManifest(manifest: ArchiveManifest): void {
+    this.#manifest = manifest;
+    if (!isDeepStrictEqual(this.#store.archiveFloor, manifest)) {
+      this.#store.update({ archiveFloor: manifest });
     }
   }
 
   /** Every journal entry up to this log index has been archived or dropped by retention. */
   get throughIndex(): number {
-    return Math.max(this.#throughIndex, this.#floor.throughIndex);
+    return Math.max(this.#throughIndex, this.#manifest.throughIndex);
   }
 
   /** The last sequence number that the archive should contain, or 0 if it is empty. */
   get lastSeq(): number {
-    return this.#floor.lastSeq;
+    return this.#manifest.lastSeq;
   }
 
   /** The oldest retained sequence number, even if its file is lost. Undefined for a new archive. */
   get firstSeq(): number | undefined {
-    return this.#floor.lastSeq === 0 ? undefined : this.#floor.firstSeq;
+    return this.#manifest.lastSeq === 0 ? undefined : this.#manifest.firstSeq;
   }
 
   /** Ranges that the archive should contain but that are not in any readable file. */
   get missing(): readonly SeqRange[] {
-    return this.lastSeq === 0 ? [] : gapsIn(this.#floor, this.#files);
+    return this.lastSeq === 0 ? [] : findGaps(this.#manifest, this.#files);
   }
 
   get files(): readonly ArchiveFile[] {
@@ -127,13 +127,13 @@ export class JournalArchive {
 
   /** Names of corrupt files, plus a name pattern for each missing range that has no file. */
   get damagedFiles(): readonly string[] {
-    const names = [...this.#damaged.keys()].map(path => basename(path));
-    const isNamed = ({ firstSeq, lastSeq }: SeqRange): boolean =>
+    const names = [...this.#corrupt.keys()].map(path => basename(path));
+    const hasFile = ({ firstSeq, lastSeq }: SeqRange): boolean =>
       names.some(name => name.includes(`-${firstSeq}-${lastSeq}-`));
-    const nameless = this.missing.filter(range => !isNamed(range));
+    const withoutFile = this.missing.filter(range => !hasFile(range));
     return [
       ...names,
-      ...nameless.map(({ firstSeq, lastSeq }) => `entries-*-${firstSeq}-${lastSeq}-*.jrn`),
+      ...withoutFile.map(({ firstSeq, lastSeq }) => `entries-*-${firstSeq}-${lastSeq}-*.jrn`),
     ];
   }
 
@@ -142,59 +142,59 @@ export class JournalArchive {
    * are already present, since they may have been fetched from another server.
    */
   add(batches: AsyncIterable<ArchivedBatch>, throughIndex: number): Promise<void> {
-    return this.#inTurn(() => this.#add(batches, throughIndex));
+    return this.#enqueue(() => this.#add(batches, throughIndex));
   }
 
-  #inTurn(run: () => Promise<void>): Promise<void> {
-    const adding = this.#adding
-      .then(() => this.#noteFiles())
+  #enqueue(run: () => Promise<void>): Promise<void> {
+    const task = this.#writeQueue
+      .then(() => this.#flushManifest())
       .then(run)
       .catch(async (error: unknown) => {
-        await this.#giveUp().catch(() => undefined);
+        await this.#abortWrite().catch(() => undefined);
         throw error;
       });
-    this.#adding = adding.catch(() => undefined);
-    return adding;
+    this.#writeQueue = task.catch(() => undefined);
+    return task;
   }
 
   /**
    * Retries a manifest update that failed on a full disk. Recovery tolerates one unrecorded file,
    * but with two it would discard the older.
    */
-  #noteFiles(): void {
-    if (this.#files.length > 0) this.#keep(this.#floor);
+  #flushManifest(): void {
+    if (this.#files.length > 0) this.#saveManifest(this.#manifest);
   }
 
   /** Closes and deletes the temporary file after a failed write or an interrupted source. */
-  async #giveUp(): Promise<void> {
-    const writing = this.#writing;
-    if (writing === undefined) return;
-    this.#writing = undefined;
-    await writing.file.close();
-    await this.#fileSystem.inBackground.remove(writing.path);
+  async #abortWrite(): Promise<void> {
+    const pending = this.#pending;
+    if (pending === undefined) return;
+    this.#pending = undefined;
+    await pending.file.close();
+    await this.#fileSystem.inBackground.remove(pending.path);
   }
 
   async #add(batches: AsyncIterable<ArchivedBatch>, throughIndex: number): Promise<void> {
-    let writing: Writing | undefined;
+    let pending: PendingFile | undefined;
     let last: ArchivedBatch | undefined;
     const { lastSeq } = this;
     for await (const batch of batches) {
       if (batch.firstSeq <= lastSeq) continue;
-      if (last !== undefined) demandNext(batch, last);
-      const isFull = writing !== undefined && writing.frames.sizeBytes > fileMaxBytes;
+      if (last !== undefined) assertContiguous(batch, last);
+      const isFull = pending !== undefined && pending.frames.sizeBytes > fileMaxBytes;
       // Roll over only between log entries, because the file name claims its last entry is
       // complete.
-      if (isFull && writing !== undefined && last !== undefined && batch.index > last.index) {
-        await this.#finishNext(writing, last, last.index);
-        writing = undefined;
+      if (isFull && pending !== undefined && last !== undefined && batch.index > last.index) {
+        await this.#finishNext(pending, last, last.index);
+        pending = undefined;
       }
-      writing ??= await this.#begin(batch.firstSeq);
-      writing.frames.add(headerOf(batch), batch.data);
-      if (writing.frames.waitingBytes >= writeBytes) await writing.frames.flush();
+      pending ??= await this.#begin(batch.firstSeq);
+      pending.frames.add(encodeBatchHeader(batch), batch.data);
+      if (pending.frames.bufferedBytes >= flushBytes) await pending.frames.flush();
       last = batch;
     }
-    if (writing !== undefined && last !== undefined) {
-      await this.#finishNext(writing, last, throughIndex);
+    if (pending !== undefined && last !== undefined) {
+      await this.#finishNext(pending, last, throughIndex);
     }
     this.#throughIndex = Math.max(this.#throughIndex, throughIndex);
   }
@@ -212,27 +212,31 @@ export class JournalArchive {
    * Advances past lost entries. They are recorded as missing, so the log can still be compacted.
    */
   skip({ lastSeq, throughIndex }: SeqRange & { readonly throughIndex: number }): Promise<void> {
-    return this.#inTurn(() => {
-      if (lastSeq > this.lastSeq) this.#keep({ ...this.#floor, lastSeq, throughIndex });
+    return this.#enqueue(() => {
+      if (lastSeq > this.lastSeq) this.#saveManifest({ ...this.#manifest, lastSeq, throughIndex });
       return Promise.resolve();
     });
   }
 
-  async #finishNext(writing: Writing, last: ArchivedBatch, throughIndex: number): Promise<void> {
-    const { firstSeq, lastSeq } = this.#floor;
-    const added = await this.#finish(writing, last, throughIndex);
+  async #finishNext(
+    pending: PendingFile,
+    last: ArchivedBatch,
+    throughIndex: number,
+  ): Promise<void> {
+    const { firstSeq, lastSeq } = this.#manifest;
+    const added = await this.#finish(pending, last, throughIndex);
     this.#files.push(added);
     // A gap means that the source server dropped everything before this file, so do the same.
-    const isApart = added.firstSeq > lastSeq + 1;
+    const followsGap = added.firstSeq > lastSeq + 1;
     const { lastSeq: newLastSeq } = added;
-    const newFirstSeq = isApart ? added.firstSeq : firstSeq;
-    this.#keep({ firstSeq: newFirstSeq, lastSeq: newLastSeq, throughIndex });
-    if (isApart) await this.#removeBefore(newFirstSeq);
+    const newFirstSeq = followsGap ? added.firstSeq : firstSeq;
+    this.#saveManifest({ firstSeq: newFirstSeq, lastSeq: newLastSeq, throughIndex });
+    if (followsGap) await this.#removeBefore(newFirstSeq);
   }
 
   /** Repairs one gap. Rejects unless the batches cover it exactly. */
   fill(gap: SeqRange, batches: AsyncIterable<ArchivedBatch>): Promise<void> {
-    return this.#inTurn(() => this.#fill(gap, batches));
+    return this.#enqueue(() => this.#fill(gap, batches));
   }
 
   /** Atomically appends the range that follows the archive, unless it has been added meanwhile. */
@@ -240,11 +244,11 @@ export class JournalArchive {
     gap: SeqRange & { readonly throughIndex: number },
     batches: AsyncIterable<ArchivedBatch>,
   ): Promise<void> {
-    return this.#inTurn(async () => {
+    return this.#enqueue(async () => {
       if (gap.firstSeq !== this.lastSeq + 1) return;
       const { lastSeq, throughIndex } = gap;
       this.#files.push(await this.#writeAll(gap, batches, throughIndex));
-      this.#keep({ ...this.#floor, lastSeq, throughIndex });
+      this.#saveManifest({ ...this.#manifest, lastSeq, throughIndex });
     });
   }
 
@@ -253,12 +257,12 @@ export class JournalArchive {
     batches: AsyncIterable<ArchivedBatch>,
     throughIndex?: number,
   ): Promise<ArchiveFile> {
-    const writing = await this.#begin(gap.firstSeq);
+    const pending = await this.#begin(gap.firstSeq);
     let last: ArchivedBatch | undefined;
     for await (const batch of batches) {
-      demandNext(batch, last ?? { ...batch, firstSeq: gap.firstSeq, count: 0 });
-      writing.frames.add(headerOf(batch), batch.data);
-      if (writing.frames.waitingBytes >= writeBytes) await writing.frames.flush();
+      assertContiguous(batch, last ?? { ...batch, firstSeq: gap.firstSeq, count: 0 });
+      pending.frames.add(encodeBatchHeader(batch), batch.data);
+      if (pending.frames.bufferedBytes >= flushBytes) await pending.frames.flush();
       last = batch;
     }
     if (last === undefined || last.firstSeq + last.count - 1 !== gap.lastSeq) {
@@ -266,27 +270,27 @@ export class JournalArchive {
         `journal entries ${gap.firstSeq} to ${gap.lastSeq} were not received completely`,
       );
     }
-    return this.#finish(writing, last, throughIndex ?? last.index);
+    return this.#finish(pending, last, throughIndex ?? last.index);
   }
 
   async #fill(gap: SeqRange, batches: AsyncIterable<ArchivedBatch>): Promise<void> {
     const added = await this.#writeAll(gap, batches);
     this.#files = [...this.#files, added].sort((a, b) => a.firstSeq - b.firstSeq);
-    for (const path of this.#damaged.keys()) {
-      const [, firstSeq = 0, lastSeq = 0] = numbersOf(basename(path)) ?? [];
+    for (const path of this.#corrupt.keys()) {
+      const [, firstSeq = 0, lastSeq = 0] = parseFileName(basename(path)) ?? [];
       if (firstSeq < gap.firstSeq || lastSeq > gap.lastSeq) continue;
-      this.#damaged.delete(path);
+      this.#corrupt.delete(path);
       if (path !== added.path) await this.#fileSystem.inBackground.remove(path);
     }
   }
 
   /** Yields batches from the one containing `fromSeq` on. Throws a CorruptFileError at a gap. */
   async *read(fromSeq: number): AsyncGenerator<ArchivedBatch> {
-    let next = Math.max(fromSeq, this.#floor.firstSeq);
+    let next = Math.max(fromSeq, this.#manifest.firstSeq);
     for (const file of [...this.#files]) {
       if (file.lastSeq < next) continue;
       if (file.firstSeq > next)
-        throw new DamagedFile(`the file with journal entry ${next} is missing`);
+        throw new CorruptFileError(`the file with journal entry ${next} is missing`);
       for await (const batch of this.readFile(file)) {
         const end = batch.firstSeq + batch.count;
         if (end > fromSeq) yield batch;
@@ -294,7 +298,7 @@ export class JournalArchive {
       }
     }
     if (next <= this.lastSeq)
-      throw new DamagedFile(`the file with journal entry ${next} is missing`);
+      throw new CorruptFileError(`the file with journal entry ${next} is missing`);
   }
 
   /** Yields a file's batches. A corrupt or missing file is recorded, and the read throws. */
@@ -303,15 +307,15 @@ export class JournalArchive {
     fileSystem: Pick<FileSystem, 'openToRead'> = this.#fileSystem,
   ): AsyncGenerator<ArchivedBatch> {
     try {
-      yield* batchesIn(fileSystem, file);
+      yield* readArchiveFile(fileSystem, file);
     } catch (error) {
       const { code } = error as NodeJS.ErrnoException;
-      if (!(error instanceof DamagedFile) && code !== 'ENOENT') throw error;
+      if (!(error instanceof CorruptFileError) && code !== 'ENOENT') throw error;
       // Retention dropped the file during the read, which is not corruption.
       if (!this.#files.includes(file)) throw error;
-      this.#damaged.set(file.path, (error as Error).message);
-      this.#files = this.#files.filter(one => one !== file);
-      throw new DamagedFile((error as Error).message);
+      this.#corrupt.set(file.path, (error as Error).message);
+      this.#files = this.#files.filter(other => other !== file);
+      throw new CorruptFileError((error as Error).message);
     }
   }
 
@@ -323,17 +327,17 @@ export class JournalArchive {
     // Timestamps lag after the leader's machine was suspended, so measure age from the newest one.
     const asOfMs = Math.min(nowMs, this.#files.at(-1)?.wallMs ?? nowMs);
     // Always keep the newest file, whose name records where the archive ends.
-    for (const [place, oldest] of this.#files.slice(0, -1).entries()) {
-      const isTooMuch = maxBytes !== undefined && bytes > maxBytes;
+    for (const [index, oldest] of this.#files.slice(0, -1).entries()) {
+      const isTooLarge = maxBytes !== undefined && bytes > maxBytes;
       const isTooOld = maxAgeMs !== undefined && asOfMs - oldest.wallMs > maxAgeMs;
       // A file held by a reader can wait: retention runs again after the next snapshot.
-      if ((!isTooMuch && !isTooOld) || oldest.lastSeq >= heldSeq) break;
+      if ((!isTooLarge && !isTooOld) || oldest.lastSeq >= heldSeq) break;
       bytes -= oldest.sizeBytes;
-      firstSeq = this.#files[place + 1]?.firstSeq;
+      firstSeq = this.#files[index + 1]?.firstSeq;
     }
     if (firstSeq === undefined) return;
     // Update the manifest first, so that a crash during removal does not look like data loss.
-    this.#keep({ ...this.#floor, firstSeq });
+    this.#saveManifest({ ...this.#manifest, firstSeq });
     await this.#removeBefore(firstSeq);
   }
 
@@ -348,16 +352,20 @@ export class JournalArchive {
     }
   }
 
-  async #begin(firstSeq: number): Promise<Writing> {
+  async #begin(firstSeq: number): Promise<PendingFile> {
     const path = join(this.#directory, temporaryName);
     this.#fileSystem.remove(path);
     const file = await this.#fileSystem.openLogFile(path);
-    this.#writing = { path, file, firstSeq, frames: new FrameWriter(file, archiveMagic) };
-    return this.#writing;
+    this.#pending = { path, file, firstSeq, frames: new FrameWriter(file, archiveMagic) };
+    return this.#pending;
   }
 
-  async #finish(writing: Writing, last: ArchivedBatch, throughIndex: number): Promise<ArchiveFile> {
-    const { file, frames, firstSeq } = writing;
+  async #finish(
+    pending: PendingFile,
+    last: ArchivedBatch,
+    throughIndex: number,
+  ): Promise<ArchiveFile> {
+    const { file, frames, firstSeq } = pending;
     await frames.flush();
     await file.datasync();
     await file.close();
@@ -365,25 +373,25 @@ export class JournalArchive {
     const lastSeq = last.firstSeq + last.count - 1;
     const name = `entries-${throughIndex}-${firstSeq}-${lastSeq}-${wallMs}.jrn`;
     const path = join(this.#directory, name);
-    await this.#fileSystem.inBackground.rename(writing.path, path);
-    this.#writing = undefined;
+    await this.#fileSystem.inBackground.rename(pending.path, path);
+    this.#pending = undefined;
     await this.#fileSystem.inBackground.syncDirectory(this.#directory);
     const { sizeBytes } = frames;
     return { path, throughIndex, firstSeq, lastSeq, wallMs, sizeBytes };
   }
 }
 
-type Writing = {
+type PendingFile = {
   readonly path: string;
   readonly file: LogFile;
   readonly firstSeq: number;
   readonly frames: FrameWriter;
 };
 
-function demandNext({ firstSeq }: ArchivedBatch, last: ArchivedBatch): void {
+function assertContiguous({ firstSeq }: ArchivedBatch, last: ArchivedBatch): void {
   const next = last.firstSeq + last.count;
   if (firstSeq !== next) throw new Error(`expected journal entry ${next}, but found ${firstSeq}`);
 }
 
-const numbersOf = (name: string): number[] | undefined =>
+const parseFileName = (name: string): number[] | undefined =>
   namePattern.exec(name)?.slice(1).map(Number);

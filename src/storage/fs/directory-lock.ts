@@ -85,16 +85,16 @@ function acquire(directory: string, mode: 'shared' | 'exclusive'): FileLock {
 
 function createPidFile(directory: string): FileLock {
   const path = join(directory, 'lock');
-  const startedAt = statOf(process.pid).startTime ?? '';
-  const own: Owner = { pid: process.pid, startedAt, host: hostname() };
+  const startedAt = readProcessStat(process.pid).startTime ?? '';
+  const self: Owner = { pid: process.pid, startedAt, host: hostname() };
   const draft = join(directory, `${draftPrefix}${randomUUID()}`);
   let lock: FileLock | undefined;
   const release = (): void => {
-    releaseIfOwn(path, own);
+    releaseIfOwn(path, self);
     lock?.release();
   };
   try {
-    writeFileSync(draft, JSON.stringify(own), { mode: 0o600 });
+    writeFileSync(draft, JSON.stringify(self), { mode: 0o600 });
     // NFS shows other hosts the locks on files that are open for writing, not on directories.
     lock = tryLock(draft, 'exclusive', 'r+');
     for (let attempt = 0; attempt < attempts; attempt += 1) {
@@ -148,18 +148,18 @@ function removeIfDead(directory: string, path: string): void {
     );
   }
   // Rename before deleting, because another process may have replaced the file since it was read.
-  const aside = join(directory, `${draftPrefix}${randomUUID()}`);
+  const movedPath = join(directory, `${draftPrefix}${randomUUID()}`);
   try {
-    renameSync(path, aside);
-    if (readIfPresent(aside) !== text) linkSync(aside, path);
+    renameSync(path, movedPath);
+    if (readIfPresent(movedPath) !== text) linkSync(movedPath, path);
   } catch {
     // Another process won the race. The next attempt sees the new owner.
   }
-  rmSync(aside, { force: true });
+  rmSync(movedPath, { force: true });
 }
 
-function releaseIfOwn(path: string, own: Owner): void {
-  if (readIfPresent(path) === JSON.stringify(own)) rmSync(path, { force: true });
+function releaseIfOwn(path: string, self: Owner): void {
+  if (readIfPresent(path) === JSON.stringify(self)) rmSync(path, { force: true });
 }
 
 function readIfPresent(path: string): string | undefined {
@@ -187,7 +187,7 @@ function isAlive({ pid, startedAt }: Owner): boolean {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ESRCH') return false;
   }
-  const { state, startTime } = statOf(pid);
+  const { state, startTime } = readProcessStat(pid);
   // A zombie has exited but has not been reaped by its parent yet.
   if (state === 'Z' || state === 'X') return false;
   // Compare start times, because the PID may have been reused.
@@ -198,7 +198,7 @@ function isAlive({ pid, startedAt }: Owner): boolean {
  * Reads a process's state and its start time in ticks since boot. Both are undefined if /proc does
  * not provide them.
  */
-function statOf(pid: number): { readonly state?: string; readonly startTime?: string } {
+function readProcessStat(pid: number): { readonly state?: string; readonly startTime?: string } {
   const stat = readIfPresent(`/proc/${pid}/stat`);
   // The program name may contain any character, including parentheses.
   const fields = stat?.slice(stat.lastIndexOf(')') + 2).split(' ') ?? [];

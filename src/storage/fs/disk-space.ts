@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { mebibyte } from '../../common/types.ts';
-import { FailedSync, type FileSystem, type LogFile } from './file-system.ts';
+import { type FileSystem, FsyncError, type LogFile } from './file-system.ts';
 
 /** The log and the metadata have separate reserves, so votes persist after the log's is used up. */
 const logReserveName = 'reserve';
@@ -14,7 +14,7 @@ const pollMs = 1000;
 /**
  * Polls to wait after a failed refill. Free space under a quota is invisible until a write fails.
  */
-const refillRestLooks = 10;
+const refillBackoffPolls = 10;
 const warnAbove = 0.8;
 const warnAgainBelow = 0.75;
 
@@ -26,9 +26,9 @@ export type DiskSpaceListener = {
 };
 
 /** Returns true for a full disk or an exceeded quota, after which a write may safely be retried. */
-export const isOutOfRoom = (error: unknown): boolean =>
+export const isOutOfSpace = (error: unknown): boolean =>
   ['ENOSPC', 'EDQUOT'].includes((error as NodeJS.ErrnoException).code ?? '') &&
-  !(error instanceof FailedSync);
+  !(error instanceof FsyncError);
 
 /**
  * Monitors free disk space. New writes are rejected before the disk is completely full, and two
@@ -39,14 +39,14 @@ export class DiskSpace {
   readonly #fileSystem: FileSystem;
   readonly #reserveBytes: number;
   #isFull = false;
-  #isWarned = false;
-  #restLooks = 0;
+  #hasWarned = false;
+  #backoffPolls = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(fileSystem: FileSystem, directory: string, reserveBytes: number) {
     this.#directory = directory;
     this.#fileSystem = fileSystem;
-    const { totalBytes } = fileSystem.spaceOf(directory);
+    const { totalBytes } = fileSystem.getSpace(directory);
     this.#reserveBytes = Math.floor(Math.min(reserveBytes, totalBytes * reserveFraction));
   }
 
@@ -55,8 +55,8 @@ export class DiskSpace {
   }
 
   /** Releases the log's reserve if startup needs the space. Call this before the first write. */
-  makeRoomToStart(): void {
-    const { freeBytes } = this.#fileSystem.spaceOf(this.#directory);
+  freeSpaceForStartup(): void {
+    const { freeBytes } = this.#fileSystem.getSpace(this.#directory);
     if (freeBytes < startBytes) this.#release(logReserveName);
   }
 
@@ -70,7 +70,7 @@ export class DiskSpace {
         try {
           fileSystem.writeAndSync(path, text);
         } catch (error) {
-          if (!isOutOfRoom(error) || !this.#release(metadataReserveName)) throw error;
+          if (!isOutOfSpace(error) || !this.#release(metadataReserveName)) throw error;
           fileSystem.writeAndSync(path, text);
         }
       },
@@ -82,7 +82,7 @@ export class DiskSpace {
       try {
         await file.write(buffer, offset);
       } catch (error) {
-        if (!isOutOfRoom(error) || !this.#release(logReserveName)) throw error;
+        if (!isOutOfSpace(error) || !this.#release(logReserveName)) throw error;
         await file.write(buffer, offset);
       }
     };
@@ -100,11 +100,11 @@ export class DiskSpace {
 
   /** Checks the disk now and then periodically. */
   async start(listener: DiskSpaceListener): Promise<void> {
-    await this.#look(listener);
+    await this.#poll(listener);
     const next = (): void => {
       this.#timer = setTimeout(() => {
         // Ignore a failed poll. The next write will report a broken disk.
-        this.#look(listener)
+        this.#poll(listener)
           .catch(() => undefined)
           .finally(() => {
             if (this.#timer !== undefined) next();
@@ -120,47 +120,47 @@ export class DiskSpace {
     this.#timer = undefined;
   }
 
-  async #look(listener: DiskSpaceListener): Promise<void> {
-    const { freeBytes, totalBytes } = this.#fileSystem.spaceOf(this.#directory);
+  async #poll(listener: DiskSpaceListener): Promise<void> {
+    const { freeBytes, totalBytes } = this.#fileSystem.getSpace(this.#directory);
     this.#warn(1 - freeBytes / totalBytes, listener);
-    const missingBytes = this.#missing().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+    const missingBytes = this.#missingReserves().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     // Require extra headroom, or refilling the reserve would make the disk full again.
     const looksFree = freeBytes > missingBytes + 1.5 * this.#reserveBytes;
-    const hasRoom = looksFree && (missingBytes === 0 || (await this.#fill()));
+    const hasSpace = looksFree && (missingBytes === 0 || (await this.#refill()));
     // A missing reserve counts as low space: releasing it at startup makes the disk look freer.
-    const isShort = freeBytes < this.#reserveBytes || missingBytes > 0;
-    const isFull = !hasRoom && (this.#isFull || isShort);
+    const isLow = freeBytes < this.#reserveBytes || missingBytes > 0;
+    const isFull = !hasSpace && (this.#isFull || isLow);
     if (isFull === this.#isFull) return;
     this.#isFull = isFull;
     listener.full(isFull);
   }
 
   #warn(usedFraction: number, listener: DiskSpaceListener): void {
-    if (usedFraction < warnAgainBelow) this.#isWarned = false;
-    if (usedFraction < warnAbove || this.#isWarned) return;
-    this.#isWarned = true;
+    if (usedFraction < warnAgainBelow) this.#hasWarned = false;
+    if (usedFraction < warnAbove || this.#hasWarned) return;
+    this.#hasWarned = true;
     listener.filling(usedFraction);
   }
 
-  #missing(): { readonly name: string; readonly sizeBytes: number }[] {
+  #missingReserves(): { readonly name: string; readonly sizeBytes: number }[] {
     const names = this.#names();
-    const wanted = [
+    const reserves = [
       { name: logReserveName, sizeBytes: this.#reserveBytes },
       { name: metadataReserveName, sizeBytes: metadataReserveBytes },
     ];
-    return wanted.filter(({ name }) => !names.includes(name));
+    return reserves.filter(({ name }) => !names.includes(name));
   }
 
   /** Recreates missing reserves. Returns false if space runs out, for example under a quota. */
-  async #fill(): Promise<boolean> {
-    this.#restLooks -= 1;
-    if (this.#restLooks > 0) return false;
-    let isWhole = true;
-    for (const { name, sizeBytes } of this.#missing()) {
-      isWhole = (await this.#tryReserve(name, sizeBytes)) && isWhole;
+  async #refill(): Promise<boolean> {
+    this.#backoffPolls -= 1;
+    if (this.#backoffPolls > 0) return false;
+    let isComplete = true;
+    for (const { name, sizeBytes } of this.#missingReserves()) {
+      isComplete = (await this.#tryReserve(name, sizeBytes)) && isComplete;
     }
-    if (!isWhole) this.#restLooks = refillRestLooks;
-    return isWhole;
+    if (!isComplete) this.#backoffPolls = refillBackoffPolls;
+    return isComplete;
   }
 
   async #tryReserve(name: string, sizeBytes: number): Promise<boolean> {
@@ -173,7 +173,7 @@ export class DiskSpace {
     } catch (error) {
       // Delete the partial file, which would only consume the remaining space.
       await remove(path).catch(() => undefined);
-      if (!isOutOfRoom(error)) throw error;
+      if (!isOutOfSpace(error)) throw error;
       return false;
     }
   }

@@ -34,7 +34,7 @@ export type FileSystem = {
   /** Succeeds if the directory already exists. */
   makeDirectory(path: string): void;
   /** Reports the space on the disk that holds the path or its nearest existing ancestor. */
-  spaceOf(path: string): { readonly freeBytes: number; readonly totalBytes: number };
+  getSpace(path: string): { readonly freeBytes: number; readonly totalBytes: number };
   /** Asynchronous variants, for operations on large files that would block the event loop. */
   readonly inBackground: {
     syncDirectory(directory: string): Promise<void>;
@@ -51,7 +51,7 @@ export type FileSystem = {
  * A failed fsync, which must never be retried: the kernel marks the pages clean, so a second fsync
  * would falsely report success.
  */
-export class FailedSync extends Error {
+export class FsyncError extends Error {
   override readonly name = 'FsyncError';
   readonly code: string | undefined;
 
@@ -64,15 +64,20 @@ export class FailedSync extends Error {
 /** Syncs the file, wrapping any failure in an FsyncError. */
 export const syncOnce = (file: LogFile): Promise<void> =>
   file.datasync().catch((error: Error) => {
-    throw new FailedSync(error);
+    throw new FsyncError(error);
   });
 
 async function writeAll(handle: FileHandle, buffer: Uint8Array, offset: number): Promise<void> {
-  let done = 0;
-  while (done < buffer.length) {
-    const { bytesWritten } = await handle.write(buffer, done, buffer.length - done, offset + done);
+  let doneBytes = 0;
+  while (doneBytes < buffer.length) {
+    const { bytesWritten } = await handle.write(
+      buffer,
+      doneBytes,
+      buffer.length - doneBytes,
+      offset + doneBytes,
+    );
     if (bytesWritten === 0) throw new Error('the write failed: 0 bytes were written');
-    done += bytesWritten;
+    doneBytes += bytesWritten;
   }
 }
 
@@ -107,18 +112,18 @@ class NodeLogFile implements LogFile {
   }
 
   async read(buffer: Uint8Array, offset: number): Promise<number> {
-    let done = 0;
-    while (done < buffer.length) {
+    let doneBytes = 0;
+    while (doneBytes < buffer.length) {
       const { bytesRead } = await this.#handle.read(
         buffer,
-        done,
-        buffer.length - done,
-        offset + done,
+        doneBytes,
+        buffer.length - doneBytes,
+        offset + doneBytes,
       );
       if (bytesRead === 0) break;
-      done += bytesRead;
+      doneBytes += bytesRead;
     }
-    return done;
+    return doneBytes;
   }
 
   datasync(): Promise<void> {
@@ -174,10 +179,10 @@ export const nodeFileSystem: FileSystem = {
   rename: (from, to) => fs.renameSync(from, to),
   remove: path => fs.rmSync(path, { force: true }),
   makeDirectory: path => fs.mkdirSync(path, { recursive: true, mode: 0o700 }),
-  spaceOf(path) {
-    let there = path;
-    while (!fs.existsSync(there) && dirname(there) !== there) there = dirname(there);
-    const { bavail, blocks, bsize } = fs.statfsSync(there);
+  getSpace(path) {
+    let existing = path;
+    while (!fs.existsSync(existing) && dirname(existing) !== existing) existing = dirname(existing);
+    const { bavail, blocks, bsize } = fs.statfsSync(existing);
     return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
   },
   inBackground: {

@@ -11,7 +11,7 @@ const frameHeaderBytes = 8;
 const readBytes = mebibyte;
 
 /** Thrown when a file is corrupt or not of the expected type. */
-export class DamagedFile extends Error {
+export class CorruptFileError extends Error {
   override readonly name = 'CorruptFileError';
 }
 
@@ -20,17 +20,17 @@ export class FrameWriter {
   sizeBytes = 0;
   readonly #file: LogFile;
   /** Reused for every write to avoid garbage collection pressure. */
-  readonly #waiting = new ByteWriter();
+  readonly #buffer = new ByteWriter();
   readonly #header = Buffer.alloc(frameHeaderBytes);
   #crc = 0;
 
   constructor(file: LogFile, magic: Uint8Array) {
     this.#file = file;
-    this.#waiting.raw(magic);
+    this.#buffer.raw(magic);
   }
 
-  get waitingBytes(): number {
-    return this.#waiting.length;
+  get bufferedBytes(): number {
+    return this.#buffer.length;
   }
 
   add(...parts: readonly Uint8Array[]): void {
@@ -41,16 +41,16 @@ export class FrameWriter {
     }
     this.#header.writeUInt32LE(sizeBytes, 0);
     this.#header.writeUInt32LE(this.#crc, 4);
-    this.#waiting.raw(this.#header);
-    for (const part of parts) this.#waiting.raw(part);
+    this.#buffer.raw(this.#header);
+    for (const part of parts) this.#buffer.raw(part);
     this.frameCount += 1;
   }
 
   /** Writes the buffered frames. Do not call `add` until this resolves. */
   async flush(): Promise<void> {
-    const bytes = this.#waiting.finish();
+    const bytes = this.#buffer.finish();
     await this.#file.write(bytes, this.sizeBytes);
-    this.#waiting.clear();
+    this.#buffer.clear();
     this.sizeBytes += bytes.length;
   }
 }
@@ -69,9 +69,10 @@ export class FrameReader {
     this.#path = path;
   }
 
-  async begin(magic: Uint8Array, what: string): Promise<void> {
+  async readMagic(magic: Uint8Array, fileType: string): Promise<void> {
     const start = await this.#take(magic.length);
-    if (start?.equals(magic) !== true) throw new DamagedFile(`${this.#path} is not a ${what}`);
+    if (start?.equals(magic) !== true)
+      throw new CorruptFileError(`${this.#path} is not a ${fileType}`);
   }
 
   /** Returns the next frame's payload, or undefined at the end of the file. */
@@ -83,10 +84,10 @@ export class FrameReader {
     this.#fileBytes ??= await this.#file.sizeBytes();
     const isWithin = sizeBytes <= this.#fileBytes;
     const payload = isWithin ? await this.#take(sizeBytes) : undefined;
-    if (payload === undefined) throw new DamagedFile(`${this.#path} is truncated`);
+    if (payload === undefined) throw new CorruptFileError(`${this.#path} is truncated`);
     this.#crc = crc32(payload, this.#crc);
     if (this.#crc !== header.readUInt32LE(4)) {
-      throw new DamagedFile(`${this.#path} is corrupt in frame ${this.frameCount}`);
+      throw new CorruptFileError(`${this.#path} is corrupt in frame ${this.frameCount}`);
     }
     this.frameCount += 1;
     return payload;
@@ -100,20 +101,22 @@ export class FrameReader {
   /** Consumes `sizeBytes` bytes. Returns undefined if the file ends first. */
   async #take(sizeBytes: number): Promise<Buffer | undefined> {
     while (this.#buffer.length < sizeBytes) {
-      const both = Buffer.allocUnsafeSlow(Math.max(readBytes, sizeBytes));
-      const keptBytes = this.#buffer.copy(both);
-      const more = both.subarray(keptBytes);
-      const count = await this.#file.read(more, this.#offset).catch((error: Error) => {
+      const combined = Buffer.allocUnsafeSlow(Math.max(readBytes, sizeBytes));
+      const leftoverBytes = this.#buffer.copy(combined);
+      const free = combined.subarray(leftoverBytes);
+      const count = await this.#file.read(free, this.#offset).catch((error: Error) => {
         // Treat an unreadable sector like a corrupt one.
-        const isLost = (error as NodeJS.ErrnoException).code === 'EIO';
-        throw isLost ? new DamagedFile(`${this.#path} cannot be read (${error.message})`) : error;
+        const isIoError = (error as NodeJS.ErrnoException).code === 'EIO';
+        throw isIoError
+          ? new CorruptFileError(`${this.#path} cannot be read (${error.message})`)
+          : error;
       });
       if (count === 0) return undefined;
       this.#offset += count;
-      this.#buffer = both.subarray(0, keptBytes + count);
+      this.#buffer = combined.subarray(0, leftoverBytes + count);
     }
-    const taken = this.#buffer.subarray(0, sizeBytes);
+    const bytes = this.#buffer.subarray(0, sizeBytes);
     this.#buffer = this.#buffer.subarray(sizeBytes);
-    return taken;
+    return bytes;
   }
 }

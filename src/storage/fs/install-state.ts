@@ -61,9 +61,9 @@ export async function finishInstall(
   // Each phase must be durable before its first move.
   fileSystem.syncDirectory(directory);
   const installing = join(directory, installingName);
-  let kept: string | undefined;
+  let backupDirectory: string | undefined;
   if (pending !== installingName) {
-    kept = moveOldState(fileSystem, directory, pending.slice(stagedPrefix.length));
+    backupDirectory = moveOldState(fileSystem, directory, pending.slice(stagedPrefix.length));
     fileSystem.rename(join(directory, pending), installing);
     fileSystem.syncDirectory(directory);
   }
@@ -71,7 +71,7 @@ export async function finishInstall(
   moveFiles(fileSystem, incoming, installing, directory);
   await removeDirectory(installing);
   fileSystem.syncDirectory(directory);
-  return kept;
+  return backupDirectory;
 }
 
 function moveOldState(fileSystem: FileSystem, directory: string, time: string): string | undefined {
@@ -79,11 +79,11 @@ function moveOldState(fileSystem: FileSystem, directory: string, time: string): 
     .list(directory)
     .filter(name => isStateFile(name) || isDatabaseFile(name) || isQuarantineName(name));
   if (names.length === 0) return undefined;
-  const kept = join(directory, `before-recovery-${time}`);
-  fileSystem.makeDirectory(kept);
+  const backupDirectory = join(directory, `before-recovery-${time}`);
+  fileSystem.makeDirectory(backupDirectory);
   fileSystem.syncDirectory(directory);
-  moveFiles(fileSystem, metadataFirst(names), directory, kept);
-  return kept;
+  moveFiles(fileSystem, metadataFirst(names), directory, backupDirectory);
+  return backupDirectory;
 }
 
 /** The metadata leaves first and arrives last: older releases refuse state files without it. */

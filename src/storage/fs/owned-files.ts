@@ -1,5 +1,5 @@
 import { isArchiveName } from '../archive/journal-archive.ts';
-import { firstIndexOf } from '../log/segment.ts';
+import { parseSegmentName } from '../log/segment.ts';
 import { isSnapshotName } from '../snapshot/snapshot-file.ts';
 
 /*
@@ -21,7 +21,7 @@ const temporaryNames = new Set([
 /** The metadata, a log segment, a snapshot or a journal archive file. */
 export const isStateFile = (name: string): boolean =>
   name === metadataName ||
-  firstIndexOf(name) !== undefined ||
+  parseSegmentName(name) !== undefined ||
   isSnapshotName(name) ||
   isArchiveName(name);
 

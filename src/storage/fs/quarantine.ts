@@ -8,33 +8,33 @@ import type { FileSystem } from './file-system.ts';
 const namePattern = /^damaged-\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}Z$/;
 export const isQuarantineName = (name: string): boolean => namePattern.test(name);
 /** Older quarantine directories are deleted, so recurring corruption cannot fill the disk. */
-const foldersMax = 4;
+const quarantinesMax = 4;
 
 /** A file to quarantine. It is copied instead of moved if it remains in use. */
-export type Aside = { readonly path: string; readonly isCopied: boolean };
+export type QuarantineItem = { readonly path: string; readonly isCopied: boolean };
 
 /** Durably places the files in a new quarantine directory and returns its path. */
-export async function setAside(
+export async function quarantineFiles(
   fileSystem: FileSystem,
   directory: string,
-  files: readonly Aside[],
+  files: readonly QuarantineItem[],
 ): Promise<string> {
   const time = new Date().toISOString().replaceAll(':', '-');
-  const folder = join(directory, `damaged-${time}`);
+  const destination = join(directory, `damaged-${time}`);
   await dropOldest(fileSystem, directory);
-  fileSystem.makeDirectory(folder);
+  fileSystem.makeDirectory(destination);
   const { copy, rename, syncDirectory } = fileSystem.inBackground;
   for (const { path, isCopied } of files) {
-    const target = join(folder, basename(path));
+    const target = join(destination, basename(path));
     await (isCopied ? copy(path, target) : rename(path, target));
   }
-  await syncDirectory(folder);
+  await syncDirectory(destination);
   await syncDirectory(directory);
-  return folder;
+  return destination;
 }
 
 async function dropOldest(fileSystem: FileSystem, directory: string): Promise<void> {
   const names = fileSystem.list(directory).filter(isQuarantineName);
-  const old = names.sort().slice(0, Math.max(0, names.length - foldersMax + 1));
+  const old = names.sort().slice(0, Math.max(0, names.length - quarantinesMax + 1));
   for (const name of old) await fileSystem.inBackground.removeDirectory(join(directory, name));
 }

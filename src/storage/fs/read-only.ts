@@ -1,7 +1,7 @@
 import type { FileSystem, LogFile } from './file-system.ts';
 
-const nothing = (): undefined => undefined;
-const nothingYet = (): Promise<void> => Promise.resolve();
+const noop = (): undefined => undefined;
+const asyncNoop = (): Promise<void> => Promise.resolve();
 
 /**
  * Wraps a file system to discard all writes, so that opening a store for inspection repairs
@@ -11,11 +11,11 @@ export function readOnly(fileSystem: FileSystem): FileSystem {
   const openToRead = async (path: string): Promise<LogFile> => {
     const file = await fileSystem.openToRead(path);
     return {
-      write: nothingYet,
+      write: asyncNoop,
       read: (buffer, offset) => file.read(buffer, offset),
-      writeThrough: nothingYet,
-      datasync: nothingYet,
-      truncate: nothingYet,
+      writeThrough: asyncNoop,
+      datasync: asyncNoop,
+      truncate: asyncNoop,
       sizeBytes: () => file.sizeBytes(),
       close: () => file.close(),
     };
@@ -25,18 +25,18 @@ export function readOnly(fileSystem: FileSystem): FileSystem {
     openToRead,
     list: directory => fileSystem.list(directory),
     readTextIfPresent: path => fileSystem.readTextIfPresent(path),
-    syncDirectory: nothing,
-    writeAndSync: nothing,
-    rename: nothing,
-    remove: nothing,
-    makeDirectory: nothing,
-    spaceOf: path => fileSystem.spaceOf(path),
+    syncDirectory: noop,
+    writeAndSync: noop,
+    rename: noop,
+    remove: noop,
+    makeDirectory: noop,
+    getSpace: path => fileSystem.getSpace(path),
     inBackground: {
-      syncDirectory: nothingYet,
-      rename: nothingYet,
-      remove: nothingYet,
-      removeDirectory: nothingYet,
-      copy: nothingYet,
+      syncDirectory: asyncNoop,
+      rename: asyncNoop,
+      remove: asyncNoop,
+      removeDirectory: asyncNoop,
+      copy: asyncNoop,
     },
   };
 }

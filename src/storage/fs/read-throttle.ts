@@ -7,7 +7,7 @@ const waitMinMs = 20;
  * Limits the read rate. The delay is added to the time that each read takes, so the actual rate
  * always stays below the limit.
  */
-export class Pace {
+export class ReadThrottle {
   /** The rate limit, which may be changed at any time. */
   bytesPerSecond: number;
   readonly #wait: (ms: number) => Promise<unknown>;
@@ -19,7 +19,7 @@ export class Pace {
   }
 
   /** Accounts for a completed read and resolves when the next one may start. */
-  async took(bytes: number): Promise<void> {
+  async consume(bytes: number): Promise<void> {
     this.#owedMs += (1000 * bytes) / this.bytesPerSecond;
     if (this.#owedMs < waitMinMs) return;
     const ms = this.#owedMs;
@@ -29,9 +29,9 @@ export class Pace {
 }
 
 /** Wraps a file system so that all reads go through the throttle. */
-export const paced = (
+export const withReadThrottle = (
   fileSystem: Pick<FileSystem, 'openToRead'>,
-  pace: Pace,
+  throttle: ReadThrottle,
 ): Pick<FileSystem, 'openToRead'> => ({
   openToRead: async path => {
     const file: LogFile = await fileSystem.openToRead(path);
@@ -40,7 +40,7 @@ export const paced = (
       writeThrough: (buffer, offset) => file.writeThrough(buffer, offset),
       read: async (buffer, offset) => {
         const count = await file.read(buffer, offset);
-        await pace.took(count);
+        await throttle.consume(count);
         return count;
       },
       datasync: () => file.datasync(),

@@ -2,7 +2,7 @@ import type { FileSystem, LogFile } from '../fs/file-system.ts';
 import { encodeSegmentHeader, RecordReader, segmentHeaderBytes } from './segment.ts';
 
 /** The durable prefix of a segment at one point in time. */
-export type DurableFile = {
+export type DurableSegment = {
   readonly path: string;
   readonly directoryId: string;
   readonly firstIndex: number;
@@ -11,7 +11,7 @@ export type DurableFile = {
 };
 
 /** Corruption found in a segment while the server is running. */
-export type LogDamage = {
+export type LogCorruption = {
   readonly path: string;
   readonly why: string;
   /** First index of the next segment, or undefined if this is the newest. */
@@ -19,22 +19,22 @@ export type LogDamage = {
 };
 
 /** Verifies a segment's durable prefix. Returns a description of the first problem, if any. */
-export async function findLogDamage(
+export async function findSegmentCorruption(
   fileSystem: Pick<FileSystem, 'openToRead'>,
-  durable: DurableFile,
+  durable: DurableSegment,
 ): Promise<string | undefined> {
   try {
     const file = await fileSystem.openToRead(durable.path);
-    return await readAll(file, durable).finally(() => file.close());
+    return await verifyRecords(file, durable).finally(() => file.close());
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
     return 'the file is missing';
   }
 }
 
-async function readAll(
+async function verifyRecords(
   file: LogFile,
-  { directoryId, firstIndex, endOffset }: DurableFile,
+  { directoryId, firstIndex, endOffset }: DurableSegment,
 ): Promise<string | undefined> {
   const header = Buffer.alloc(segmentHeaderBytes);
   await file.read(header, 0);

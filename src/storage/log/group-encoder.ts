@@ -1,10 +1,10 @@
 import { mebibyte } from '../../common/types.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import { encodeEntry, recordBytes } from './record.ts';
-import { noteCheckpoint, type Segment } from './segment.ts';
+import { addCheckpoint, type Segment } from './segment.ts';
 
 /** Larger buffers are not retained for reuse. */
-const keptMaxBytes = mebibyte;
+const reuseMaxBytes = mebibyte;
 
 /**
  * Encodes the entries of a group commit into one reusable buffer. Fresh buffers would need zeroing,
@@ -20,21 +20,21 @@ export class GroupEncoder {
     durableBefore: number,
   ): { readonly bytes: Buffer; readonly lastCrc: number } {
     const sizeBytes = entries.reduce((sum, entry) => sum + recordBytes(entry), 0);
-    const buffer = this.#room(sizeBytes);
+    const buffer = this.#getBuffer(sizeBytes);
     let offset = 0;
     let lastCrc = segment.lastCrc;
     for (const entry of entries) {
       lastCrc = encodeEntry(buffer, offset, entry, { previousCrc: lastCrc, durableBefore });
-      noteCheckpoint(segment, entry.index, segment.endOffset + offset);
+      addCheckpoint(segment, entry.index, segment.endOffset + offset);
       offset += recordBytes(entry);
     }
     return { bytes: buffer.subarray(0, sizeBytes), lastCrc };
   }
 
-  #room(sizeBytes: number): Buffer {
-    if (sizeBytes > keptMaxBytes) return Buffer.allocUnsafe(sizeBytes);
+  #getBuffer(sizeBytes: number): Buffer {
+    if (sizeBytes > reuseMaxBytes) return Buffer.allocUnsafe(sizeBytes);
     if (sizeBytes > this.#buffer.length) {
-      this.#buffer = Buffer.allocUnsafe(Math.min(keptMaxBytes, 2 * sizeBytes));
+      this.#buffer = Buffer.allocUnsafe(Math.min(reuseMaxBytes, 2 * sizeBytes));
     }
     return this.#buffer;
   }

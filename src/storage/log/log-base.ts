@@ -4,7 +4,7 @@ import { noPosition } from '../../consensus/state/position.ts';
 import type { RecoveredLog } from '../log-store.ts';
 
 /** The newest snapshot of a data directory. */
-export type SnapshotMark = {
+export type SnapshotInfo = {
   readonly position: Position;
   /**
    * Whether the snapshot came from another server, in which case the local log may end before it.
@@ -15,7 +15,7 @@ export type SnapshotMark = {
 export type LogBase = {
   readonly base: Position;
   /** Whether the existing log must be discarded and restarted after the snapshot. */
-  readonly isAnew: boolean;
+  readonly needsReset: boolean;
 };
 
 /** A contiguous log that starts no later than the entry after the newest snapshot. */
@@ -24,27 +24,27 @@ type Extent = Pick<RecoveredLog, 'runs' | 'lastIndex'> & {
   readonly firstIndex: LogIndex | undefined;
 };
 
-const noSnapshot: SnapshotMark = { position: noPosition, isFetched: false };
+const noSnapshot: SnapshotInfo = { position: noPosition, isFetched: false };
 
 /** Determines the base position of a recovered log, given the newest snapshot. */
-export function logBase(log: Extent, snapshot: SnapshotMark = noSnapshot): LogBase {
+export function findLogBase(log: Extent, snapshot: SnapshotInfo = noSnapshot): LogBase {
   const { position } = snapshot;
-  if (!reaches(log, position)) return { base: position, isAnew: true };
+  if (!reachesSnapshot(log, position)) return { base: position, needsReset: true };
   const { runs, firstIndex } = log;
-  if (firstIndex === undefined || firstIndex === 1) return { base: noPosition, isAnew: false };
-  if (firstIndex === position.index + 1) return { base: position, isAnew: false };
+  if (firstIndex === undefined || firstIndex === 1) return { base: noPosition, needsReset: false };
+  if (firstIndex === position.index + 1) return { base: position, needsReset: false };
   const [first] = runs;
   assert(first !== undefined, 'a log that reaches a snapshot must have entries');
   // The term of the preceding entry is unknown, so the first entry itself becomes the base.
-  return { base: { term: first.term, index: firstIndex }, isAnew: false };
+  return { base: { term: first.term, index: firstIndex }, needsReset: false };
 }
 
 /** Returns true if the log contains the snapshot's last entry or starts right after it. */
-export function reaches(
+export function reachesSnapshot(
   { runs, firstIndex, lastIndex }: Extent,
   { term, index }: Position,
 ): boolean {
   if (index === 0 || firstIndex === index + 1) return true;
-  const run = runs.findLast(one => one.firstIndex <= index);
+  const run = runs.findLast(candidate => candidate.firstIndex <= index);
   return index <= lastIndex && run?.term === term;
 }

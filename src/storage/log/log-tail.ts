@@ -1,5 +1,5 @@
 import { assert } from '../../common/assert.ts';
-import { endOfFit } from '../../common/collections/take-by-size.ts';
+import { findBatchEnd } from '../../common/collections/take-by-size.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import { recordBytes } from './record.ts';
 
@@ -48,9 +48,9 @@ export class LogTail {
 
   /** Copies the payloads from `fromIndex` onward, because their backing buffer will be reused. */
   copyFrom(fromIndex: number): void {
-    for (const [place, entry] of this.#entries.entries()) {
+    for (const [slot, entry] of this.#entries.entries()) {
       if (entry.index < fromIndex) continue;
-      this.#entries[place] = { ...entry, payload: Buffer.from(entry.payload) };
+      this.#entries[slot] = { ...entry, payload: Buffer.from(entry.payload) };
     }
   }
 
@@ -83,7 +83,7 @@ export class LogTail {
     const first = this.#entries[0];
     if (first === undefined || range.fromIndex < first.index) return undefined;
     const begin = range.fromIndex - first.index;
-    const end = endOfFit(this.#entries, begin, range.maxBytes, recordBytes);
+    const end = findBatchEnd(this.#entries, begin, range.maxBytes, recordBytes);
     return this.#entries.slice(begin, Math.min(end, range.throughIndex - first.index + 1));
   }
 

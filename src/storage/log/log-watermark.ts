@@ -1,9 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { LogFloor, MetadataDocument } from '../metadata/metadata-document.ts';
+import type { LogWatermark, MetadataDocument } from '../metadata/metadata-document.ts';
 
 /** Persists the log watermark (`logFloor`). Implemented by `Metadata`. */
-export type FloorStore = {
-  readonly logFloor: LogFloor | undefined;
+export type WatermarkStore = {
+  readonly logFloor: LogWatermark | undefined;
   update(patch: Partial<Pick<MetadataDocument, 'logFloor' | 'isRecovering'>>): void;
 };
 
@@ -14,52 +14,54 @@ export type FloorStore = {
  * After any power failure, the watermark may understate the log but never overstate it. It is
  * therefore raised after the log grows and lowered before anything is removed.
  */
-export class LogFloorKeeper {
-  readonly #store: FloorStore;
+export class WatermarkTracker {
+  readonly #store: WatermarkStore;
 
-  constructor(store: FloorStore) {
+  constructor(store: WatermarkStore) {
     this.#store = store;
   }
 
   /** The stored watermark. Undefined in a data directory that predates watermarks. */
-  get found(): LogFloor | undefined {
+  get stored(): LogWatermark | undefined {
     return this.#store.logFloor;
   }
 
   /** Persists a watermark. Everything it covers must already be durable. */
-  set(floor: LogFloor): void {
-    if (!isDeepStrictEqual(this.#store.logFloor, floor)) this.#store.update({ logFloor: floor });
+  set(watermark: LogWatermark): void {
+    if (!isDeepStrictEqual(this.#store.logFloor, watermark))
+      this.#store.update({ logFloor: watermark });
   }
 
   /** Call once a new segment, its directory entry and all earlier entries are durable. */
-  rolled(segments: readonly { readonly firstIndex: number }[]): void {
+  afterRollover(segments: readonly { readonly firstIndex: number }[]): void {
     const newestFirstIndex = segments.at(-1)?.firstIndex ?? 0;
     const firstIndex = segments[0]?.firstIndex ?? 0;
     this.set({ firstIndex, newestFirstIndex, durableIndex: newestFirstIndex - 1 });
   }
 
   /** Records that all entries up to `durableIndex` are durable. */
-  held(durableIndex: number): void {
-    const floor = this.#store.logFloor;
-    if (floor !== undefined && durableIndex > floor.durableIndex)
-      this.set({ ...floor, durableIndex });
+  advance(durableIndex: number): void {
+    const watermark = this.#store.logFloor;
+    if (watermark !== undefined && durableIndex > watermark.durableIndex)
+      this.set({ ...watermark, durableIndex });
   }
 
   /** Call before deleting the segments that start before `firstIndex`. */
   beforeCompaction(firstIndex: number): void {
-    const floor = this.#store.logFloor;
-    if (floor !== undefined && firstIndex > floor.firstIndex) this.set({ ...floor, firstIndex });
+    const watermark = this.#store.logFloor;
+    if (watermark !== undefined && firstIndex > watermark.firstIndex)
+      this.set({ ...watermark, firstIndex });
   }
 
   /** Call before removing the entries from `fromIndex` onward. */
-  beforeCut(fromIndex: number, segments: readonly { readonly firstIndex: number }[]): void {
-    const floor = this.#store.logFloor;
-    if (floor === undefined) return;
+  beforeTruncate(fromIndex: number, segments: readonly { readonly firstIndex: number }[]): void {
+    const watermark = this.#store.logFloor;
+    if (watermark === undefined) return;
     const newest = segments.findLast(({ firstIndex }) => firstIndex < fromIndex);
     this.set({
-      firstIndex: floor.firstIndex,
-      newestFirstIndex: Math.min(floor.newestFirstIndex, newest?.firstIndex ?? 0),
-      durableIndex: Math.min(floor.durableIndex, fromIndex - 1),
+      firstIndex: watermark.firstIndex,
+      newestFirstIndex: Math.min(watermark.newestFirstIndex, newest?.firstIndex ?? 0),
+      durableIndex: Math.min(watermark.durableIndex, fromIndex - 1),
     });
   }
 

@@ -1,5 +1,5 @@
 import { assert } from '../../common/assert.ts';
-import { endOfFit } from '../../common/collections/take-by-size.ts';
+import { findBatchEnd } from '../../common/collections/take-by-size.ts';
 import type { Entry, LogIndex, Position, Term } from '../../consensus/state/types.ts';
 import type { LogStore, LogStoreListener, RecoveredLog } from '../log-store.ts';
 import { recordBytes } from './record.ts';
@@ -12,7 +12,7 @@ export const emptyLog: LogContent = {
   entries: [],
 };
 
-type Pending =
+type PendingWrite =
   | { readonly type: 'append'; readonly entry: Entry }
   | { readonly type: 'truncate'; readonly fromIndex: number }
   | { readonly type: 'reset'; readonly base: Position };
@@ -27,7 +27,7 @@ export class MemoryStore implements LogStore {
   #entries: Entry[];
   #diskBase: Position;
   #disk: Entry[];
-  #pending: Pending[] = [];
+  #pending: PendingWrite[] = [];
   #generation = 0;
 
   /** `disk` is the durable content left by the store before a restart. */
@@ -100,7 +100,7 @@ export class MemoryStore implements LogStore {
   readNow(range: { fromIndex: number; throughIndex: number; maxBytes: number }): readonly Entry[] {
     const begin = range.fromIndex - 1 - this.#base.index;
     if (begin < 0 || range.throughIndex < range.fromIndex) return [];
-    const end = endOfFit(this.#entries, begin, range.maxBytes, recordBytes);
+    const end = findBatchEnd(this.#entries, begin, range.maxBytes, recordBytes);
     return this.#entries.slice(begin, Math.min(end, range.throughIndex - this.#base.index));
   }
 
@@ -110,10 +110,10 @@ export class MemoryStore implements LogStore {
 
   /** Makes the oldest `count` pending writes durable and notifies the listener. */
   completeWrites(count: number = this.#pending.length): void {
-    for (const write of this.#pending.splice(0, count)) this.#carryOut(write);
-    const isSettled = !this.#pending.some(({ type }) => type !== 'append');
+    for (const write of this.#pending.splice(0, count)) this.#persist(write);
+    const hasOnlyAppends = !this.#pending.some(({ type }) => type !== 'append');
     const durableIndex = this.#diskBase.index + this.#disk.length;
-    if (isSettled && durableIndex > 0) {
+    if (hasOnlyAppends && durableIndex > 0) {
       this.#listener.persisted(this.#generation, durableIndex as LogIndex);
     }
   }
@@ -124,7 +124,7 @@ export class MemoryStore implements LogStore {
 
   /** Simulates a power failure that only the first `survivingCount` pending writes survive. */
   crash(survivingCount: number): LogContent {
-    for (const write of this.#pending.splice(0, survivingCount)) this.#carryOut(write);
+    for (const write of this.#pending.splice(0, survivingCount)) this.#persist(write);
     this.#pending = [];
     return this.durable;
   }
@@ -133,7 +133,7 @@ export class MemoryStore implements LogStore {
     return Promise.resolve();
   }
 
-  #carryOut(write: Pending): void {
+  #persist(write: PendingWrite): void {
     switch (write.type) {
       case 'append':
         this.#disk.push(write.entry);
@@ -149,7 +149,7 @@ export class MemoryStore implements LogStore {
 }
 
 /** Builds the log summary that the consensus core receives at startup. */
-export function recoveredFrom({ base, entries }: LogContent): RecoveredLog {
+export function toRecoveredLog({ base, entries }: LogContent): RecoveredLog {
   const runs: { term: Term; firstIndex: LogIndex }[] = [];
   for (const { term, index } of entries) {
     if (runs.at(-1)?.term !== term) runs.push({ term, firstIndex: index });

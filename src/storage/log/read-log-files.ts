@@ -2,12 +2,18 @@ import { join } from 'node:path';
 import { noPosition } from '../../consensus/state/position.ts';
 import type { Entry, LogIndex, Term } from '../../consensus/state/types.ts';
 import type { FileSystem, LogFile } from '../fs/file-system.ts';
-import type { LogFloor } from '../metadata/metadata-document.ts';
-import { reaches, type SnapshotMark } from './log-base.ts';
+import type { LogWatermark } from '../metadata/metadata-document.ts';
+import { reachesSnapshot, type SnapshotInfo } from './log-base.ts';
 import { LogTail } from './log-tail.ts';
 import { recordBytes } from './record.ts';
 import { scanSegment } from './scan-segment.ts';
-import { cutAt, firstIndexOf, groupMaxBytes, type Segment, segmentName } from './segment.ts';
+import {
+  groupMaxBytes,
+  parseSegmentName,
+  type Segment,
+  segmentName,
+  truncateSegment,
+} from './segment.ts';
 
 export type ReadOptions = {
   readonly directory: string;
@@ -15,7 +21,7 @@ export type ReadOptions = {
   readonly fileSystem: FileSystem;
   readonly tailMaxBytes: number;
   /** The directory's newest snapshot. The log may start right after it. */
-  readonly snapshot?: SnapshotMark;
+  readonly snapshot?: SnapshotInfo;
 };
 
 /** The result of scanning a log's segment files. */
@@ -25,15 +31,15 @@ export type LogFiles = {
   readonly tail: LogTail;
   readonly runs: readonly { readonly term: Term; readonly firstIndex: LogIndex }[];
   /** Segments that precede a gap which the snapshot covers. */
-  readonly below: readonly string[];
+  readonly obsolete: readonly string[];
   /** Segments that are corrupt from the start or that follow lost entries. */
-  readonly above: readonly string[];
+  readonly unusable: readonly string[];
   /** The first problem found that the snapshot does not cover. */
-  readonly damage: Damage | undefined;
+  readonly corruption: SegmentProblem | undefined;
   /** A problem that is harmless because the snapshot covers the affected entries. */
-  readonly repaired: Damage | undefined;
+  readonly repaired: SegmentProblem | undefined;
 };
-export type Damage = { readonly path: string; readonly why: string };
+export type SegmentProblem = { readonly path: string; readonly why: string };
 
 /** Headroom for the read buffer, since full segments vary slightly in size. */
 const growthFactor = 1.1;
@@ -41,26 +47,26 @@ const growthFactor = 1.1;
 /** Reads all segments in order, truncates a torn write and checks the log against the watermark. */
 export async function readLogFiles(
   options: ReadOptions,
-  floor: LogFloor | undefined,
+  watermark: LogWatermark | undefined,
   opened: Set<LogFile>,
 ): Promise<LogFiles> {
-  const reading = new Reading(options, floor, opened);
-  await reading.readAll();
-  reading.compareWithFloor();
-  await reading.makeDurable();
-  return reading;
+  const scanner = new LogScanner(options, watermark, opened);
+  await scanner.readAll();
+  scanner.checkWatermark();
+  await scanner.makeDurable();
+  return scanner;
 }
 
-class Reading implements LogFiles {
+class LogScanner implements LogFiles {
   segments: Segment[] = [];
   tail: LogTail;
   runs: { term: Term; firstIndex: LogIndex }[] = [];
-  readonly below: string[] = [];
-  readonly above: string[] = [];
-  damage: Damage | undefined;
-  repaired: Damage | undefined;
+  readonly obsolete: string[] = [];
+  readonly unusable: string[] = [];
+  corruption: SegmentProblem | undefined;
+  repaired: SegmentProblem | undefined;
   readonly #options: ReadOptions;
-  readonly #floor: LogFloor | undefined;
+  readonly #watermark: LogWatermark | undefined;
   /** Files that the caller must close if opening the log fails. */
   readonly #opened: Set<LogFile>;
   readonly #firstIndexes: readonly number[];
@@ -68,55 +74,55 @@ class Reading implements LogFiles {
   #lastEntryBytes = 0;
   #scratch = Buffer.alloc(0);
 
-  constructor(options: ReadOptions, floor: LogFloor | undefined, opened: Set<LogFile>) {
+  constructor(options: ReadOptions, watermark: LogWatermark | undefined, opened: Set<LogFile>) {
     this.#options = options;
-    this.#floor = floor;
+    this.#watermark = watermark;
     this.#opened = opened;
     this.tail = new LogTail(0, options.tailMaxBytes);
     this.#snapshotIndex = options.snapshot?.position.index ?? 0;
     this.#firstIndexes = options.fileSystem
       .list(options.directory)
-      .flatMap(name => firstIndexOf(name) ?? [])
+      .flatMap(name => parseSegmentName(name) ?? [])
       .sort((a, b) => a - b);
   }
 
   async readAll(): Promise<void> {
     for (const firstIndex of this.#firstIndexes) {
-      const path = this.#pathOf(firstIndex);
+      const path = this.#segmentPath(firstIndex);
       const expected = this.tail.lastIndex + 1;
       if (firstIndex !== expected && firstIndex <= this.#snapshotIndex + 1) {
-        await this.#beginAnewAt(firstIndex);
+        await this.#restartAt(firstIndex);
       }
       if (firstIndex === this.tail.lastIndex + 1) await this.#read(firstIndex, path);
       else {
         const why = `entries ${expected} to ${firstIndex - 1} are missing before it`;
-        this.damage ??= { path, why };
-        this.above.push(path);
+        this.corruption ??= { path, why };
+        this.unusable.push(path);
       }
     }
     this.#scratch = Buffer.alloc(0);
   }
 
-  #pathOf(firstIndex: number): string {
+  #segmentPath(firstIndex: number): string {
     return join(this.#options.directory, segmentName(firstIndex));
   }
 
   /** Restarts the scan at `firstIndex`. The snapshot covers any problem in earlier segments. */
-  async #beginAnewAt(firstIndex: number): Promise<void> {
+  async #restartAt(firstIndex: number): Promise<void> {
     for (const segment of this.segments) {
       await this.#close(segment.file);
-      this.below.push(segment.path);
+      this.obsolete.push(segment.path);
     }
-    this.below.push(...this.above.splice(0));
+    this.obsolete.push(...this.unusable.splice(0));
     const missing = {
-      path: this.#pathOf(this.#floor?.firstIndex ?? 0),
+      path: this.#segmentPath(this.#watermark?.firstIndex ?? 0),
       why: 'the file is missing',
     };
-    const wasThere = this.#floor !== undefined && this.#floor.firstIndex < firstIndex;
-    this.repaired ??= this.damage ?? (wasThere ? missing : undefined);
+    const wasExpected = this.#watermark !== undefined && this.#watermark.firstIndex < firstIndex;
+    this.repaired ??= this.corruption ?? (wasExpected ? missing : undefined);
     this.segments = [];
     this.runs = [];
-    this.damage = undefined;
+    this.corruption = undefined;
     this.tail = new LogTail(firstIndex - 1, this.#options.tailMaxBytes);
   }
 
@@ -125,20 +131,22 @@ class Reading implements LogFiles {
     const file = await fileSystem.openLogFile(path);
     this.#opened.add(file);
     const nextFirstIndex = this.#firstIndexes[this.#firstIndexes.indexOf(firstIndex) + 1];
-    const isKnown = this.#floor && firstIndex <= this.#floor.newestFirstIndex;
+    const isKnown = this.#watermark && firstIndex <= this.#watermark.newestFirstIndex;
     const bufferFor = (sizeBytes: number): Buffer => this.#bufferFor(sizeBytes);
-    const how = { firstIndex, directoryId, nextFirstIndex, isKnown, bufferFor };
-    const { segment, ending } = await scanSegment(file, path, how, entry => this.#take(entry));
+    const scanOptions = { firstIndex, directoryId, nextFirstIndex, isKnown, bufferFor };
+    const { segment, ending } = await scanSegment(file, path, scanOptions, entry =>
+      this.#addEntry(entry),
+    );
     this.tail.copyFrom(firstIndex);
-    if (ending.type === 'corrupt') this.damage = { path, why: ending.why };
-    if (ending.type === 'torn') await cutAt(segment, segment.endOffset);
+    if (ending.type === 'corrupt') this.corruption = { path, why: ending.why };
+    if (ending.type === 'torn') await truncateSegment(segment, segment.endOffset);
     if (ending.type === 'uninitialized') {
       await this.#close(file);
       fileSystem.remove(path);
       fileSystem.syncDirectory(directory);
     } else if (ending.type === 'corrupt' && segment.lastIndex < firstIndex) {
       await this.#close(file);
-      this.above.push(path);
+      this.unusable.push(path);
     } else {
       this.segments.push(segment);
     }
@@ -156,7 +164,7 @@ class Reading implements LogFiles {
     await file.close();
   }
 
-  #take(entry: Entry): void {
+  #addEntry(entry: Entry): void {
     this.#lastEntryBytes = recordBytes(entry);
     if (entry.term !== this.runs.at(-1)?.term) {
       this.runs.push({ term: entry.term, firstIndex: entry.index });
@@ -165,19 +173,19 @@ class Reading implements LogFiles {
   }
 
   /** A zeroed tail or a missing segment looks like a shorter log. Only the watermark reveals it. */
-  compareWithFloor(): void {
+  checkWatermark(): void {
     const isFetched = this.#options.snapshot?.isFetched === true;
     const lastIndex = Math.max(this.tail.lastIndex, isFetched ? this.#snapshotIndex : 0);
-    const { newestFirstIndex = 0, durableIndex = 0 } = this.#floor ?? {};
+    const { newestFirstIndex = 0, durableIndex = 0 } = this.#watermark ?? {};
     const path = this.segments.at(-1)?.path ?? this.#options.directory;
     if (newestFirstIndex > 0 && !this.#firstIndexes.includes(newestFirstIndex)) {
-      this.damage ??= { path: this.#pathOf(newestFirstIndex), why: 'the file is missing' };
+      this.corruption ??= { path: this.#segmentPath(newestFirstIndex), why: 'the file is missing' };
     } else if (lastIndex < durableIndex) {
       const why = `the log ends at entry ${lastIndex}, but entry ${durableIndex} was durable`;
-      this.damage ??= { path, why };
+      this.corruption ??= { path, why };
     } else if (!isFetched && !this.#reachesSnapshot()) {
       const why = `the log lacks entry ${this.#snapshotIndex}, the last entry of the snapshot`;
-      this.damage ??= { path, why };
+      this.corruption ??= { path, why };
     }
   }
 
@@ -185,7 +193,7 @@ class Reading implements LogFiles {
     const firstIndex = this.segments[0]?.firstIndex as LogIndex | undefined;
     const lastIndex = this.tail.lastIndex as LogIndex;
     const position = this.#options.snapshot?.position ?? noPosition;
-    return reaches({ runs: this.runs, firstIndex, lastIndex }, position);
+    return reachesSnapshot({ runs: this.runs, firstIndex, lastIndex }, position);
   }
 
   /**
@@ -193,7 +201,7 @@ class Reading implements LogFiles {
    * clean, so another fsync alone would falsely report them durable. At most one group was in
    * flight.
    */
-  async #writeEndAgain({ file, endOffset }: Segment): Promise<void> {
+  async #rewriteTail({ file, endOffset }: Segment): Promise<void> {
     const bytes = Buffer.alloc(Math.min(endOffset, Math.max(groupMaxBytes, this.#lastEntryBytes)));
     const offset = endOffset - bytes.length;
     const count = await file.read(bytes, offset);
@@ -207,7 +215,7 @@ class Reading implements LogFiles {
     const { fileSystem, directory } = this.#options;
     const newest = this.segments.at(-1);
     if (newest === undefined) return;
-    await this.#writeEndAgain(newest);
+    await this.#rewriteTail(newest);
     await newest.file.datasync();
     fileSystem.syncDirectory(directory);
   }

@@ -83,14 +83,14 @@ export function encodeEntry(
   return encode(target, offset, { magic, ...entry }, chain);
 }
 
-const nothing = new Uint8Array(0);
+const emptyPayload = new Uint8Array(0);
 
 export function encodeMark(
   target: Buffer,
   offset: number,
   chain: { previousCrc: number; durableBefore: number },
 ): number {
-  const fields = { magic: markMagic, payload: nothing, index: 0, term: 0, wallMs: 0 };
+  const fields = { magic: markMagic, payload: emptyPayload, index: 0, term: 0, wallMs: 0 };
   return encode(target, offset, fields, chain);
 }
 

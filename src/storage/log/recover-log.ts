@@ -1,14 +1,19 @@
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { LogIndex, Position } from '../../common/types.ts';
 import type { LogFile } from '../fs/file-system.ts';
-import { setAside } from '../fs/quarantine.ts';
+import { quarantineFiles } from '../fs/quarantine.ts';
 import type { RecoveredLog } from '../log-store.ts';
-import { adoptAsFetched } from '../snapshot/snapshot-file.ts';
-import { logBase } from './log-base.ts';
+import { markAsFetched } from '../snapshot/snapshot-file.ts';
+import { findLogBase } from './log-base.ts';
 import type { LogTail } from './log-tail.ts';
-import { type FloorStore, LogFloorKeeper } from './log-watermark.ts';
-import { type Damage, type LogFiles, type ReadOptions, readLogFiles } from './read-log-files.ts';
-import { cutAt, type Segment } from './segment.ts';
+import { type WatermarkStore, WatermarkTracker } from './log-watermark.ts';
+import {
+  type LogFiles,
+  type ReadOptions,
+  readLogFiles,
+  type SegmentProblem,
+} from './read-log-files.ts';
+import { type Segment, truncateSegment } from './segment.ts';
 
 /*
  * Log recovery at startup. A log that has lost entries must never pass for a merely shorter one:
@@ -18,15 +23,15 @@ import { cutAt, type Segment } from './segment.ts';
  */
 
 export type RecoverOptions = ReadOptions & {
-  readonly floorStore: FloorStore;
+  readonly watermarkStore: WatermarkStore;
   /** Whether the peers can elect a leader without this server and so restore any lost entries. */
   readonly canRebuild: boolean;
 };
 
 /** Describes the loss of log entries that were once durable. */
-export type Shortfall = {
+export type LogLoss = {
   /** A lower bound on the last index that was durable before the loss. */
-  readonly heldBefore: number;
+  readonly formerLastIndex: number;
   readonly file: string;
   readonly why: string;
   /** The quarantine directory, or undefined if no files were quarantined. */
@@ -37,9 +42,9 @@ export type OpenedFiles = {
   readonly segments: Segment[];
   readonly tail: LogTail;
   readonly recovered: RecoveredLog;
-  readonly shortfall: Shortfall | undefined;
+  readonly shortfall: LogLoss | undefined;
   /** A problem that is harmless because the snapshot covers the affected entries. */
-  readonly repaired: Damage | undefined;
+  readonly repaired: SegmentProblem | undefined;
 };
 
 /** Opens and repairs a directory's log. On failure, the caller must close the files in `opened`. */
@@ -47,24 +52,27 @@ export async function recoverLog(
   options: RecoverOptions,
   opened: Set<LogFile>,
 ): Promise<OpenedFiles> {
-  const floor = new LogFloorKeeper(options.floorStore);
-  const files = await readLogFiles(options, floor.found, opened);
-  const { segments, tail, damage } = files;
+  const watermark = new WatermarkTracker(options.watermarkStore);
+  const files = await readLogFiles(options, watermark.stored, opened);
+  const { segments, tail, corruption } = files;
   tail.release(tail.lastIndex);
-  const heldBefore = Math.max(floor.found?.durableIndex ?? 0, tail.lastIndex);
+  const formerLastIndex = Math.max(watermark.stored?.durableIndex ?? 0, tail.lastIndex);
   const firstIndex = segments[0]?.firstIndex as LogIndex | undefined;
   const lastIndex = tail.lastIndex as LogIndex;
-  const { base, isAnew } = logBase({ runs: files.runs, firstIndex, lastIndex }, options.snapshot);
+  const { base, needsReset } = findLogBase(
+    { runs: files.runs, firstIndex, lastIndex },
+    options.snapshot,
+  );
   // Record the loss before any repair, so that a crash cannot erase the evidence of it.
-  if (damage !== undefined) beginRecovery(options, damage);
-  if (isAnew) floor.beforeClear(base.index);
-  else if (files.below.length > 0) floor.beforeCompaction(firstIndex ?? base.index + 1);
-  const folder = await keepAside(options, files, isAnew);
-  if (isAnew) await beginBehind(base, files, options, opened);
+  if (corruption !== undefined) beginRecovery(options, corruption);
+  if (needsReset) watermark.beforeClear(base.index);
+  else if (files.obsolete.length > 0) watermark.beforeCompaction(firstIndex ?? base.index + 1);
+  const folder = await quarantineSegments(options, files, needsReset);
+  if (needsReset) await resetToSnapshot(base, files, options, opened);
   // The corrupt segment has been copied to quarantine, so continue with its valid prefix.
-  const [newest] = damage === undefined ? [] : segments.slice(-1);
-  if (newest !== undefined) await cutAt(newest, newest.endOffset);
-  floor.set({
+  const [newest] = corruption === undefined ? [] : segments.slice(-1);
+  if (newest !== undefined) await truncateSegment(newest, newest.endOffset);
+  watermark.set({
     firstIndex: segments[0]?.firstIndex ?? base.index + 1,
     newestFirstIndex: segments.at(-1)?.firstIndex ?? 0,
     durableIndex: tail.lastIndex,
@@ -74,17 +82,25 @@ export async function recoverLog(
     tail,
     recovered: {
       base,
-      runs: isAnew ? [] : files.runs,
+      runs: needsReset ? [] : files.runs,
       lastIndex: tail.lastIndex as LogIndex,
       tail: tail.entries(),
     },
     repaired: files.repaired,
-    shortfall: damage && { heldBefore, file: damage.path, why: damage.why, folder },
+    shortfall: corruption && {
+      formerLastIndex,
+      file: corruption.path,
+      why: corruption.why,
+      folder,
+    },
   };
 }
 
 /** Persists that the server must not vote until rebuilt. Throws if the peers cannot rebuild it. */
-function beginRecovery({ canRebuild, floorStore }: RecoverOptions, { path, why }: Damage): void {
+function beginRecovery(
+  { canRebuild, watermarkStore }: RecoverOptions,
+  { path, why }: SegmentProblem,
+): void {
   if (!canRebuild) {
     throw new StartupError(
       `the log file ${path} is corrupt: ${why}. No majority of other servers can rebuild ` +
@@ -92,31 +108,32 @@ function beginRecovery({ canRebuild, floorStore }: RecoverOptions, { path, why }
         'remaining data directory (gossip-raft recover)',
     );
   }
-  floorStore.update({ isRecovering: true });
+  watermarkStore.update({ isRecovering: true });
 }
 
 /** Quarantines unusable segments and returns the quarantine directory, if one was needed. */
-async function keepAside(
+async function quarantineSegments(
   { fileSystem, directory }: RecoverOptions,
-  { segments, below, above, damage }: LogFiles,
-  isAnew: boolean,
+  { segments, obsolete, unusable, corruption }: LogFiles,
+  needsReset: boolean,
 ): Promise<string | undefined> {
-  const unusable = [...below, ...above].map(path => ({ path, isCopied: false }));
-  const replaced = isAnew ? segments : segments.slice(-1);
-  const copied = damage === undefined ? [] : replaced.map(({ path }) => ({ path, isCopied: true }));
-  const files = [...unusable, ...copied];
-  return files.length === 0 ? undefined : setAside(fileSystem, directory, files);
+  const moved = [...obsolete, ...unusable].map(path => ({ path, isCopied: false }));
+  const replaced = needsReset ? segments : segments.slice(-1);
+  const copied =
+    corruption === undefined ? [] : replaced.map(({ path }) => ({ path, isCopied: true }));
+  const files = [...moved, ...copied];
+  return files.length === 0 ? undefined : quarantineFiles(fileSystem, directory, files);
 }
 
 /** Discards the log and restarts it after the snapshot. */
-async function beginBehind(
+async function resetToSnapshot(
   base: Position,
   { segments, tail }: LogFiles,
   { fileSystem, directory, snapshot }: RecoverOptions,
   opened: Set<LogFile>,
 ): Promise<void> {
   // Mark the snapshot as fetched, so that the next start does not expect the log to reach it.
-  if (snapshot?.isFetched === false) await adoptAsFetched(fileSystem, directory, base);
+  if (snapshot?.isFetched === false) await markAsFetched(fileSystem, directory, base);
   for (const { file, path } of segments.splice(0).reverse()) {
     opened.delete(file);
     await file.close();

@@ -4,9 +4,9 @@ import type { Entry } from '../../consensus/state/types.ts';
 import type { LogFile } from '../fs/file-system.ts';
 import { decodeRecord, type LogRecord } from './record.ts';
 import {
+  addCheckpoint,
+  decodeDirectoryId,
   encodeSegmentHeader,
-  noteCheckpoint,
-  ownerOf,
   type Segment,
   segmentFormatVersion,
   segmentHeaderBytes,
@@ -52,11 +52,14 @@ export async function scanSegment(
   const content = options.bufferFor(await file.sizeBytes());
   content.fill(0, await file.read(content, 0));
   const segment = newSegment(file, path, options.firstIndex, content.length);
-  if (!hasSoundHeader(content, path, options)) {
-    const isUnbegun =
+  if (!hasValidHeader(content, path, options)) {
+    const isUninitialized =
       options.nextFirstIndex === undefined && !(options.isKnown ?? hasHeader(content));
     const why = 'the header is invalid';
-    return { segment, ending: isUnbegun ? { type: 'uninitialized' } : { type: 'corrupt', why } };
+    return {
+      segment,
+      ending: isUninitialized ? { type: 'uninitialized' } : { type: 'corrupt', why },
+    };
   }
   for (
     let record = nextRecord(content, segment);
@@ -64,18 +67,18 @@ export async function scanSegment(
     record = nextRecord(content, segment)
   ) {
     if (record.type === 'entry') {
-      noteCheckpoint(segment, record.entry.index, record.offset);
+      addCheckpoint(segment, record.entry.index, record.offset);
       segment.lastIndex = record.entry.index;
       onEntry(record.entry);
     }
     segment.endOffset = record.offset + record.sizeBytes;
     segment.lastCrc = record.crc;
   }
-  const written = withoutZeros(content);
+  const written = trimZeros(content);
   if (written.length <= segment.endOffset) return { segment, ending: { type: 'clean' } };
   // If no entry is missing, the trailing bytes are a durability mark that was never synced.
-  const isWhole = options.nextFirstIndex === segment.lastIndex + 1;
-  if (isWhole) return { segment, ending: { type: 'clean' } };
+  const isComplete = options.nextFirstIndex === segment.lastIndex + 1;
+  if (isComplete) return { segment, ending: { type: 'clean' } };
   const isLast = options.nextFirstIndex === undefined;
   if (isLast && !wasDurable(written, segment)) return { segment, ending: { type: 'torn' } };
   const why = `invalid record at byte ${segment.endOffset}, in entry ${segment.lastIndex + 1}`;
@@ -103,24 +106,24 @@ const newSegment = (
  * Returns false for a corrupt header. Throws for a segment of another format version or data
  * directory, which must not be repaired.
  */
-function hasSoundHeader(
+function hasValidHeader(
   content: Buffer,
   path: string,
   { firstIndex, directoryId }: ScanOptions,
 ): boolean {
   const header = content.subarray(0, segmentHeaderBytes);
   if (header.equals(encodeSegmentHeader(firstIndex, directoryId))) return true;
-  const isWhole = header.length === segmentHeaderBytes;
-  if (!isWhole || header.readUInt32LE(92) !== crc32(header.subarray(0, 92))) return false;
-  const found = header.readUInt32LE(8);
-  if (found !== segmentFormatVersion) {
+  const isComplete = header.length === segmentHeaderBytes;
+  if (!isComplete || header.readUInt32LE(92) !== crc32(header.subarray(0, 92))) return false;
+  const version = header.readUInt32LE(8);
+  if (version !== segmentFormatVersion) {
     throw new StartupError(
-      `the log file ${path} has format version ${found}, but this release reads version ` +
+      `the log file ${path} has format version ${version}, but this release reads version ` +
         `${segmentFormatVersion}; run the release that wrote it`,
     );
   }
   // A segment of this directory under the wrong file name counts as corrupt.
-  if (ownerOf(header) === directoryId) return false;
+  if (decodeDirectoryId(header) === directoryId) return false;
   throw new StartupError(
     `the log file ${path} belongs to another data directory; restore the original file`,
   );
@@ -139,7 +142,7 @@ function nextRecord(content: Buffer, segment: Segment): LogRecord | undefined {
 }
 
 /** Trims trailing zeros a page at a time, because preallocation may far exceed the records. */
-function withoutZeros(content: Buffer): Buffer {
+function trimZeros(content: Buffer): Buffer {
   let end = content.length;
   while (end > 0 && isZero(content.subarray(Math.max(0, end - zeros.length), end))) {
     end = Math.max(0, end - zeros.length);
@@ -153,10 +156,10 @@ const isZero = (bytes: Buffer): boolean => bytes.equals(zeros.subarray(0, bytes.
 
 /** Returns true if a later record proves that the first invalid entry was once durable. */
 function wasDurable(content: Buffer, segment: Segment): boolean {
-  const damagedIndex = segment.lastIndex + 1;
+  const invalidIndex = segment.lastIndex + 1;
   for (let offset = segment.endOffset + 8; offset < content.length; offset += 8) {
     const record = decodeRecord(content, offset);
-    if (record !== undefined && record.durableBefore >= damagedIndex) return true;
+    if (record !== undefined && record.durableBefore >= invalidIndex) return true;
   }
   return false;
 }

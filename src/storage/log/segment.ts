@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { firstWhere } from '../../common/collections/binary-search.ts';
-import { endOfFit } from '../../common/collections/take-by-size.ts';
+import { binarySearch } from '../../common/collections/binary-search.ts';
+import { findBatchEnd } from '../../common/collections/take-by-size.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Entry } from '../../consensus/state/types.ts';
-import { isOutOfRoom } from '../fs/disk-space.ts';
-import { FailedSync, type FileSystem, type LogFile, syncOnce } from '../fs/file-system.ts';
+import { isOutOfSpace } from '../fs/disk-space.ts';
+import { type FileSystem, FsyncError, type LogFile, syncOnce } from '../fs/file-system.ts';
 import {
   decodeRecord,
   encodeMark,
@@ -31,13 +31,13 @@ export const fillBytes = mebibyte;
 /**
  * Larger groups skip preallocation, since writing every byte twice would cost more than it saves.
  */
-const filledGroupMaxBytes = 64 * 1024;
+const preallocateGroupMaxBytes = 64 * 1024;
 const zeros = Buffer.alloc(fillBytes);
 /** Default size of one read. */
 const readBytes = 256 * 1024;
 const readMaxBytes = mebibyte;
 
-export type SegmentMark = { readonly index: number; readonly offset: number };
+export type EntryOffset = { readonly index: number; readonly offset: number };
 
 /** An open log segment and its in-memory bookkeeping. */
 export type Segment = {
@@ -52,16 +52,16 @@ export type Segment = {
   /** Whether everything written so far is durable. */
   isSynced: boolean;
   lastCrc: number;
-  readonly checkpoints: SegmentMark[];
+  readonly checkpoints: EntryOffset[];
   /** Where the previous read ended, cached because most reads are sequential. */
-  readEnd?: SegmentMark | undefined;
+  readEnd?: EntryOffset | undefined;
 };
 
 export const segmentName = (firstIndex: number): string =>
   `log-${String(firstIndex).padStart(16, '0')}.wal`;
 
 /** Returns the first index encoded in a segment's name, or undefined for any other file. */
-export function firstIndexOf(name: string): number | undefined {
+export function parseSegmentName(name: string): number | undefined {
   const digits = /^log-(\d{16})\.wal$/.exec(name)?.[1];
   return digits === undefined ? undefined : Number(digits);
 }
@@ -77,13 +77,13 @@ export function encodeSegmentHeader(firstIndex: number, directoryId: string): Bu
 }
 
 /** Reads the data directory ID from a segment's header without validating the header. */
-export async function directoryIdIn(file: LogFile): Promise<string> {
+export async function readDirectoryId(file: LogFile): Promise<string> {
   const header = Buffer.alloc(segmentHeaderBytes);
   await file.read(header, 0);
-  return ownerOf(header);
+  return decodeDirectoryId(header);
 }
 
-export const ownerOf = (header: Buffer): string =>
+export const decodeDirectoryId = (header: Buffer): string =>
   header.toString('latin1', 24, 88).replaceAll('\0', '');
 
 /** Creates a segment and makes both the file and its directory entry durable. */
@@ -120,7 +120,7 @@ export async function createSegment(
   };
 }
 
-export function noteCheckpoint(segment: Segment, index: number, offset: number): void {
+export function addCheckpoint(segment: Segment, index: number, offset: number): void {
   const last = segment.checkpoints.at(-1);
   if (last !== undefined && offset - last.offset < checkpointBytes) return;
   segment.checkpoints.push({ index, offset });
@@ -138,7 +138,7 @@ export async function readSegment(
   // Read one extra header, to learn the size of the record that exceeds the limit.
   const chunkBytes = Math.min(range.maxBytes, readMaxBytes) + recordHeaderBytes;
   const reader = new RecordReader(segment, chunkBytes);
-  let offset = startOf(segment, range.fromIndex);
+  let offset = findScanOffset(segment, range.fromIndex);
   let bytes = 0;
   while (offset < segment.endOffset) {
     if (entries.length > 0 && bytes + reader.sizeAt(offset) > range.maxBytes) break;
@@ -182,14 +182,14 @@ export class RecordReader {
 
   /** Returns the number of bytes by which the record extends past the buffered chunk. */
   #missingAt(offset: number): number {
-    const place = offset - this.#chunkAt;
-    const need = recordBytesAt(this.#chunk, place) ?? recordHeaderBytes;
-    return place + need - this.#chunk.length;
+    const chunkOffset = offset - this.#chunkAt;
+    const sizeBytes = recordBytesAt(this.#chunk, chunkOffset) ?? recordHeaderBytes;
+    return chunkOffset + sizeBytes - this.#chunk.length;
   }
 
-  async #read(offset: number, wantedBytes: number): Promise<void> {
+  async #read(offset: number, sizeBytes: number): Promise<void> {
     const { endOffset, file } = this.#segment;
-    const chunk = Buffer.allocUnsafeSlow(Math.min(wantedBytes, endOffset - offset));
+    const chunk = Buffer.allocUnsafeSlow(Math.min(sizeBytes, endOffset - offset));
     const count = await file.read(chunk, offset);
     // The rest of the buffer is uninitialized and may contain records from an earlier read.
     this.#chunk = chunk.subarray(0, count);
@@ -198,31 +198,31 @@ export class RecordReader {
 }
 
 /** Returns the offset of a record at or before the entry with this index. */
-export function startOf(segment: Segment, index: number): number {
+export function findScanOffset(segment: Segment, index: number): number {
   const { checkpoints, readEnd } = segment;
   if (readEnd?.index === index) return readEnd.offset;
-  const beyond = firstWhere(
+  const beyond = binarySearch(
     0,
     checkpoints.length,
-    place => (checkpoints[place]?.index ?? 0) > index,
+    slot => (checkpoints[slot]?.index ?? 0) > index,
   );
   return checkpoints[beyond - 1]?.offset ?? segmentHeaderBytes;
 }
 
 /** Finds an entry's exact offset and the preceding record's CRC, for truncating the file there. */
-export async function findCut(
+export async function findTruncationPoint(
   segment: Segment,
   fromIndex: number,
 ): Promise<{ offset: number; previousCrc: number } | undefined> {
-  let offset = startOf(segment, fromIndex);
+  let offset = findScanOffset(segment, fromIndex);
   while (offset < segment.endOffset) {
     const header = Buffer.alloc(48);
     await segment.file.read(header, offset);
-    const need = recordBytesAt(header, 0);
-    if (need === undefined) return undefined;
-    const whole = Buffer.alloc(Math.min(need, segment.endOffset - offset));
-    await segment.file.read(whole, offset);
-    const record = decodeRecord(whole, 0);
+    const sizeBytes = recordBytesAt(header, 0);
+    if (sizeBytes === undefined) return undefined;
+    const buffer = Buffer.alloc(Math.min(sizeBytes, segment.endOffset - offset));
+    await segment.file.read(buffer, offset);
+    const record = decodeRecord(buffer, 0);
     if (record === undefined) return undefined;
     if (record.type === 'entry' && record.entry.index === fromIndex) {
       return { offset, previousCrc: record.previousCrc };
@@ -237,13 +237,13 @@ export async function findCut(
  * retried after an out-of-space error, but never after an FsyncError.
  */
 export async function writeDurably(segment: Segment, bytes: Uint8Array): Promise<void> {
-  const isFilled = segment.endOffset + bytes.length <= segment.filledBytes;
+  const isPreallocated = segment.endOffset + bytes.length <= segment.filledBytes;
   // Write-through syncs only its own bytes. If a power failure lost an earlier unsynced mark, the
   // records after it would be unreachable.
-  const mayWriteThrough = segment.isSynced && isFilled;
+  const mayWriteThrough = segment.isSynced && isPreallocated;
   segment.isSynced = false;
   if (!(mayWriteThrough && (await tryWriteThrough(segment, bytes)))) {
-    await fillAhead(segment, bytes.length);
+    await preallocate(segment, bytes.length);
     await segment.file.write(bytes, segment.endOffset);
     await syncOnce(segment.file);
   }
@@ -260,15 +260,15 @@ async function tryWriteThrough({ file, endOffset }: Segment, bytes: Uint8Array):
     await file.writeThrough(bytes, endOffset);
     return true;
   } catch (error) {
-    if (isOutOfRoom(error)) return false;
-    throw new FailedSync(error as Error);
+    if (isOutOfSpace(error)) return false;
+    throw new FsyncError(error as Error);
   }
 }
 
 /** Preallocates zeros after the log, so that most writes do not change the file size. */
-async function fillAhead(segment: Segment, sizeBytes: number): Promise<void> {
+async function preallocate(segment: Segment, sizeBytes: number): Promise<void> {
   const neededBytes = segment.endOffset + sizeBytes;
-  if (neededBytes <= segment.filledBytes || sizeBytes > filledGroupMaxBytes) return;
+  if (neededBytes <= segment.filledBytes || sizeBytes > preallocateGroupMaxBytes) return;
   await segment.file.write(zeros, neededBytes);
   segment.filledBytes = neededBytes + fillBytes;
 }
@@ -283,7 +283,7 @@ export async function writeMark(segment: Segment, durableBefore: number): Promis
   try {
     await segment.file.write(buffer, segment.endOffset);
   } catch (error) {
-    if (isOutOfRoom(error)) return;
+    if (isOutOfSpace(error)) return;
     throw error;
   }
   segment.endOffset += buffer.length;
@@ -291,16 +291,16 @@ export async function writeMark(segment: Segment, durableBefore: number): Promis
   segment.lastCrc = crc;
 }
 
-export async function cutAt(segment: Segment, offset: number): Promise<void> {
+export async function truncateSegment(segment: Segment, offset: number): Promise<void> {
   await segment.file.truncate(offset);
   await segment.file.datasync();
   segment.endOffset = offset;
   segment.filledBytes = offset;
-  const kept = segment.checkpoints.filter(checkpoint => checkpoint.offset < offset);
-  segment.checkpoints.splice(0, segment.checkpoints.length, ...kept);
+  const remaining = segment.checkpoints.filter(checkpoint => checkpoint.offset < offset);
+  segment.checkpoints.splice(0, segment.checkpoints.length, ...remaining);
   segment.readEnd = undefined;
 }
 
 /** Returns the exclusive end of the entries, starting at `from`, that fit in one group commit. */
 export const groupEnd = (entries: readonly Entry[], from: number): number =>
-  endOfFit(entries, from, groupMaxBytes, recordBytes);
+  findBatchEnd(entries, from, groupMaxBytes, recordBytes);

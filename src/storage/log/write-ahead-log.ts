@@ -1,23 +1,23 @@
 import { assert } from '../../common/assert.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Entry, LogIndex, Position } from '../../consensus/state/types.ts';
-import { isOutOfRoom } from '../fs/disk-space.ts';
+import { isOutOfSpace } from '../fs/disk-space.ts';
 import type { FileSystem, LogFile } from '../fs/file-system.ts';
-import { DamagedFile } from '../fs/frames.ts';
+import { CorruptFileError } from '../fs/frames.ts';
 import type { LogStore, LogStoreListener } from '../log-store.ts';
-import { findLogDamage, type LogDamage } from './check-log.ts';
+import { findSegmentCorruption, type LogCorruption } from './check-log.ts';
 import { GroupEncoder } from './group-encoder.ts';
 import type { LogTail } from './log-tail.ts';
-import { LogFloorKeeper } from './log-watermark.ts';
+import { WatermarkTracker } from './log-watermark.ts';
 import { type OpenedFiles, type RecoverOptions, recoverLog } from './recover-log.ts';
 import {
   createSegment,
-  cutAt,
   fillBytes,
-  findCut,
+  findTruncationPoint,
   groupEnd,
   readSegment,
   type Segment,
+  truncateSegment,
   writeDurably,
   writeMark,
 } from './segment.ts';
@@ -25,8 +25,8 @@ import {
 /** Idle time after which the log writes a durability mark, without syncing it. */
 const markDelayMs = 100;
 /** Retry interval on a full disk. The log fails if its backlog exceeds `backlogMaxBytes`. */
-const roomRetryMs = 500;
-const waitingMaxBytes = 256 * mebibyte;
+const diskFullRetryMs = 500;
+const backlogMaxBytes = 256 * mebibyte;
 
 export type WriteAheadLogOptions = RecoverOptions & {
   readonly listener: LogStoreListener;
@@ -38,7 +38,7 @@ export type OpenedLog = Omit<OpenedFiles, 'segments' | 'tail'> & {
   readonly log: WriteAheadLog;
 };
 
-type Work =
+type DiskTask =
   | { readonly type: 'write'; readonly entries: Entry[]; readonly logGeneration: number }
   | { readonly type: 'truncate'; readonly fromIndex: number; readonly logGeneration: number }
   | { readonly type: 'reset'; readonly baseIndex: number; readonly logGeneration: number };
@@ -55,7 +55,7 @@ export class WriteAheadLog implements LogStore {
   readonly #encoder = new GroupEncoder();
   #durableIndex: number;
   #generation = 0;
-  #work: Work[] = [];
+  #queue: DiskTask[] = [];
   #running: Promise<void> | undefined;
   #hasFailed = false;
   #isClosed = false;
@@ -63,26 +63,26 @@ export class WriteAheadLog implements LogStore {
   /** Base index of the latest reset. Older segments may remain until the reset reaches the disk. */
   #resetIndex = 0;
   /** Incremented before and after each truncation or reset, to detect races with a scan. */
-  #cutCount = 0;
+  #removalVersion = 0;
   /** Resolves when all in-flight file reads have finished. */
   #reading: Promise<unknown> = Promise.resolve();
   #markTimer: NodeJS.Timeout | undefined;
-  readonly #floor: LogFloorKeeper;
+  readonly #watermark: WatermarkTracker;
 
   private constructor(options: WriteAheadLogOptions, segments: Segment[], tail: LogTail) {
     this.#options = options;
     this.#segments = segments;
     this.#tail = tail;
     this.#durableIndex = tail.lastIndex;
-    this.#floor = new LogFloorKeeper(options.floorStore);
+    this.#watermark = new WatermarkTracker(options.watermarkStore);
   }
 
   /** Opens a directory's log, repairs it where possible, and returns the recovered state. */
   static async open(options: WriteAheadLogOptions): Promise<OpenedLog> {
     const opened = new Set<LogFile>();
     try {
-      const { segments, tail, ...told } = await recoverLog(options, opened);
-      return { log: new WriteAheadLog(options, segments, tail), ...told };
+      const { segments, tail, ...recovery } = await recoverLog(options, opened);
+      return { log: new WriteAheadLog(options, segments, tail), ...recovery };
     } catch (error) {
       for (const file of opened) await file.close();
       throw error;
@@ -108,16 +108,21 @@ export class WriteAheadLog implements LogStore {
   }
 
   /** Verifies the durable part of every segment and yields those that are corrupt. */
-  async *findDamage(fileSystem: Pick<FileSystem, 'openToRead'>): AsyncGenerator<LogDamage> {
+  async *findCorruption(fileSystem: Pick<FileSystem, 'openToRead'>): AsyncGenerator<LogCorruption> {
     const { directoryId } = this.#options;
     for (const segment of [...this.#segments]) {
       const { path, firstIndex, endOffset } = segment;
-      const cuts = this.#cutCount;
-      const why = await findLogDamage(fileSystem, { path, directoryId, firstIndex, endOffset });
-      const place = this.#segments.indexOf(segment);
+      const version = this.#removalVersion;
+      const why = await findSegmentCorruption(fileSystem, {
+        path,
+        directoryId,
+        firstIndex,
+        endOffset,
+      });
+      const slot = this.#segments.indexOf(segment);
       // Ignore problems caused by a concurrent compaction or truncation.
-      if (why === undefined || place < 0 || cuts !== this.#cutCount) continue;
-      yield { path, why, nextFirstIndex: this.#segments[place + 1]?.firstIndex };
+      if (why === undefined || slot < 0 || version !== this.#removalVersion) continue;
+      yield { path, why, nextFirstIndex: this.#segments[slot + 1]?.firstIndex };
     }
   }
 
@@ -127,11 +132,11 @@ export class WriteAheadLog implements LogStore {
       assert(entry.index === this.#tail.lastIndex + 1, 'the log must have no gaps');
       this.#tail.push(entry);
     }
-    const last = this.#work.at(-1);
+    const last = this.#queue.at(-1);
     if (last?.type === 'write' && last.logGeneration === logGeneration) {
       for (const entry of entries) last.entries.push(entry);
     } else {
-      this.#work.push({ type: 'write', entries: [...entries], logGeneration });
+      this.#queue.push({ type: 'write', entries: [...entries], logGeneration });
     }
     this.#start();
   }
@@ -140,7 +145,7 @@ export class WriteAheadLog implements LogStore {
     assert(fromIndex >= this.firstIndex, 'a truncation must stay within the log');
     this.#generation = logGeneration;
     this.#tail.truncate(fromIndex);
-    this.#work.push({ type: 'truncate', fromIndex, logGeneration });
+    this.#queue.push({ type: 'truncate', fromIndex, logGeneration });
     this.#start();
   }
 
@@ -148,7 +153,7 @@ export class WriteAheadLog implements LogStore {
     this.#generation = logGeneration;
     this.#resetIndex = index;
     this.#tail.reset(index);
-    this.#work.push({ type: 'reset', baseIndex: index, logGeneration });
+    this.#queue.push({ type: 'reset', baseIndex: index, logGeneration });
     this.#start();
   }
 
@@ -161,11 +166,11 @@ export class WriteAheadLog implements LogStore {
     const { remove, syncDirectory } = fileSystem.inBackground;
     const baseIndex = this.#resetIndex;
     let [oldest, next] = this.#segments;
-    this.#floor.held(this.#durableIndex);
+    this.#watermark.advance(this.#durableIndex);
     // Segments from before a reset are already being removed.
     const isOlder = (oldest?.firstIndex ?? 0) <= this.#resetIndex;
     if (isOlder || next === undefined || next.firstIndex > index) return undefined;
-    this.#floor.beforeCompaction(
+    this.#watermark.beforeCompaction(
       this.#segments.findLast(({ firstIndex }) => firstIndex <= index)?.firstIndex ?? 0,
     );
     while (oldest !== undefined && next !== undefined && next.firstIndex <= index) {
@@ -207,7 +212,7 @@ export class WriteAheadLog implements LogStore {
     const { entries, endOffset } = await reading;
     if (generation !== this.#generation) return [];
     if (entries[0]?.index !== range.fromIndex) {
-      this.#fail(new DamagedFile(`${segment.path} has lost entry ${range.fromIndex}`));
+      this.#fail(new CorruptFileError(`${segment.path} has lost entry ${range.fromIndex}`));
       return [];
     }
     segment.readEnd = { index: range.fromIndex + entries.length, offset: endOffset };
@@ -220,14 +225,14 @@ export class WriteAheadLog implements LogStore {
     clearTimeout(this.#markTimer);
     await this.#running;
     await this.#reading;
-    if (!this.#hasFailed) await this.#settleDown().catch(() => undefined);
+    if (!this.#hasFailed) await this.#recordDurableIndex().catch(() => undefined);
     for (const { file } of this.#segments) await file.close();
   }
 
   /** Records the durable index for the next start. A failure only weakens loss detection. */
-  async #settleDown(): Promise<void> {
+  async #recordDurableIndex(): Promise<void> {
     await this.#writeMark();
-    this.#floor.held(this.#durableIndex);
+    this.#watermark.advance(this.#durableIndex);
   }
 
   #start(): void {
@@ -238,7 +243,7 @@ export class WriteAheadLog implements LogStore {
       .finally(() => {
         this.#running = undefined;
         // New work may have been queued just after the drain loop ended.
-        if (this.#work.length > 0) this.#start();
+        if (this.#queue.length > 0) this.#start();
         else if (!this.#hasFailed && !this.#isClosed) this.#scheduleMark();
       });
   }
@@ -246,29 +251,29 @@ export class WriteAheadLog implements LogStore {
   #fail(error: Error): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
-    this.#work = [];
+    this.#queue = [];
     // Never retry: a failed fsync marks the pages clean, so a second one would falsely succeed.
     this.#options.listener.failed(error);
   }
 
   async #drain(): Promise<void> {
-    for (let work = this.#work.shift(); work !== undefined; work = this.#work.shift()) {
+    for (let task = this.#queue.shift(); task !== undefined; task = this.#queue.shift()) {
       if (this.#hasFailed) return;
-      if (work.type === 'write') await this.#write(work.entries);
-      else await this.#remove(work);
+      if (task.type === 'write') await this.#write(task.entries);
+      else await this.#remove(task);
       this.#report();
     }
   }
 
-  get #isSettled(): boolean {
-    return this.#work.every(({ type }) => type === 'write');
+  get #hasOnlyWrites(): boolean {
+    return this.#queue.every(({ type }) => type === 'write');
   }
 
   /** Reports the durable index, unless a queued truncation or reset has made it stale. */
   #report(): void {
     if (this.#hasFailed) return;
     const index = Math.min(this.#durableIndex, this.#tail.lastIndex) as LogIndex;
-    if (this.#isSettled && index > 0) this.#options.listener.persisted(this.#generation, index);
+    if (this.#hasOnlyWrites && index > 0) this.#options.listener.persisted(this.#generation, index);
   }
 
   async #write(entries: readonly Entry[]): Promise<void> {
@@ -289,8 +294,8 @@ export class WriteAheadLog implements LogStore {
       return true;
     } catch (error) {
       // The cluster keeps replicating to this server, so bound the backlog held in memory.
-      if (!isOutOfRoom(error) || this.#tail.sizeBytes > waitingMaxBytes) throw error;
-      await new Promise(resolve => setTimeout(resolve, roomRetryMs));
+      if (!isOutOfSpace(error) || this.#tail.sizeBytes > backlogMaxBytes) throw error;
+      await new Promise(resolve => setTimeout(resolve, diskFullRetryMs));
       return false;
     }
   }
@@ -305,7 +310,7 @@ export class WriteAheadLog implements LogStore {
     segment.filledBytes = Math.max(segment.filledBytes, segment.endOffset);
     this.#durableIndex = segment.lastIndex;
     // With a removal queued, these indexes may belong to newer entries that are not on disk yet.
-    if (this.#isSettled) this.#tail.release(this.#durableIndex);
+    if (this.#hasOnlyWrites) this.#tail.release(this.#durableIndex);
   }
 
   /** Returns the current segment, or a new one if it is full and therefore already durable. */
@@ -319,7 +324,7 @@ export class WriteAheadLog implements LogStore {
       fillBytes: Math.min(fillBytes, segmentMaxBytes),
     });
     try {
-      this.#floor.rolled([...this.#segments, segment]);
+      this.#watermark.afterRollover([...this.#segments, segment]);
     } catch (error) {
       await segment.file.close();
       fileSystem.remove(segment.path);
@@ -329,33 +334,33 @@ export class WriteAheadLog implements LogStore {
     return segment;
   }
 
-  async #remove(work: Exclude<Work, { type: 'write' }>): Promise<void> {
-    this.#cutCount += 1;
-    if (work.type === 'truncate') await this.#cut(work.fromIndex);
-    else await this.#clear(work.baseIndex);
-    this.#cutCount += 1;
+  async #remove(task: Exclude<DiskTask, { type: 'write' }>): Promise<void> {
+    this.#removalVersion += 1;
+    if (task.type === 'truncate') await this.#truncateFiles(task.fromIndex);
+    else await this.#clear(task.baseIndex);
+    this.#removalVersion += 1;
   }
 
   /** Truncates the log on disk, newest segment first, so that a crash leaves a valid prefix. */
-  async #cut(fromIndex: number): Promise<void> {
-    this.#floor.beforeCut(fromIndex, this.#segments);
+  async #truncateFiles(fromIndex: number): Promise<void> {
+    this.#watermark.beforeTruncate(fromIndex, this.#segments);
     // Lower this before awaiting, because a concurrent compaction raises the watermark to it.
     this.#durableIndex = Math.min(this.#durableIndex, fromIndex - 1);
     await this.#removeFilesFrom(fromIndex);
     const segment = this.#segments.at(-1);
     if (segment !== undefined && segment.lastIndex >= fromIndex) {
-      const cut = await findCut(segment, fromIndex);
-      if (cut === undefined) throw new Error(`entry ${fromIndex} is not in ${segment.path}`);
-      segment.lastCrc = cut.previousCrc;
+      const point = await findTruncationPoint(segment, fromIndex);
+      if (point === undefined) throw new Error(`entry ${fromIndex} is not in ${segment.path}`);
+      segment.lastCrc = point.previousCrc;
       segment.lastIndex = fromIndex - 1;
-      await cutAt(segment, cut.offset);
+      await truncateSegment(segment, point.offset);
     }
     this.#syncCount += 1;
   }
 
   /** Removes all segments. The log continues after a snapshot that ends at `baseIndex`. */
   async #clear(baseIndex: number): Promise<void> {
-    this.#floor.beforeClear(baseIndex);
+    this.#watermark.beforeClear(baseIndex);
     this.#durableIndex = baseIndex;
     await this.#removeFilesFrom(0);
   }
@@ -379,7 +384,7 @@ export class WriteAheadLog implements LogStore {
         .catch((error: Error) => this.#fail(error))
         .finally(() => {
           this.#running = undefined;
-          if (this.#work.length > 0) this.#start();
+          if (this.#queue.length > 0) this.#start();
         });
     }, markDelayMs);
     this.#markTimer.unref();

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { accessSync, constants } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { makeFolder } from '../../common/platform/make-directory.ts';
+import { makeDirectories } from '../../common/platform/make-directory.ts';
 import { type DirectoryLock, lockDirectory, sweepDrafts } from '../fs/directory-lock.ts';
 import type { FileSystem } from '../fs/file-system.ts';
 import { finishInstall } from '../fs/install-state.ts';
@@ -31,7 +31,7 @@ export async function openDataDirectory(
   const lock = lockDirectory(path, beforeWrite);
   try {
     await finishInstall(fileSystem, path);
-    sweep(path, fileSystem);
+    removeTemporaryFiles(path, fileSystem);
     return { path, lock, ...openMetadata(path, owner, fileSystem) };
   } catch (error) {
     lock.release();
@@ -42,18 +42,18 @@ export async function openDataDirectory(
 /** Creates the directory if it is missing. Throws a StartupError unless it is writable. */
 export function createDataDirectory(path: string, fileSystem: FileSystem): void {
   try {
-    if (makeFolder(path)) fileSystem.syncDirectory(dirname(path));
+    if (makeDirectories(path)) fileSystem.syncDirectory(dirname(path));
     accessSync(path, constants.R_OK | constants.W_OK | constants.X_OK);
   } catch (error) {
     throw new StartupError(
-      `the data directory ${path} cannot be used: ${reasonOf(error)}; choose another one ` +
+      `the data directory ${path} cannot be used: ${describeError(error)}; choose another one ` +
         'with --data-dir, or fix its permissions',
     );
   }
 }
 
 /** Deletes temporary files left by a crash. No durable state depends on them. */
-function sweep(path: string, fileSystem: FileSystem): void {
+function removeTemporaryFiles(path: string, fileSystem: FileSystem): void {
   const names = fileSystem.list(path);
   for (const name of names) if (isTemporaryFile(name)) fileSystem.remove(join(path, name));
   sweepDrafts(path, names);
@@ -67,20 +67,20 @@ function openMetadata(
   const file = join(path, 'metadata.json');
   const adapter = new DurableJsonAdapter(file, fileSystem);
   const isNew = adapter.read() === null;
-  const strays = fileSystem.list(path).filter(isStateFile);
-  if (isNew && strays.length > 0) {
+  const stateFiles = fileSystem.list(path).filter(isStateFile);
+  if (isNew && stateFiles.length > 0) {
     throw new StartupError(
-      `the data directory ${path} holds ${strays[0]} but no metadata.json; restore the ` +
+      `the data directory ${path} holds ${stateFiles[0]} but no metadata.json; restore the ` +
         'file, or replace this server with one that has an empty data directory',
     );
   }
   const metadata = new Metadata(adapter, newDocument({ ...owner, directoryId: randomUUID() }));
-  refuseForeign(path, metadata, owner);
+  assertOwner(path, metadata, owner);
   metadata.beginIncarnation(Math.random());
   return { metadata, isNew };
 }
 
-function refuseForeign(path: string, metadata: Metadata, owner: Owner): void {
+function assertOwner(path: string, metadata: Metadata, owner: Owner): void {
   const { clusterName, nodeId } = metadata;
   if (clusterName !== owner.clusterName) {
     throw new StartupError(
@@ -107,7 +107,7 @@ const reasons: Readonly<Record<string, string>> = {
   ENOENT: 'its path contains a broken symlink',
 };
 
-const reasonOf = (error: unknown): string => {
+const describeError = (error: unknown): string => {
   const { code, message } = error as NodeJS.ErrnoException;
   return (code === undefined ? undefined : reasons[code]) ?? message;
 };

@@ -7,7 +7,7 @@ import { leaseMaxMs } from '../../common/types.ts';
 export const formatVersion = 2;
 
 const count = z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER);
-const memberShape = z.object({
+const memberSchema = z.object({
   id: z.string(),
   // Missing in files from before release 0.2, where the configuration file supplies the address.
   address: z.string().default(''),
@@ -16,9 +16,9 @@ const memberShape = z.object({
   isLeaving: z.boolean().default(false),
   hasMoved: z.boolean().default(false),
 });
-const positionShape = z.object({ term: count, index: count });
+const positionSchema = z.object({ term: count, index: count });
 /** The log watermark: the range known to be durable, used to detect lost entries. */
-const logFloorShape = z.object({
+const logWatermarkSchema = z.object({
   /** First index of the oldest segment. */
   firstIndex: count,
   /** First index of the newest segment. If that segment is missing, data has been lost. */
@@ -26,23 +26,23 @@ const logFloorShape = z.object({
   /** All entries up to this index were durable. */
   durableIndex: count,
 });
-export type LogFloor = z.infer<typeof logFloorShape>;
+export type LogWatermark = z.infer<typeof logWatermarkSchema>;
 
 /** The journal archive manifest: the range it should contain, used to detect missing files. */
-const archiveFloorShape = z.object({
+const archiveManifestSchema = z.object({
   /** Earlier journal entries were dropped by retention. */
   firstSeq: count,
   lastSeq: count,
   /** All journal entries up to this log index have been archived. */
   throughIndex: count,
 });
-export type ArchiveFloor = z.infer<typeof archiveFloorShape>;
+export type ArchiveManifest = z.infer<typeof archiveManifestSchema>;
 
 /**
  * Schema of `metadata.json`. The key names and their order are part of the stored format. A new
  * field needs a default for existing files, and is written through `Metadata.update`.
  */
-const documentShape = z.object({
+const documentSchema = z.object({
   formatVersion: count,
   clusterName: z.string(),
   nodeId: z.string(),
@@ -56,7 +56,7 @@ const documentShape = z.object({
       /** Missing in files from before release 0.2. The next leader assigns an ID. */
       clusterId: z.string().min(1).optional(),
       id: z.object({ term: count, version: count }),
-      members: z.array(memberShape).readonly(),
+      members: z.array(memberSchema).readonly(),
     })
     .optional(),
   /**
@@ -76,57 +76,57 @@ const documentShape = z.object({
     .readonly()
     .default([]),
   /** A position known to be committed. Entries up to it must never be truncated. */
-  committed: positionShape.optional(),
+  committed: positionSchema.optional(),
   /** The latest truncation: the index of the first removed entry and the term of the last. */
-  removedFrom: positionShape.optional(),
-  logFloor: logFloorShape.optional(),
-  archiveFloor: archiveFloorShape.optional(),
+  removedFrom: positionSchema.optional(),
+  logFloor: logWatermarkSchema.optional(),
+  archiveFloor: archiveManifestSchema.optional(),
 });
-export type MetadataDocument = z.infer<typeof documentShape>;
+export type MetadataDocument = z.infer<typeof documentSchema>;
 
 /** Creates the metadata of a new data directory. */
 export const newDocument = (
   owner: Pick<MetadataDocument, 'clusterName' | 'nodeId' | 'directoryId'>,
 ): MetadataDocument =>
-  documentShape.parse({ ...owner, formatVersion, incarnation: 0, term: 0, leaseOwedMs: 0 });
+  documentSchema.parse({ ...owner, formatVersion, incarnation: 0, term: 0, leaseOwedMs: 0 });
 
 /**
  * Serializes the metadata with a checksum. Fields are written in schema order, so equal documents
  * produce identical text.
  */
 export function encodeMetadata(document: MetadataDocument): string {
-  const { data: content, error } = documentShape.safeParse({ ...document, formatVersion });
+  const { data: content, error } = documentSchema.safeParse({ ...document, formatVersion });
   // Never write a file that the next startup would reject.
   if (error !== undefined) {
-    throw new Error(`refusing to write an invalid metadata.json: ${problemOf(error)}`);
+    throw new Error(`refusing to write an invalid metadata.json: ${describeIssue(error)}`);
   }
-  return `${JSON.stringify({ ...content, checksum: checksumOf(content) }, undefined, 2)}\n`;
+  return `${JSON.stringify({ ...content, checksum: computeChecksum(content) }, undefined, 2)}\n`;
 }
 
 /** Parses and verifies the file. Throws a StartupError that explains the problem and the remedy. */
 export function decodeMetadata(text: string, path: string): MetadataDocument {
   const { checksum, ...content } = parse(text, path);
-  const found = content['formatVersion'];
-  if (typeof found === 'number' && found > formatVersion) {
+  const version = content['formatVersion'];
+  if (typeof version === 'number' && version > formatVersion) {
     throw new StartupError(
-      `${path} has format version ${found}, but this release reads up to ${formatVersion}; ` +
+      `${path} has format version ${version}, but this release reads up to ${formatVersion}; ` +
         'run the newer release that wrote it',
     );
   }
-  const isOfVersion1 = found === 1 && checksum === undefined;
-  if (!isOfVersion1 && checksum !== checksumOf(content)) {
-    throw damaged(path, 'checksum mismatch');
+  const isVersion1 = version === 1 && checksum === undefined;
+  if (!isVersion1 && checksum !== computeChecksum(content)) {
+    throw corruptionError(path, 'checksum mismatch');
   }
-  const result = documentShape.safeParse(withClusterName(content));
+  const result = documentSchema.safeParse(withClusterName(content));
   if (result.success) return result.data;
-  throw damaged(path, problemOf(result.error) ?? 'unreadable');
+  throw corruptionError(path, describeIssue(result.error) ?? 'unreadable');
 }
 
 function parse(text: string, path: string): Record<string, unknown> {
   try {
     return z.record(z.string(), z.unknown()).parse(JSON.parse(text));
   } catch {
-    throw damaged(path, 'not a JSON object');
+    throw corruptionError(path, 'not a JSON object');
   }
 }
 
@@ -135,17 +135,17 @@ const withClusterName = ({ clusterId, ...content }: Record<string, unknown>): ob
   clusterId === undefined ? content : { ...content, clusterName: clusterId };
 
 /** Hashes the parsed content, so whitespace in the file does not matter. */
-const checksumOf = (content: object): string =>
+const computeChecksum = (content: object): string =>
   createHash('sha256').update(JSON.stringify(content)).digest('hex').slice(0, 32);
 
-function problemOf(error: z.ZodError | undefined): string | undefined {
+function describeIssue(error: z.ZodError | undefined): string | undefined {
   const [issue] = error?.issues ?? [];
   return issue && `${issue.path.join('.') || 'the document'}: ${issue.message}`;
 }
 
-const damaged = (path: string, what: string): StartupError =>
+const corruptionError = (path: string, reason: string): StartupError =>
   new StartupError(
-    `${path} is corrupt (${what}), so this server's vote is unknown; restore the original ` +
+    `${path} is corrupt (${reason}), so this server's vote is unknown; restore the original ` +
       'file, or replace this server with one that has an empty data directory (member ' +
       'replace)',
   );

@@ -11,12 +11,12 @@ import type {
   Term,
 } from '../../consensus/state/types.ts';
 import type { FileSystem } from '../fs/file-system.ts';
-import type { DurableFacts, MetadataStore } from '../log-store.ts';
+import type { HardState, MetadataStore } from '../log-store.ts';
 import {
-  type ArchiveFloor,
+  type ArchiveManifest,
   decodeMetadata,
   encodeMetadata,
-  type LogFloor,
+  type LogWatermark,
   type MetadataDocument,
 } from './metadata-document.ts';
 
@@ -48,44 +48,44 @@ export class DurableJsonAdapter implements SyncAdapter<MetadataDocument> {
 
 /** Fields that can be updated in one atomic write. */
 export type MetadataPatch = Partial<
-  DurableFacts & { readonly logFloor: LogFloor; readonly archiveFloor: ArchiveFloor }
+  HardState & { readonly logFloor: LogWatermark; readonly archiveFloor: ArchiveManifest }
 >;
 
 /** Persists the term, vote and configuration. Every change is durable when the call returns. */
 export class Metadata implements MetadataStore {
-  readonly #low: LowSync<MetadataDocument>;
+  readonly #db: LowSync<MetadataDocument>;
 
   constructor(adapter: SyncAdapter<MetadataDocument>, initial: MetadataDocument) {
-    this.#low = new LowSync(adapter, initial);
-    this.#low.read();
+    this.#db = new LowSync(adapter, initial);
+    this.#db.read();
   }
 
   get clusterName(): string {
-    return this.#low.data.clusterName;
+    return this.#db.data.clusterName;
   }
 
   get nodeId(): string {
-    return this.#low.data.nodeId;
+    return this.#db.data.nodeId;
   }
 
   get directoryId(): DirectoryId {
-    return this.#low.data.directoryId as DirectoryId;
+    return this.#db.data.directoryId as DirectoryId;
   }
 
   get incarnation(): number {
-    return this.#low.data.incarnation;
+    return this.#db.data.incarnation;
   }
 
   get term(): Term {
-    return this.#low.data.term as Term;
+    return this.#db.data.term as Term;
   }
 
   get vote(): NodeId | undefined {
-    return this.#low.data.vote as NodeId | undefined;
+    return this.#db.data.vote as NodeId | undefined;
   }
 
   get config(): Config | undefined {
-    const { config } = this.#low.data;
+    const { config } = this.#db.data;
     if (config === undefined) return undefined;
     const members = config.members.map(({ id, directoryId, ...member }) => ({
       ...member,
@@ -97,49 +97,49 @@ export class Metadata implements MetadataStore {
   }
 
   get leaseOwedMs(): number | undefined {
-    return this.#low.data.leaseOwedMs;
+    return this.#db.data.leaseOwedMs;
   }
 
   get isDeparted(): boolean {
-    return this.#low.data.isDeparted;
+    return this.#db.data.isDeparted;
   }
 
   get isRecovering(): boolean {
-    return this.#low.data.isRecovering;
+    return this.#db.data.isRecovering;
   }
 
   get isOutdated(): boolean {
-    return this.#low.data.isOutdated;
+    return this.#db.data.isOutdated;
   }
 
   get knownBoots(): readonly KnownBoot[] {
-    return this.#low.data.knownBoots as readonly KnownBoot[];
+    return this.#db.data.knownBoots as readonly KnownBoot[];
   }
 
   get committed(): Position | undefined {
-    return this.#low.data.committed as Position | undefined;
+    return this.#db.data.committed as Position | undefined;
   }
 
   get removedFrom(): Position | undefined {
-    return this.#low.data.removedFrom as Position | undefined;
+    return this.#db.data.removedFrom as Position | undefined;
   }
 
   /** The log watermark. Undefined in a data directory that predates watermarks. */
-  get logFloor(): LogFloor | undefined {
-    return this.#low.data.logFloor;
+  get logFloor(): LogWatermark | undefined {
+    return this.#db.data.logFloor;
   }
 
   /** The archive manifest. Undefined if nothing is archived or the directory predates manifests. */
-  get archiveFloor(): ArchiveFloor | undefined {
-    return this.#low.data.archiveFloor;
+  get archiveFloor(): ArchiveManifest | undefined {
+    return this.#db.data.archiveFloor;
   }
 
   /** Rereads the file and describes how it differs from memory. Undefined if they match. */
-  get damage(): string | undefined {
+  get corruption(): string | undefined {
     try {
-      const found = this.#low.adapter.read();
-      if (found === null) return 'the file is missing';
-      const isSame = encodeMetadata(found) === encodeMetadata(this.#low.data);
+      const stored = this.#db.adapter.read();
+      if (stored === null) return 'the file is missing';
+      const isSame = encodeMetadata(stored) === encodeMetadata(this.#db.data);
       return isSame ? undefined : 'the content differs from what this server wrote';
     } catch (error) {
       return (error as Error).message;
@@ -147,8 +147,8 @@ export class Metadata implements MetadataStore {
   }
 
   /** Persists a new incarnation. Call this before sending any message. `random` is in [0, 1). */
-  beginIncarnation(draw: number): void {
-    this.#write({ ...this.#low.data, incarnation: nextIncarnation(this.incarnation, draw) });
+  beginIncarnation(random: number): void {
+    this.#write({ ...this.#db.data, incarnation: nextIncarnation(this.incarnation, random) });
   }
 
   persistVote(term: Term, vote: NodeId | undefined): void {
@@ -161,17 +161,17 @@ export class Metadata implements MetadataStore {
 
   /** Atomically updates the given fields. */
   update(patch: MetadataPatch): void {
-    this.#write({ ...this.#low.data, ...patch });
+    this.#write({ ...this.#db.data, ...patch });
   }
 
   #write(document: MetadataDocument): void {
-    const before = this.#low.data;
-    this.#low.data = document;
+    const previous = this.#db.data;
+    this.#db.data = document;
     try {
-      this.#low.write();
+      this.#db.write();
     } catch (error) {
       // Roll back, so that memory never holds state that is not on disk.
-      this.#low.data = before;
+      this.#db.data = previous;
       throw error;
     }
   }

@@ -1,19 +1,19 @@
 import { dirname } from 'node:path';
 import { mebibyte, type Position } from '../../common/types.ts';
 import {
-  BackupCount,
-  type BackupPart,
-  type BackupPiece,
+  assertBackupComplete,
+  assertTotalsMatch,
+  BackupCounter,
+  type BackupItem,
+  type BackupItemChunk,
   type BackupTotals,
-  BrokenBackup,
-  demandSame,
-  demandWhole,
-  PieceJoiner,
-  partOf,
-  piecesOf,
+  ChunkAssembler,
+  CorruptBackupError,
+  decodeItem,
+  splitIntoChunks,
 } from '../../formats/backup-items.ts';
 import type { FileSystem } from '../fs/file-system.ts';
-import { DamagedFile, FrameReader, FrameWriter } from '../fs/frames.ts';
+import { CorruptFileError, FrameReader, FrameWriter } from '../fs/frames.ts';
 
 /*
  * Backup file format: a header frame, chunks of state records and journal batches, and a trailer
@@ -22,8 +22,8 @@ import { DamagedFile, FrameReader, FrameWriter } from '../fs/frames.ts';
  */
 const magic = Buffer.from('GRAFTBAK');
 const formatVersion = 3;
-const writeBytes = mebibyte;
-const pieceHeaderBytes = 24;
+const flushBytes = mebibyte;
+const chunkHeaderBytes = 24;
 const kinds = { header: 'H', record: 'R', batch: 'B', end: 'E' } as const;
 
 export type BackupHeader = {
@@ -50,11 +50,11 @@ export async function writeBackup(
   fileSystem: FileSystem,
   path: string,
   header: BackupHeader,
-  parts: AsyncIterable<BackupPart>,
+  items: AsyncIterable<BackupItem>,
 ): Promise<number> {
   const temporary = partPath(path);
   try {
-    const sizeBytes = await write(fileSystem, temporary, header, parts);
+    const sizeBytes = await write(fileSystem, temporary, header, items);
     fileSystem.rename(temporary, path);
     fileSystem.syncDirectory(dirname(path));
     return sizeBytes;
@@ -68,27 +68,27 @@ async function write(
   fileSystem: FileSystem,
   path: string,
   header: BackupHeader,
-  parts: AsyncIterable<BackupPart>,
+  items: AsyncIterable<BackupItem>,
 ): Promise<number> {
   fileSystem.remove(path);
   const file = await fileSystem.openLogFile(path);
   const writer = new FrameWriter(file, magic);
-  const count = new BackupCount();
+  const counter = new BackupCounter();
   let itemCount = 0;
   try {
-    writer.add(kindOf('header'), Buffer.from(JSON.stringify({ formatVersion, ...header })));
-    for await (const part of parts) {
-      count.add(part);
-      for (const piece of piecesOf(part, itemCount)) {
-        writer.add(kindOf(piece.kind), pieceHeader(piece), piece.data);
-        if (writer.waitingBytes >= writeBytes) await writer.flush();
+    writer.add(encodeKind('header'), Buffer.from(JSON.stringify({ formatVersion, ...header })));
+    for await (const item of items) {
+      counter.add(item);
+      for (const chunk of splitIntoChunks(item, itemCount)) {
+        writer.add(encodeKind(chunk.kind), encodeChunkHeader(chunk), chunk.data);
+        if (writer.bufferedBytes >= flushBytes) await writer.flush();
       }
       itemCount += 1;
     }
-    const { totals } = count;
-    demandWhole(totals, header);
+    const { totals } = counter;
+    assertBackupComplete(totals, header);
     const frames = writer.frameCount;
-    writer.add(kindOf('end'), Buffer.from(JSON.stringify({ frames, totals })));
+    writer.add(encodeKind('end'), Buffer.from(JSON.stringify({ frames, totals })));
     await writer.flush();
     await file.datasync();
   } finally {
@@ -97,29 +97,32 @@ async function write(
   return writer.sizeBytes;
 }
 
-const kindOf = (kind: keyof typeof kinds): Buffer => Buffer.from(kinds[kind]);
+const encodeKind = (kind: keyof typeof kinds): Buffer => Buffer.from(kinds[kind]);
 
-function pieceHeader({ item, offset, sizeBytes }: BackupPiece): Buffer {
-  const header = Buffer.alloc(pieceHeaderBytes);
+function encodeChunkHeader({ item, offset, sizeBytes }: BackupItemChunk): Buffer {
+  const header = Buffer.alloc(chunkHeaderBytes);
   header.writeDoubleLE(item, 0);
   header.writeDoubleLE(offset, 8);
   header.writeDoubleLE(sizeBytes, 16);
   return header;
 }
 
-const pieceIn = (kind: BackupPart['type'], frame: Buffer): BackupPiece => ({
+const decodeChunk = (kind: BackupItem['type'], frame: Buffer): BackupItemChunk => ({
   kind,
   item: frame.readDoubleLE(0),
   offset: frame.readDoubleLE(8),
   sizeBytes: frame.readDoubleLE(16),
-  data: frame.subarray(pieceHeaderBytes),
+  data: frame.subarray(chunkHeaderBytes),
 });
 
 /** Reads only the header. Throws a CorruptFileError if it is invalid. */
-export async function backupHeader(fileSystem: FileSystem, path: string): Promise<BackupHeader> {
+export async function readBackupHeader(
+  fileSystem: FileSystem,
+  path: string,
+): Promise<BackupHeader> {
   const file = await fileSystem.openToRead(path);
   try {
-    return (await beginningOf(new FrameReader(file, path), path)).header;
+    return (await readPreamble(new FrameReader(file, path), path)).header;
   } finally {
     await file.close();
   }
@@ -132,76 +135,77 @@ export async function backupHeader(fileSystem: FileSystem, path: string): Promis
 export async function* readBackup(
   fileSystem: FileSystem,
   path: string,
-): AsyncGenerator<BackupPart> {
+): AsyncGenerator<BackupItem> {
   const file = await fileSystem.openToRead(path);
   try {
-    yield* partsIn(new FrameReader(file, path), path);
+    yield* readItems(new FrameReader(file, path), path);
   } catch (error) {
-    if (!(error instanceof BrokenBackup)) throw error;
-    throw new DamagedFile(`${path} is corrupt: ${error.message}`);
+    if (!(error instanceof CorruptBackupError)) throw error;
+    throw new CorruptFileError(`${path} is corrupt: ${error.message}`);
   } finally {
     await file.close();
   }
 }
 
-async function* partsIn(reader: FrameReader, path: string): AsyncGenerator<BackupPart> {
-  const { header, isOfPieces } = await beginningOf(reader, path);
-  const joiner = new PieceJoiner();
-  const count = new BackupCount();
+async function* readItems(reader: FrameReader, path: string): AsyncGenerator<BackupItem> {
+  const { header, isChunked } = await readPreamble(reader, path);
+  const assembler = new ChunkAssembler();
+  const counter = new BackupCounter();
   for (let frame = await reader.next(); frame !== undefined; frame = await reader.next()) {
     const letter = String.fromCharCode(frame[0] ?? 0);
     const rest = frame.subarray(1);
     if (letter === kinds.end) {
-      demandEnd(rest, reader, count.totals);
-      demandWhole(count.totals, header);
-      if (!joiner.isIdle) throw new BrokenBackup('the last item is incomplete');
+      verifyTrailer(rest, reader, counter.totals);
+      assertBackupComplete(counter.totals, header);
+      if (!assembler.isIdle) throw new CorruptBackupError('the last item is incomplete');
       if (await reader.isAtEnd()) return;
-      throw new DamagedFile(`${path} has extra data after the end of the backup`);
+      throw new CorruptFileError(`${path} has extra data after the end of the backup`);
     }
-    const kind = kindIn(letter);
-    const part = isOfPieces ? joiner.add(pieceIn(kind, rest)) : partOf(kind, rest);
-    if (part === undefined) continue;
-    count.add(part);
-    yield part;
+    const kind = decodeKind(letter);
+    const item = isChunked ? assembler.add(decodeChunk(kind, rest)) : decodeItem(kind, rest);
+    if (item === undefined) continue;
+    counter.add(item);
+    yield item;
   }
-  throw new DamagedFile(`${path} is truncated`);
+  throw new CorruptFileError(`${path} is truncated`);
 }
 
-function kindIn(letter: string): BackupPart['type'] {
+function decodeKind(letter: string): BackupItem['type'] {
   if (letter === kinds.record) return 'record';
   if (letter === kinds.batch) return 'batch';
-  throw new BrokenBackup('a frame has an unknown kind');
+  throw new CorruptBackupError('a frame has an unknown kind');
 }
 
-function demandEnd(frame: Buffer, reader: FrameReader, found: BackupTotals): void {
-  const { frames, totals = found } = JSON.parse(frame.toString()) as {
+function verifyTrailer(frame: Buffer, reader: FrameReader, actual: BackupTotals): void {
+  const { frames, totals = actual } = JSON.parse(frame.toString()) as {
     readonly frames: number;
     readonly totals?: BackupTotals;
   };
-  if (frames !== reader.frameCount - 1) throw new BrokenBackup('the frame count does not match');
-  demandSame(found, totals);
+  if (frames !== reader.frameCount - 1)
+    throw new CorruptBackupError('the frame count does not match');
+  assertTotalsMatch(actual, totals);
 }
 
-type Beginning = { readonly header: BackupHeader; readonly isOfPieces: boolean };
+type Preamble = { readonly header: BackupHeader; readonly isChunked: boolean };
 
-async function beginningOf(reader: FrameReader, path: string): Promise<Beginning> {
-  await reader.begin(magic, 'backup');
+async function readPreamble(reader: FrameReader, path: string): Promise<Preamble> {
+  await reader.readMagic(magic, 'backup');
   const frame = await reader.next();
-  if (frame === undefined) throw new DamagedFile(`${path} is truncated`);
+  if (frame === undefined) throw new CorruptFileError(`${path} is truncated`);
   const isHeader = String.fromCharCode(frame[0] ?? 0) === kinds.header;
   const header = isHeader ? JSON.parse(frame.subarray(1).toString()) : {};
   switch (header.formatVersion) {
     case 2:
     case formatVersion:
-      return { header, isOfPieces: true };
+      return { header, isChunked: true };
     case 1:
       // Format 1 has no cluster ID and stores the cluster name under the key `clusterId`.
       return {
         header: { ...header, clusterName: header.clusterId, clusterId: undefined },
-        isOfPieces: false,
+        isChunked: false,
       };
     default:
-      throw new DamagedFile(
+      throw new CorruptFileError(
         `${path} has format version ${header.formatVersion}, but this release reads up to ` +
           `${formatVersion}; restore it with the release that created it`,
       );

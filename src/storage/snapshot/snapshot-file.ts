@@ -1,7 +1,7 @@
 import { basename, join } from 'node:path';
 import type { ClusterId, LogIndex, Position, Term } from '../../common/types.ts';
 import type { FileSystem } from '../fs/file-system.ts';
-import { DamagedFile, FrameReader, FrameWriter } from '../fs/frames.ts';
+import { CorruptFileError, FrameReader, FrameWriter } from '../fs/frames.ts';
 
 /*
  * Snapshot file format: a header frame, one frame per state record, and a trailer whose frame count
@@ -11,8 +11,8 @@ import { DamagedFile, FrameReader, FrameWriter } from '../fs/frames.ts';
 const magic = Buffer.from('GRAFTSNP');
 const formatVersion = 2;
 const readableVersions: readonly unknown[] = [1, formatVersion];
-const recordMark = Buffer.from('R');
-const writeBytes = 256 * 1024;
+const recordTag = Buffer.from('R');
+const flushBytes = 256 * 1024;
 const temporaryName = 'snapshot.new';
 const namePattern = /^snapshot-(\d{16})(-fetched)?\.snap$/;
 export const isSnapshotName = (name: string): boolean => namePattern.test(name);
@@ -53,7 +53,7 @@ export async function writeSnapshot(
   try {
     const sizeBytes = await writeRecords(fileSystem, temporary, header, records, isStopped);
     if (sizeBytes === undefined) return undefined;
-    const path = await nameSnapshot(fileSystem, directory, temporary, header.position, '');
+    const path = await installSnapshotFile(fileSystem, directory, temporary, header.position, '');
     return { path, sizeBytes };
   } finally {
     // If the temporary file still exists, the write failed or was stopped.
@@ -73,14 +73,14 @@ async function writeRecords(
   const file = await fileSystem.openLogFile(temporary);
   const writer = new FrameWriter(file, magic);
   try {
-    writer.add(encode({ formatVersion, ...header }));
+    writer.add(encodeJson({ formatVersion, ...header }));
     for (const record of records) {
-      writer.add(recordMark, record);
-      if (writer.waitingBytes < writeBytes) continue;
+      writer.add(recordTag, record);
+      if (writer.bufferedBytes < flushBytes) continue;
       await writer.flush();
       if (isStopped()) return undefined;
     }
-    writer.add(encode({ frames: writer.frameCount }));
+    writer.add(encodeJson({ frames: writer.frameCount }));
     await writer.flush();
   } finally {
     await file.close();
@@ -89,28 +89,28 @@ async function writeRecords(
 }
 
 /** Installs a completely downloaded snapshot under its final name. */
-export const keepFetched = (
+export const installFetched = (
   fileSystem: FileSystem,
   directory: string,
   temporary: string,
   position: Position,
-): Promise<string> => nameSnapshot(fileSystem, directory, temporary, position, '-fetched');
+): Promise<string> => installSnapshotFile(fileSystem, directory, temporary, position, '-fetched');
 
 /** Marks a local snapshot as fetched, which means that the log is not required to reach it. */
-export async function adoptAsFetched(
+export async function markAsFetched(
   fileSystem: FileSystem,
   directory: string,
   { index }: Position,
 ): Promise<void> {
   const { rename, syncDirectory } = fileSystem.inBackground;
-  await rename(pathOf(directory, index, ''), pathOf(directory, index, '-fetched'));
+  await rename(snapshotPath(directory, index, ''), snapshotPath(directory, index, '-fetched'));
   await syncDirectory(directory);
 }
 
-const pathOf = (directory: string, index: number, suffix: string): string =>
+const snapshotPath = (directory: string, index: number, suffix: string): string =>
   join(directory, `snapshot-${String(index).padStart(16, '0')}${suffix}.snap`);
 
-async function nameSnapshot(
+async function installSnapshotFile(
   fileSystem: FileSystem,
   directory: string,
   temporary: string,
@@ -118,13 +118,13 @@ async function nameSnapshot(
   suffix: string,
 ): Promise<string> {
   const older = snapshotPaths(fileSystem, directory);
-  const newer = older.find(other => indexOf(other) > index);
+  const newer = older.find(other => parseIndex(other) > index);
   if (newer !== undefined) {
     // A newer snapshot was fetched while this one was being written.
     await fileSystem.inBackground.remove(temporary);
     return newer;
   }
-  const path = pathOf(directory, index, suffix);
+  const path = snapshotPath(directory, index, suffix);
   const { rename, remove, syncDirectory } = fileSystem.inBackground;
   // Sync before renaming, so that a file with a snapshot name always survives a power failure.
   await syncFile(fileSystem, temporary);
@@ -139,7 +139,7 @@ async function syncFile(fileSystem: FileSystem, path: string): Promise<void> {
   await file.datasync().finally(() => file.close());
 }
 
-const indexOf = (path: string): number => Number(namePattern.exec(basename(path))?.[1]);
+const parseIndex = (path: string): number => Number(namePattern.exec(basename(path))?.[1]);
 
 /**
  * Returns true for a snapshot from another server. The local log may end before such a snapshot.
@@ -156,15 +156,15 @@ export async function readSnapshot(
   const file = await fileSystem.openToRead(path);
   try {
     const reader = new FrameReader(file, path);
-    await reader.begin(magic, 'snapshot');
-    const header = headerOf(textIn(await reader.next()), path);
+    await reader.readMagic(magic, 'snapshot');
+    const header = parseHeader(decodeJson(await reader.next()), path);
     let last = await reader.next();
     for (let next = await reader.next(); next !== undefined; next = await reader.next()) {
-      if (last !== undefined) onRecord(recordIn(last));
+      if (last !== undefined) onRecord(decodeRecord(last));
       last = next;
     }
-    const counted = (textIn(last) as { frames?: number } | undefined)?.frames;
-    if (counted !== reader.frameCount - 1) throw new DamagedFile(`${path} is truncated`);
+    const frameCount = (decodeJson(last) as { frames?: number } | undefined)?.frames;
+    if (frameCount !== reader.frameCount - 1) throw new CorruptFileError(`${path} is truncated`);
     return { ...header, sizeBytes: await file.sizeBytes() };
   } finally {
     await file.close();
@@ -172,21 +172,21 @@ export async function readSnapshot(
 }
 
 /** Reads only the header. Throws a CorruptFileError if it is invalid. */
-export async function snapshotHeader(
+export async function readSnapshotHeader(
   fileSystem: FileSystem,
   path: string,
 ): Promise<SnapshotHeader> {
   const file = await fileSystem.openToRead(path);
   try {
     const reader = new FrameReader(file, path);
-    await reader.begin(magic, 'snapshot');
-    return headerOf(textIn(await reader.next()), path);
+    await reader.readMagic(magic, 'snapshot');
+    return parseHeader(decodeJson(await reader.next()), path);
   } finally {
     await file.close();
   }
 }
 
-function headerOf(value: unknown, path: string): SnapshotHeader {
+function parseHeader(value: unknown, path: string): SnapshotHeader {
   const {
     formatVersion: version,
     clusterName,
@@ -198,7 +198,7 @@ function headerOf(value: unknown, path: string): SnapshotHeader {
   // Snapshots from before release 0.2 store the cluster name under the key `clusterId`.
   const name = clusterName ?? clusterId;
   if (!readableVersions.includes(version) || name === undefined || position === undefined) {
-    throw new DamagedFile(
+    throw new CorruptFileError(
       `${path} has an unsupported header; expected format version ${formatVersion} or older`,
     );
   }
@@ -213,19 +213,21 @@ function headerOf(value: unknown, path: string): SnapshotHeader {
 }
 
 /** Encodes JSON as Latin-1 (tag `L`) if every character fits in a byte, or else as UTF-8 (`U`). */
-function encode(record: object): Buffer {
+function encodeJson(record: object): Buffer {
   const text = JSON.stringify(record);
   const isWide = /[\u0100-\uffff]/.test(text);
   return Buffer.from(`${isWide ? 'U' : 'L'}${text}`, isWide ? 'utf8' : 'latin1');
 }
 
 /** A frame without the record tag is a format 1 JSON record. */
-const recordIn = (payload: Buffer): Uint8Array =>
-  payload[0] === recordMark[0] ? payload.subarray(1) : Buffer.from(JSON.stringify(textIn(payload)));
+const decodeRecord = (payload: Buffer): Uint8Array =>
+  payload[0] === recordTag[0]
+    ? payload.subarray(1)
+    : Buffer.from(JSON.stringify(decodeJson(payload)));
 
 /** Decodes a JSON frame. Returns undefined if the frame is missing or has another tag. */
-function textIn(payload: Buffer | undefined): unknown {
-  const mark = String.fromCharCode(payload?.[0] ?? 0);
-  if (payload === undefined || (mark !== 'U' && mark !== 'L')) return undefined;
-  return JSON.parse(payload.subarray(1).toString(mark === 'U' ? 'utf8' : 'latin1'));
+function decodeJson(payload: Buffer | undefined): unknown {
+  const tag = String.fromCharCode(payload?.[0] ?? 0);
+  if (payload === undefined || (tag !== 'U' && tag !== 'L')) return undefined;
+  return JSON.parse(payload.subarray(1).toString(tag === 'U' ? 'utf8' : 'latin1'));
 }

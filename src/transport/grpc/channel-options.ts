@@ -1,5 +1,10 @@
 import type { ChannelOptions } from '@grpc/grpc-js';
-import { type Endpoint, formatAddress, hostName, parseHost } from '../../common/addresses.ts';
+import {
+  type Endpoint,
+  formatAddress,
+  parseHost,
+  resolveLocalhost,
+} from '../../common/addresses.ts';
 import { mebibyte } from '../../common/types.ts';
 
 /** The gRPC message size limit. It exceeds any batch with its envelope and all gateway limits. */
@@ -47,5 +52,5 @@ export const serverOptions: ChannelOptions = {
   'grpc.max_send_message_length': messageMaxBytes,
 };
 
-export const addressOf = ({ host, port }: Endpoint): string =>
-  formatAddress({ host: hostName(parseHost(host) ?? host), port });
+export const toGrpcAddress = ({ host, port }: Endpoint): string =>
+  formatAddress({ host: resolveLocalhost(parseHost(host) ?? host), port });

@@ -1,6 +1,6 @@
 /** The writable side of a gRPC stream. */
 export type MessageStream<Message> = {
-  write(message: Message, taken: () => void): unknown;
+  write(message: Message, onFlushed: () => void): unknown;
   readonly writableEnded: boolean;
   readonly cancelled?: boolean;
 };
@@ -26,12 +26,12 @@ export class CountedWriter<Message> {
     return !this.#stream.writableEnded && this.#stream.cancelled !== true;
   }
 
-  write(message: Message, sizeBytes: number, taken?: () => void): void {
+  write(message: Message, sizeBytes: number, onFlushed?: () => void): void {
     if (!this.isOpen) return;
     this.#waitingBytes += sizeBytes;
     this.#stream.write(message, () => {
       this.#waitingBytes -= sizeBytes;
-      taken?.();
+      onFlushed?.();
     });
   }
 }

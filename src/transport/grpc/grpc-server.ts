@@ -7,9 +7,9 @@ import {
 import { ReflectionService } from '@grpc/reflection';
 import { HealthImplementation, type ServingStatus } from 'grpc-health-check';
 import type { Endpoint } from '../../common/addresses.ts';
-import { addressOf, serverOptions } from './channel-options.ts';
-import { Door } from './listener.ts';
-import { describedFiles } from './proto-definitions.ts';
+import { serverOptions, toGrpcAddress } from './channel-options.ts';
+import { Listener } from './listener.ts';
+import { reflectionDefinition } from './proto-definitions.ts';
 
 export type GrpcService = {
   readonly definition: ServiceDefinition;
@@ -22,7 +22,7 @@ export type GrpcServer = {
   /** Listens on an additional endpoint. Throws a StartupError on failure. */
   listen(endpoint: Endpoint): Promise<void>;
   /** Stops listening on the endpoint. Its connections get a short time to drain. */
-  leave(endpoint: Endpoint): void;
+  stopListening(endpoint: Endpoint): void;
   close(): Promise<void>;
 };
 
@@ -34,7 +34,7 @@ export type GrpcServerOptions = {
   /** The maximum concurrent connections per endpoint. Defaults to 2048. */
   readonly connectionsMax?: number;
   /** How long a new connection may take to send the HTTP/2 preface. Defaults to 5000 ms. */
-  readonly greetingMs?: number;
+  readonly prefaceTimeoutMs?: number;
   /** Called when an incoming connection is rejected. */
   readonly refused?: (address: string, reason: string) => void;
 };
@@ -46,7 +46,7 @@ const defaults = {
   waiting: () => undefined,
   // Each client process uses a connection, and there must always be capacity left for peers.
   connectionsMax: 2048,
-  greetingMs: 5000,
+  prefaceTimeoutMs: 5000,
   refused: () => undefined,
 };
 
@@ -65,25 +65,28 @@ export async function startGrpcServer(
   }
   const health = new HealthImplementation({ '': 'NOT_SERVING' });
   health.addToServer(server);
-  new ReflectionService(describedFiles).addToServer(server);
-  const places = new Map<string, Awaited<ReturnType<typeof listenAt>>>();
-  const listen = async (place: Endpoint): Promise<void> => {
-    places.set(addressOf(place), await listenAt(server, place, { ...defaults, ...options }));
+  new ReflectionService(reflectionDefinition).addToServer(server);
+  const listeners = new Map<string, Awaited<ReturnType<typeof listenAt>>>();
+  const listen = async (address: Endpoint): Promise<void> => {
+    listeners.set(
+      toGrpcAddress(address),
+      await listenAt(server, address, { ...defaults, ...options }),
+    );
   };
   await listen(endpoint);
   return {
     setHealth: serving => health.setStatus('', serving),
     listen,
-    leave: place => {
-      const left = places.get(addressOf(place));
-      places.delete(addressOf(place));
-      left?.door.close();
-      left?.injector.drain(drainMs);
-      left?.injector.destroy();
+    stopListening: address => {
+      const removed = listeners.get(toGrpcAddress(address));
+      listeners.delete(toGrpcAddress(address));
+      removed?.listener.close();
+      removed?.injector.drain(drainMs);
+      removed?.injector.destroy();
     },
     close: () => {
-      for (const { door, injector } of places.values()) {
-        door.close();
+      for (const { listener, injector } of listeners.values()) {
+        listener.close();
         // `forceShutdown` does not close injected connections; grpc-js would keep serving them.
         injector.drain(0);
       }
@@ -93,11 +96,11 @@ export async function startGrpcServer(
   };
 }
 
-async function listenAt(server: Server, place: Endpoint, options: Required<GrpcServerOptions>) {
+async function listenAt(server: Server, address: Endpoint, options: Required<GrpcServerOptions>) {
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   const admit = injector.injectConnection.bind(injector);
   try {
-    return { injector, door: await Door.open(place, { ...options, admit }) };
+    return { injector, listener: await Listener.open(address, { ...options, admit }) };
   } catch (error) {
     injector.destroy();
     throw error;

@@ -1,25 +1,25 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Endpoint } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { addressOf } from './channel-options.ts';
-import { knock } from './tcp-probe.ts';
+import { toGrpcAddress } from './channel-options.ts';
+import { probeTcp } from './tcp-probe.ts';
 
-const pauseMs = 100;
+const retryDelayMs = 100;
 /** The OS holds the port of a closed outgoing connection for a minute (TIME_WAIT). */
 const outgoingMaxMs = 65_000;
 
-const outgoing =
+const ephemeralPortHint =
   'an outgoing connection on this machine is using the port; configure a port below 32768, ' +
   'outside the ephemeral range';
 
-const problems: Readonly<Record<string, string>> = {
+const hintsByCode: Readonly<Record<string, string>> = {
   EADDRINUSE: 'the port is in use; stop the other program, or change the port in the configuration',
   EACCES: 'permission is denied; choose a port above 1023 in the configuration',
   EADDRNOTAVAIL: 'this machine has no such address; correct the host in the configuration',
   ENOTFOUND: 'the host name is unknown; correct the host in the configuration',
 };
 
-export type PortPatience = {
+export type ListenRetryOptions = {
   /** How long to retry a port on which another process listens, in case it is shutting down. */
   readonly retryMs: number;
   /** How long to retry a port that an outgoing connection is using. Defaults to 65 s. */
@@ -32,32 +32,32 @@ export type PortPatience = {
  * Calls `listen`, which resolves to its error, and retries while the port is in use. Throws a
  * StartupError on timeout or any other error.
  */
-export async function listenPatiently(
+export async function listenWithRetry(
   endpoint: Endpoint,
   listen: () => Promise<NodeJS.ErrnoException | undefined>,
-  { retryMs, outgoingMs = outgoingMaxMs, waiting }: PortPatience,
+  { retryMs, outgoingMs = outgoingMaxMs, waiting }: ListenRetryOptions,
 ): Promise<void> {
-  const address = addressOf(endpoint);
+  const address = toGrpcAddress(endpoint);
   const startedAt = performance.now();
-  let isTold = false;
+  let isReported = false;
   for (;;) {
     const problem = await listen();
     if (problem === undefined) return;
     const isInUse = problem.code === 'EADDRINUSE';
     // A port that is in use but accepts no connections belongs to an outgoing connection.
-    const isOutgoing = isInUse && ['refused', 'unreachable'].includes(await knock(endpoint));
-    const patienceMs = isOutgoing ? outgoingMs : retryMs;
-    if (!isInUse || performance.now() - startedAt >= patienceMs) {
-      const reason = isOutgoing ? outgoing : portReason(problem);
+    const isOutgoing = isInUse && ['refused', 'unreachable'].includes(await probeTcp(endpoint));
+    const timeoutMs = isOutgoing ? outgoingMs : retryMs;
+    if (!isInUse || performance.now() - startedAt >= timeoutMs) {
+      const reason = isOutgoing ? ephemeralPortHint : explainListenError(problem);
       throw new StartupError(`cannot listen on ${address}: ${reason}`);
     }
-    if (isOutgoing && !isTold)
+    if (isOutgoing && !isReported)
       waiting(`waiting for ${address}: an outgoing connection is using the port`);
-    isTold ||= isOutgoing;
-    await wait(pauseMs);
+    isReported ||= isOutgoing;
+    await wait(retryDelayMs);
   }
 }
 
 /** Explains a listen error and how to fix it. */
-export const portReason = ({ code = '', message }: NodeJS.ErrnoException): string =>
-  problems[code] ?? message;
+export const explainListenError = ({ code = '', message }: NodeJS.ErrnoException): string =>
+  hintsByCode[code] ?? message;

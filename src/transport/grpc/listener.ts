@@ -1,12 +1,12 @@
 import { createServer, type Server, type Socket } from 'node:net';
-import { type Endpoint, hostName } from '../../common/addresses.ts';
-import { listenPatiently, type PortPatience } from './listen-retry.ts';
+import { type Endpoint, resolveLocalhost } from '../../common/addresses.ts';
+import { type ListenRetryOptions, listenWithRetry } from './listen-retry.ts';
 
-export type DoorOptions = PortPatience & {
+export type ListenerOptions = ListenRetryOptions & {
   /** The maximum concurrent connections. Further ones are rejected. */
   readonly connectionsMax: number;
   /** How long a new connection may take to send the HTTP/2 preface. */
-  readonly greetingMs: number;
+  readonly prefaceTimeoutMs: number;
   /** Called with each HTTP/2 connection. The preface has been pushed back onto the socket. */
   readonly admit: (socket: Socket) => void;
   readonly refused: (address: string, reason: string) => void;
@@ -19,13 +19,13 @@ const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1');
  * A TCP listener in front of the gRPC server. On its own, grpc-js keeps any number of silent or TLS
  * connections open forever, and cannot bind a port again after a failed attempt.
  */
-export class Door {
+export class Listener {
   readonly #server: Server;
-  readonly #options: DoorOptions;
+  readonly #options: ListenerOptions;
   /** Sockets that have not sent the preface yet. */
-  readonly #strangers = new Set<Socket>();
+  readonly #pendingSockets = new Set<Socket>();
 
-  private constructor(options: DoorOptions) {
+  private constructor(options: ListenerOptions) {
     this.#options = options;
     this.#server = createServer({ allowHalfOpen: true }, socket => this.#receive(socket));
     this.#server.maxConnections = options.connectionsMax;
@@ -36,16 +36,16 @@ export class Door {
   }
 
   /** Starts listening. Throws a StartupError on failure. */
-  static async open(endpoint: Endpoint, options: DoorOptions): Promise<Door> {
-    const door = new Door(options);
-    await listenPatiently(endpoint, () => door.#listen(endpoint), options);
-    return door;
+  static async open(endpoint: Endpoint, options: ListenerOptions): Promise<Listener> {
+    const listener = new Listener(options);
+    await listenWithRetry(endpoint, () => listener.#listen(endpoint), options);
+    return listener;
   }
 
   /** Stops accepting connections. Admitted connections stay open. */
   close(): void {
     this.#server.close();
-    for (const socket of this.#strangers) socket.destroy();
+    for (const socket of this.#pendingSockets) socket.destroy();
   }
 
   #listen({ host, port }: Endpoint): Promise<NodeJS.ErrnoException | undefined> {
@@ -53,43 +53,47 @@ export class Door {
     return new Promise(resolve => {
       server.on('error', resolve);
       server.once('listening', () => resolve(undefined));
-      server.listen(port, hostName(host));
+      server.listen(port, resolveLocalhost(host));
     });
   }
 
   #receive(socket: Socket): void {
-    const { greetingMs, refused, admit } = this.#options;
+    const { prefaceTimeoutMs, refused, admit } = this.#options;
     const address = socket.remoteAddress ?? 'unknown address';
-    const turnAway = (reason: string): void => {
-      forget();
+    const reject = (reason: string): void => {
+      cleanUp();
       socket.destroy();
       refused(address, reason);
     };
     const timer = setTimeout(
-      () => turnAway('timed out waiting for the HTTP/2 preface'),
-      greetingMs,
+      () => reject('timed out waiting for the HTTP/2 preface'),
+      prefaceTimeoutMs,
     );
-    const gone = (): void => {
-      forget();
+    const onClosed = (): void => {
+      cleanUp();
       socket.destroy();
     };
     const read = (): void => {
-      const greeting: Buffer | null = socket.read(preface.length);
-      if (greeting === null) return;
-      if (!greeting.equals(preface)) {
-        turnAway('unsupported protocol: expected gRPC without TLS');
+      const firstBytes: Buffer | null = socket.read(preface.length);
+      if (firstBytes === null) return;
+      if (!firstBytes.equals(preface)) {
+        reject('unsupported protocol: expected gRPC without TLS');
         return;
       }
-      forget();
-      socket.unshift(greeting);
+      cleanUp();
+      socket.unshift(firstBytes);
       admit(socket);
     };
-    const forget = (): void => {
+    const cleanUp = (): void => {
       clearTimeout(timer);
-      this.#strangers.delete(socket);
-      socket.off('readable', read).off('error', gone).off('close', gone).off('end', gone);
+      this.#pendingSockets.delete(socket);
+      socket
+        .off('readable', read)
+        .off('error', onClosed)
+        .off('close', onClosed)
+        .off('end', onClosed);
     };
-    this.#strangers.add(socket);
-    socket.on('readable', read).on('error', gone).on('close', gone).on('end', gone);
+    this.#pendingSockets.add(socket);
+    socket.on('readable', read).on('error', onClosed).on('close', onClosed).on('end', onClosed);
   }
 }

@@ -32,7 +32,7 @@ export const { Raft } = raft;
  * The descriptors for gRPC reflection. Each message type carries the descriptors of all loaded
  * files, so passing only one avoids decoding them repeatedly at startup.
  */
-export const describedFiles: PackageDefinition = Object.fromEntries(
+export const reflectionDefinition: PackageDefinition = Object.fromEntries(
   Object.entries(definition)
     .filter(([, { fileDescriptorProtos }]) => fileDescriptorProtos !== undefined)
     .slice(0, 1),

@@ -1,8 +1,8 @@
 import { connect } from 'node:net';
-import { type Endpoint, hostName } from '../../common/addresses.ts';
+import { type Endpoint, resolveLocalhost } from '../../common/addresses.ts';
 
 /** The result of a TCP connection attempt. */
-export type Knock =
+export type ProbeResult =
   | 'open'
   /** No process listens on the port. */
   | 'refused'
@@ -11,17 +11,17 @@ export type Knock =
   /** The attempt failed for another reason, such as no route to the host. */
   | 'unreachable';
 
-const usualPatienceMs = 1000;
+const defaultTimeoutMs = 1000;
 
-export function knock(
+export function probeTcp(
   { host, port }: Endpoint,
-  patienceMs: number = usualPatienceMs,
-): Promise<Knock> {
-  const socket = connect({ host: hostName(host), port, timeout: patienceMs });
+  timeoutMs: number = defaultTimeoutMs,
+): Promise<ProbeResult> {
+  const socket = connect({ host: resolveLocalhost(host), port, timeout: timeoutMs });
   return new Promise(resolve => {
-    const end = (found: Knock): void => {
+    const end = (result: ProbeResult): void => {
       socket.destroy();
-      resolve(found);
+      resolve(result);
     };
     socket.once('connect', () => end('open'));
     socket.once('timeout', () => end('silent'));

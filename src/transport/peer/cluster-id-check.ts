@@ -3,9 +3,9 @@ import { type ClusterReference, isSameCluster } from '../../consensus/state/clus
 import type { ClusterId, Identity, Message, MessageBody } from '../../consensus/state/types.ts';
 import type { Envelope__Output as WireEnvelope } from '../generated/gossipraft/Envelope.ts';
 import { readEnvelope } from '../wire/gossip.ts';
-import { MalformedMessage, present } from '../wire/validate.ts';
+import { MalformedMessage, requirePresent } from '../wire/validate.ts';
 
-export type Gatekeeper = {
+export type AdmissionContext = {
   /** Returns this server's cluster, which changes when a fresh server joins one. */
   readonly cluster: () => ClusterReference;
   readonly self: NodeId;
@@ -17,7 +17,7 @@ export type Gatekeeper = {
 export const clusterIdKey = 'cluster-id';
 
 /** Thrown for a message from another cluster. Only the sender's identity has been read. */
-export class ForeignMessage extends MalformedMessage {
+export class ForeignClusterMessage extends MalformedMessage {
   readonly server: NodeId;
   readonly clusterId: ClusterId;
 
@@ -34,23 +34,23 @@ export class ForeignMessage extends MalformedMessage {
  * configuration.
  */
 export function admit(
-  gatekeeper: Gatekeeper,
+  admission: AdmissionContext,
   wire: WireEnvelope | null,
   readBody: () => MessageBody,
 ): Message {
-  const envelope = admitEnvelope(gatekeeper, wire);
+  const envelope = admitEnvelope(admission, wire);
   return { envelope: readEnvelope(envelope), body: readBody() };
 }
 
 /** Throws a MalformedMessage when the envelope is not for us. */
 export function admitEnvelope(
-  { cluster, self }: Gatekeeper,
+  { cluster, self }: AdmissionContext,
   wire: WireEnvelope | null,
 ): WireEnvelope {
-  const envelope = present(wire, 'envelope');
-  demandSameCluster(cluster(), envelope);
+  const envelope = requirePresent(wire, 'envelope');
+  assertSameCluster(cluster(), envelope);
   if (envelope.to !== self) {
-    const sender = inQuotes(envelope.from);
+    const sender = quote(envelope.from);
     throw new MalformedMessage(
       `${sender} addressed its message to another server; check the configured ports`,
     );
@@ -58,23 +58,23 @@ export function admitEnvelope(
   return envelope;
 }
 
-function demandSameCluster(own: ClusterReference, envelope: WireEnvelope): void {
+function assertSameCluster(own: ClusterReference, envelope: WireEnvelope): void {
   const { clusterName, from } = envelope;
   const clusterId = (envelope.clusterId || undefined) as ClusterId | undefined;
   if (isSameCluster(own, { clusterId, clusterName })) return;
-  const sender = inQuotes(from);
+  const sender = quote(from);
   if (own.clusterId === undefined || clusterId === undefined) {
     throw new MalformedMessage(
-      `${sender} belongs to the cluster ${inQuotes(clusterName)}, not to "${own.clusterName}"`,
+      `${sender} belongs to the cluster ${quote(clusterName)}, not to "${own.clusterName}"`,
     );
   }
-  const other = inQuotes(clusterId).slice(1, -1) as ClusterId;
-  throw new ForeignMessage(
-    inQuotes(from).slice(1, -1) as NodeId,
+  const other = quote(clusterId).slice(1, -1) as ClusterId;
+  throw new ForeignClusterMessage(
+    quote(from).slice(1, -1) as NodeId,
     other,
     `${sender} belongs to the cluster ${other}, not to ${own.clusterId}`,
   );
 }
 
 /** Truncates, escapes and quotes untrusted text for a log line. */
-const inQuotes = (text: string): string => JSON.stringify(text.slice(0, 64));
+const quote = (text: string): string => JSON.stringify(text.slice(0, 64));

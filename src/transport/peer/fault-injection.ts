@@ -2,7 +2,7 @@ import type { Message } from '../../consensus/state/types.ts';
 import type { Transport } from './transport.ts';
 
 /** Network faults to inject, for demonstrations and benchmarks. */
-export type Troubles = {
+export type InjectedFaults = {
   /** Drops 10% of the messages and delays another 10%. */
   readonly hasBadLinks: boolean;
   /** Periodically drops all of the leader's messages for long enough to cause an election. */
@@ -10,22 +10,22 @@ export type Troubles = {
 };
 
 /** The numbers of messages dropped and delayed by fault injection. */
-export type TroubleCounts = { dropped: number; delayed: number };
+export type InjectedFaultCounts = { dropped: number; delayed: number };
 
-const lossShare = 0.1;
-const delayShare = 0.1;
+const lossRate = 0.1;
+const delayRate = 0.1;
 const delayMs = 75;
 /** How long a leader sends normally before it is silenced. */
-const speakingMs = 4000;
+const healthyPeriodMs = 4000;
 const silentElectionTimeouts = 3;
 
 /** Wraps a transport to drop and delay messages, both of which the Transport contract allows. */
-export function troubledTransport(
+export function withFaultInjection(
   transport: Transport,
-  { hasBadLinks, hasMoreElections }: Troubles,
+  { hasBadLinks, hasMoreElections }: InjectedFaults,
   leader: { readonly leads: () => boolean; readonly electionTimeoutMs: () => number },
-): { readonly transport: Transport; readonly counts: TroubleCounts } {
-  const counts: TroubleCounts = { dropped: 0, delayed: 0 };
+): { readonly transport: Transport; readonly counts: InjectedFaultCounts } {
+  const counts: InjectedFaultCounts = { dropped: 0, delayed: 0 };
   let leadsSinceMs: number | undefined;
   const isSilenced = (): boolean => {
     if (!hasMoreElections) return false;
@@ -33,13 +33,13 @@ export function troubledTransport(
     leadsSinceMs = leader.leads() ? (leadsSinceMs ?? nowMs) : undefined;
     if (leadsSinceMs === undefined) return false;
     const silentMs = silentElectionTimeouts * leader.electionTimeoutMs();
-    return (nowMs - leadsSinceMs) % (speakingMs + silentMs) > speakingMs;
+    return (nowMs - leadsSinceMs) % (healthyPeriodMs + silentMs) > healthyPeriodMs;
   };
   const send = (message: Message): void => {
-    const chance = hasBadLinks ? Math.random() : 1;
-    if (isSilenced() || chance < lossShare) {
+    const roll = hasBadLinks ? Math.random() : 1;
+    if (isSilenced() || roll < lossRate) {
       counts.dropped += 1;
-    } else if (chance < lossShare + delayShare) {
+    } else if (roll < lossRate + delayRate) {
       counts.delayed += 1;
       setTimeout(() => transport.send(message), delayMs).unref();
     } else transport.send(message);

@@ -1,12 +1,12 @@
 import type { NodeId } from '../../common/types.ts';
 import type { GrpcService } from '../grpc/grpc-server.ts';
 import { ServerToServer } from '../grpc/proto-definitions.ts';
-import type { Gatekeeper } from './cluster-id-check.ts';
+import type { AdmissionContext } from './cluster-id-check.ts';
 import { InboundStreams, type ServeSnapshot } from './inbound-streams.ts';
 import { isRequest, PeerLink } from './peer-link.ts';
 import type { Transport, TransportListener } from './transport.ts';
 
-export type GrpcTransportOptions = Gatekeeper & {
+export type GrpcTransportOptions = AdmissionContext & {
   /** A link that receives nothing for this long is reconnected. */
   readonly silenceMs: number;
   readonly listener: TransportListener;
@@ -23,8 +23,8 @@ export function createGrpcTransport(options: GrpcTransportOptions): {
   readonly service: GrpcService;
 } {
   const { self, listener } = options;
-  const gatekeeper: Gatekeeper = options;
-  const inbound = new InboundStreams(gatekeeper, listener, options.fetchSnapshot);
+  const admission: AdmissionContext = options;
+  const inbound = new InboundStreams(admission, listener, options.fetchSnapshot);
   const links = new Map<NodeId, PeerLink>();
   const transport: Transport = {
     send(message) {
@@ -32,17 +32,17 @@ export function createGrpcTransport(options: GrpcTransportOptions): {
       if (isRequest(body)) links.get(envelope.to)?.send(envelope, body);
       else inbound.reply(message);
     },
-    follow(peers) {
-      const wanted = new Map(peers.map(peer => [peer.id, peer]));
-      wanted.delete(self);
+    setPeers(peers) {
+      const peersById = new Map(peers.map(peer => [peer.id, peer]));
+      peersById.delete(self);
       for (const [id, link] of links) {
-        const peer = wanted.get(id);
+        const peer = peersById.get(id);
         if (peer !== undefined) link.moveTo(peer);
         else if (links.delete(id)) link.close();
       }
-      for (const [id, peer] of wanted) {
+      for (const [id, peer] of peersById) {
         if (links.has(id)) continue;
-        links.set(id, new PeerLink(peer, gatekeeper, listener, options.silenceMs));
+        links.set(id, new PeerLink(peer, admission, listener, options.silenceMs));
       }
     },
     connectedPeers: () =>

@@ -7,15 +7,15 @@ import type { RequestVoteReply } from '../generated/gossipraft/RequestVoteReply.
 import type { ServerToServerHandlers } from '../generated/gossipraft/ServerToServer.ts';
 import { readEnvelope, writeEnvelope } from '../wire/gossip.ts';
 import { readPullEntries, writeHeartbeatReply } from '../wire/messages.ts';
-import { duration, reasonOf } from '../wire/validate.ts';
+import { getMalformedReason, requireDuration } from '../wire/validate.ts';
 import {
+  type AdmissionContext,
   admit,
   admitEnvelope,
   clusterIdKey,
-  ForeignMessage,
-  type Gatekeeper,
+  ForeignClusterMessage,
 } from './cluster-id-check.ts';
-import { PullAnswers } from './pull-replies.ts';
+import { PullReplyQueue } from './pull-replies.ts';
 import type { TransportListener } from './transport.ts';
 
 /**
@@ -32,29 +32,33 @@ export type ServeSnapshot = (
 ) => void;
 
 type VoteCall = Parameters<ServerToServerHandlers['RequestVote']>[0];
-type Kind = 'heartbeat' | 'pull' | 'update';
+type StreamKind = 'heartbeat' | 'pull' | 'update';
 /** The writable side of an inbound stream. */
-type Answers = Pick<
+type ReplyStream = Pick<
   ServerDuplexStream<object, object>,
   'write' | 'end' | 'cancelled' | 'writableEnded' | 'writableLength'
 >;
-type Inbound = {
+type InboundPeer = {
   readonly directoryId: DirectoryId;
-  readonly streams: Map<Kind, Answers>;
+  readonly streams: Map<StreamKind, ReplyStream>;
   /** The send queue of the `pull` stream. */
-  pullAnswers: PullAnswers | undefined;
+  pullReplies: PullReplyQueue | undefined;
   readonly votes: sendUnaryData<RequestVoteReply>[];
 };
 
 /** Manages the streams that peers open to this server: receives requests and sends the replies. */
 export class InboundStreams {
-  readonly #gatekeeper: Gatekeeper;
+  readonly #admission: AdmissionContext;
   readonly #listener: TransportListener;
   readonly #fetchSnapshot: ServeSnapshot;
-  readonly #peers = new Map<NodeId, Inbound>();
+  readonly #peers = new Map<NodeId, InboundPeer>();
 
-  constructor(gatekeeper: Gatekeeper, listener: TransportListener, fetchSnapshot: ServeSnapshot) {
-    this.#gatekeeper = gatekeeper;
+  constructor(
+    admission: AdmissionContext,
+    listener: TransportListener,
+    fetchSnapshot: ServeSnapshot,
+  ) {
+    this.#admission = admission;
     this.#listener = listener;
     this.#fetchSnapshot = fetchSnapshot;
   }
@@ -65,7 +69,7 @@ export class InboundStreams {
       Heartbeat: call =>
         this.#serve('heartbeat', call, ({ probeMs }) => ({
           type: 'heartbeat',
-          probeMs: duration(probeMs, 'probeMs'),
+          probeMs: requireDuration(probeMs, 'probeMs'),
         })),
       PullEntries: call => this.#serve('pull', call, readPullEntries),
       FetchSnapshot: call => this.#serveSnapshot(call),
@@ -79,12 +83,12 @@ export class InboundStreams {
           type: 'requestVote',
         }));
         if (typeof message === 'string') {
-          callback(this.#denied(message));
+          callback(this.#permissionDenied(message));
           return;
         }
         // The core never replies to a non-member's vote request, so do not keep the call open.
         if (this.#isMember(message.envelope)) this.#queueVote(message.envelope, call, callback);
-        else callback(this.#denied(`${message.envelope.from} is not a member`));
+        else callback(this.#permissionDenied(`${message.envelope.from} is not a member`));
         this.#listener.received(message);
       },
     };
@@ -104,7 +108,7 @@ export class InboundStreams {
         break;
       case 'pullBatch':
       case 'pullRefused':
-        inbound.pullAnswers?.send(envelope, body);
+        inbound.pullReplies?.send(envelope, body);
         break;
       case 'updatePositionReply':
         write(inbound.streams.get('update'), wire);
@@ -118,7 +122,7 @@ export class InboundStreams {
   }
 
   #serve<Request extends { envelope: WireEnvelope | null }>(
-    kind: Kind,
+    kind: StreamKind,
     call: ServerDuplexStream<Request, object>,
     readBody: (request: Request) => Message['body'],
   ): void {
@@ -127,29 +131,29 @@ export class InboundStreams {
     call.on('data', (request: Request) => {
       const message = this.#admit(call.getPeer(), request.envelope, () => readBody(request));
       if (typeof message === 'string') {
-        call.emit('error', this.#denied(message));
+        call.emit('error', this.#permissionDenied(message));
         return;
       }
       const sender = message.envelope;
       // Allow one sender per stream. Closing it cleans up only that sender, so others would leak.
-      const isAnother = from !== undefined && from !== sender.from;
+      const hasSenderChanged = from !== undefined && from !== sender.from;
       from ??= sender.from;
-      const problem = isAnother
+      const problem = hasSenderChanged
         ? `this stream belongs to ${from}, not to ${sender.from}`
-        : this.#adopt(sender, kind, call);
+        : this.#registerStream(sender, kind, call);
       if (problem !== undefined) {
-        call.emit('error', this.#denied(problem));
+        call.emit('error', this.#permissionDenied(problem));
         return;
       }
       this.#listener.received(message);
     });
-    const forget = (): void => this.#forget(from, kind, call);
+    const unregister = (): void => this.#unregisterStream(from, kind, call);
     call.on('end', () => {
-      forget();
+      unregister();
       call.end();
     });
-    call.on('error', forget);
-    call.on('cancelled', forget);
+    call.on('error', unregister);
+    call.on('cancelled', unregister);
   }
 
   #admit(
@@ -157,19 +161,19 @@ export class InboundStreams {
     envelope: WireEnvelope | null,
     readBody: () => Message['body'],
   ): Message | string {
-    return this.#unlessRefused(address, () => admit(this.#gatekeeper, envelope, readBody));
+    return this.#tryAdmit(address, () => admit(this.#admission, envelope, readBody));
   }
 
   /**
    * Returns the result of `validate`. If it rejects the message, notifies the listener and returns
    * the reason.
    */
-  #unlessRefused<T>(address: string, look: () => T): T | string {
+  #tryAdmit<T>(address: string, validate: () => T): T | string {
     try {
-      return look();
+      return validate();
     } catch (error) {
-      const reason = reasonOf(error);
-      if (error instanceof ForeignMessage) {
+      const reason = getMalformedReason(error);
+      if (error instanceof ForeignClusterMessage) {
         const { server, clusterId } = error;
         this.#listener.foreign({ server, clusterId, address, isAnswer: false });
       } else this.#listener.refused(address, reason);
@@ -181,29 +185,29 @@ export class InboundStreams {
    * Builds a PERMISSION_DENIED error with our cluster ID, so that the caller can detect a wrong
    * address.
    */
-  #denied(details: string): { code: status; details: string; metadata: Metadata } {
+  #permissionDenied(details: string): { code: status; details: string; metadata: Metadata } {
     const metadata = new Metadata();
-    const { clusterId } = this.#gatekeeper.cluster();
+    const { clusterId } = this.#admission.cluster();
     if (clusterId !== undefined) metadata.set(clusterIdKey, clusterId);
     return { code: status.PERMISSION_DENIED, details, metadata };
   }
 
   #serveSnapshot(call: Parameters<ServerToServerHandlers['FetchSnapshot']>[0]): void {
-    const envelope = this.#unlessRefused(call.getPeer(), () =>
-      readEnvelope(admitEnvelope(this.#gatekeeper, call.request.envelope)),
+    const envelope = this.#tryAdmit(call.getPeer(), () =>
+      readEnvelope(admitEnvelope(this.#admission, call.request.envelope)),
     );
-    if (typeof envelope === 'string') call.emit('error', this.#denied(envelope));
+    if (typeof envelope === 'string') call.emit('error', this.#permissionDenied(envelope));
     else this.#fetchSnapshot(call, envelope);
   }
 
   /**
    * Returns the sender's inbound state, replacing any that belongs to a different data directory.
    */
-  #of({ from, fromDirectoryId: directoryId }: Envelope): Inbound {
+  #getOrCreatePeer({ from, fromDirectoryId: directoryId }: Envelope): InboundPeer {
     const known = this.#peers.get(from);
     if (known?.directoryId === directoryId) return known;
     for (const stream of known?.streams.values() ?? []) stream.end();
-    const inbound = { directoryId, streams: new Map(), pullAnswers: undefined, votes: [] };
+    const inbound = { directoryId, streams: new Map(), pullReplies: undefined, votes: [] };
     this.#peers.set(from, inbound);
     return inbound;
   }
@@ -213,62 +217,62 @@ export class InboundStreams {
    * Returns an error message instead if a non-member would take over the streams of a member with
    * the same ID.
    */
-  #adopt(sender: Envelope, kind: Kind, call: Answers): string | undefined {
-    if (this.#isMembersName(sender)) {
+  #registerStream(sender: Envelope, kind: StreamKind, call: ReplyStream): string | undefined {
+    if (this.#conflictsWithMember(sender)) {
       return `member ${sender.from} is already connected with another data directory`;
     }
-    const inbound = this.#of(sender);
+    const inbound = this.#getOrCreatePeer(sender);
     const older = inbound.streams.get(kind);
     if (older === call) return undefined;
     inbound.streams.set(kind, call);
-    if (kind === 'pull') inbound.pullAnswers = new PullAnswers(call);
+    if (kind === 'pull') inbound.pullReplies = new PullReplyQueue(call);
     older?.end();
     return undefined;
   }
 
   /** Whether the sender is a non-member that uses the ID of a connected member. */
-  #isMembersName({ from, fromDirectoryId }: Envelope): boolean {
+  #conflictsWithMember({ from, fromDirectoryId }: Envelope): boolean {
     const known = this.#peers.get(from);
     if (known === undefined || known.directoryId === fromDirectoryId) return false;
-    const { isMember } = this.#gatekeeper;
+    const { isMember } = this.#admission;
     const isTaken = isMember({ id: from, directoryId: known.directoryId });
     return isTaken && !isMember({ id: from, directoryId: fromDirectoryId });
   }
 
-  #forget(peer: NodeId | undefined, kind: Kind, call: Answers): void {
+  #unregisterStream(peer: NodeId | undefined, kind: StreamKind, call: ReplyStream): void {
     if (peer === undefined) return;
     const inbound = this.#peers.get(peer);
     if (inbound === undefined) return;
     if (inbound.streams.get(kind) === call) {
       inbound.streams.delete(kind);
-      if (kind === 'pull') inbound.pullAnswers = undefined;
+      if (kind === 'pull') inbound.pullReplies = undefined;
     }
-    this.#dropIfGone(peer, inbound);
+    this.#dropIfUnused(peer, inbound);
   }
 
   /**
    * Deletes a sender's state once it has no open calls. Any client can connect, so it must not
    * accumulate.
    */
-  #dropIfGone(peer: NodeId, inbound: Inbound): void {
-    const isGone = inbound.streams.size === 0 && inbound.votes.length === 0;
-    if (isGone && this.#peers.get(peer) === inbound) this.#peers.delete(peer);
+  #dropIfUnused(peer: NodeId, inbound: InboundPeer): void {
+    const isUnused = inbound.streams.size === 0 && inbound.votes.length === 0;
+    if (isUnused && this.#peers.get(peer) === inbound) this.#peers.delete(peer);
   }
 
   #isMember({ from, fromDirectoryId }: Envelope): boolean {
-    return this.#gatekeeper.isMember({ id: from, directoryId: fromDirectoryId });
+    return this.#admission.isMember({ id: from, directoryId: fromDirectoryId });
   }
 
   #queueVote(candidate: Envelope, call: VoteCall, callback: sendUnaryData<RequestVoteReply>): void {
-    const inbound = this.#of(candidate);
+    const inbound = this.#getOrCreatePeer(candidate);
     const { votes } = inbound;
     votes.push(callback);
     // A fresh server leaves vote requests unanswered. Remove cancelled calls, or they would consume
     // later replies.
     call.on('cancelled', () => {
-      const place = votes.indexOf(callback);
-      if (place >= 0) votes.splice(place, 1);
-      this.#dropIfGone(candidate.from, inbound);
+      const index = votes.indexOf(callback);
+      if (index >= 0) votes.splice(index, 1);
+      this.#dropIfUnused(candidate.from, inbound);
     });
     if (votes.length > waitingVotesMax) {
       votes.shift()?.({ code: status.ABORTED, details: 'superseded by a newer vote request' });
@@ -276,7 +280,7 @@ export class InboundStreams {
   }
 }
 
-function write(stream: Answers | undefined, message: object): void {
+function write(stream: ReplyStream | undefined, message: object): void {
   if (stream === undefined || stream.cancelled || stream.writableEnded) return;
   if (stream.writableLength < backlogMaxMessages) stream.write(message);
 }

@@ -10,15 +10,20 @@ import type { ClusterId, NodeId } from '../../common/types.ts';
 import type { Message } from '../../consensus/state/types.ts';
 import type { Envelope__Output as WireEnvelope } from '../generated/gossipraft/Envelope.ts';
 import type { ServerToServerClient } from '../generated/gossipraft/ServerToServer.ts';
-import { addressOf, channelOptions } from '../grpc/channel-options.ts';
+import { channelOptions, toGrpcAddress } from '../grpc/channel-options.ts';
 import { ServerToServer } from '../grpc/proto-definitions.ts';
-import { knock } from '../grpc/tcp-probe.ts';
-import { Assembly, wholeMaxBytes } from '../wire/chunks.ts';
+import { probeTcp } from '../grpc/tcp-probe.ts';
+import { ChunkAssembler, reassembledMaxBytes } from '../wire/chunks.ts';
 import { writeEnvelope } from '../wire/gossip.ts';
 import { readHeartbeatReply, readPullReply } from '../wire/messages.ts';
-import { reasonOf } from '../wire/validate.ts';
-import { admit, clusterIdKey, ForeignMessage, type Gatekeeper } from './cluster-id-check.ts';
-import { HealWatch } from './reconnect-probe.ts';
+import { getMalformedReason } from '../wire/validate.ts';
+import {
+  type AdmissionContext,
+  admit,
+  clusterIdKey,
+  ForeignClusterMessage,
+} from './cluster-id-check.ts';
+import { ReconnectProbe } from './reconnect-probe.ts';
 import type { TransportListener } from './transport.ts';
 
 /** The maximum messages buffered per stream for a slow peer. Further ones are dropped. */
@@ -50,12 +55,12 @@ export const isRequest = (body: Message['body']): body is Outgoing =>
  */
 export class PeerLink {
   /** The peer's current address, then its previous one, in case it has not moved yet. */
-  #places: readonly PeerAddress[];
+  #addresses: readonly PeerAddress[];
   #attempts = 0;
-  readonly #gatekeeper: Gatekeeper;
+  readonly #admission: AdmissionContext;
   readonly #listener: TransportListener;
   readonly #silenceMs: number;
-  readonly #healWatch: HealWatch;
+  readonly #reconnectProbe: ReconnectProbe;
   #client: ServerToServerClient | undefined;
   #pullClient: ServerToServerClient | undefined;
   #streams: Streams | undefined;
@@ -66,24 +71,24 @@ export class PeerLink {
 
   constructor(
     peer: PeerAddress,
-    gatekeeper: Gatekeeper,
+    admission: AdmissionContext,
     listener: TransportListener,
     silenceMs: number,
   ) {
-    this.#places = [peer];
-    this.#gatekeeper = gatekeeper;
+    this.#addresses = [peer];
+    this.#admission = admission;
     this.#listener = listener;
     this.#silenceMs = silenceMs;
-    this.#healWatch = new HealWatch({
-      place: () => this.#place,
+    this.#reconnectProbe = new ReconnectProbe({
+      address: () => this.#address,
       silentAfterMs: silenceMs / 5,
-      healed: () => this.#broken(undefined),
+      onHealed: () => this.#reconnect(undefined),
     });
     this.#open();
   }
 
   get peer(): NodeId {
-    return this.#place.id;
+    return this.#address.id;
   }
 
   /**
@@ -91,14 +96,14 @@ export class PeerLink {
    * old one.
    */
   moveTo(peer: PeerAddress): void {
-    const [current] = this.#places;
-    if (current === undefined || addressOf(current) === addressOf(peer)) return;
-    this.#places = [peer, current];
+    const [current] = this.#addresses;
+    if (current === undefined || toGrpcAddress(current) === toGrpcAddress(peer)) return;
+    this.#addresses = [peer, current];
     this.#attempts = 0;
   }
 
-  get #place(): PeerAddress {
-    return this.#places[this.#attempts % this.#places.length] as PeerAddress;
+  get #address(): PeerAddress {
+    return this.#addresses[this.#attempts % this.#addresses.length] as PeerAddress;
   }
 
   get isConnected(): boolean {
@@ -122,37 +127,41 @@ export class PeerLink {
     this.#isClosed = true;
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    this.#healWatch.stop();
+    this.#reconnectProbe.stop();
     this.#tearDown();
   }
 
   #open(): void {
     const client = this.#connect();
     this.#client = client;
-    const waiting = new Metadata({ waitForReady: true });
-    const heartbeat = client.heartbeat(waiting);
-    this.#follow(heartbeat, client, readHeartbeatReply);
+    const metadata = new Metadata({ waitForReady: true });
+    const heartbeat = client.heartbeat(metadata);
+    this.#readReplies(heartbeat, client, readHeartbeatReply);
     // The peer sends its headers immediately, which confirms that the stream is open.
     heartbeat.once('metadata', () => {
-      if (this.#client === client) this.#connected(client, heartbeat);
+      if (this.#client === client) this.#onConnected(client, heartbeat);
     });
-    this.#guard();
+    this.#resetWatchdog();
   }
 
   #connect(): ServerToServerClient {
-    return new ServerToServer(addressOf(this.#place), credentials.createInsecure(), channelOptions);
+    return new ServerToServer(
+      toGrpcAddress(this.#address),
+      credentials.createInsecure(),
+      channelOptions,
+    );
   }
 
-  #connected(client: ServerToServerClient, heartbeat: Stream): void {
+  #onConnected(client: ServerToServerClient, heartbeat: Stream): void {
     this.#pullClient = this.#connect();
     const pull = this.#pullClient.pullEntries(new Metadata({ waitForReady: true }));
-    const assembly = new Assembly({ usedBytes: 0, maxBytes: wholeMaxBytes });
-    this.#follow(pull, client, reply => readPullReply(reply, assembly));
+    const assembler = new ChunkAssembler({ usedBytes: 0, maxBytes: reassembledMaxBytes });
+    this.#readReplies(pull, client, reply => readPullReply(reply, assembler));
     const update = client.updatePosition();
-    this.#follow(update, client, () => ({ type: 'updatePositionReply' }));
+    this.#readReplies(update, client, () => ({ type: 'updatePositionReply' }));
     this.#streams = { heartbeat, pull, update };
     this.#isConnected = true;
-    this.#guard();
+    this.#resetWatchdog();
     this.#listener.connected(this.peer);
   }
 
@@ -160,27 +169,27 @@ export class PeerLink {
    * Receives the stream's replies. If any stream fails, the entire link reconnects, so that it is
    * never partly open.
    */
-  #follow<Reply extends { envelope: WireEnvelope | null }>(
+  #readReplies<Reply extends { envelope: WireEnvelope | null }>(
     call: ClientDuplexStream<object, Reply>,
     client: ServerToServerClient,
     readBody: (reply: Reply) => Message['body'],
   ): void {
-    const isOurs = (): boolean => this.#client === client;
+    const isCurrent = (): boolean => this.#client === client;
     call.on('data', (reply: Reply) => {
-      if (isOurs()) this.#receive(reply.envelope, () => readBody(reply));
+      if (isCurrent()) this.#receive(reply.envelope, () => readBody(reply));
     });
     call.on('error', (error: ServiceError) => {
-      if (isOurs()) this.#broken(error);
+      if (isCurrent()) this.#reconnect(error);
     });
     call.on('end', () => {
-      if (isOurs()) this.#broken(undefined);
+      if (isCurrent()) this.#reconnect(undefined);
     });
   }
 
-  #broken(error: ServiceError | undefined): void {
+  #reconnect(error: ServiceError | undefined): void {
     const isRefusal =
       error?.code === status.PERMISSION_DENIED || error?.code === status.INVALID_ARGUMENT;
-    if (isRefusal) this.#refused(error);
+    if (isRefusal) this.#onRejected(error);
     const wasConnected = this.#isConnected;
     this.#tearDown();
     if (this.#isClosed) return;
@@ -190,7 +199,7 @@ export class PeerLink {
       () => {
         this.#timer = undefined;
         this.#open();
-        if (wasConnected) this.#seeWhetherItLives();
+        if (wasConnected) this.#probePeer();
       },
       isRefusal ? refusedDelayMs : retryDelayMs,
     );
@@ -200,28 +209,28 @@ export class PeerLink {
    * Probes whether the peer refuses connections. gRPC retries without reporting why an attempt
    * failed.
    */
-  #seeWhetherItLives(): void {
-    const [place = this.#place] = this.#places;
+  #probePeer(): void {
+    const [address = this.#address] = this.#addresses;
     const client = this.#client;
-    void knock(place).then(found => {
-      const isOurs = this.#client === client && !this.#isConnected;
-      if (isOurs && found === 'refused') this.#listener.connectionRefused(this.peer);
+    void probeTcp(address).then(result => {
+      const isCurrent = this.#client === client && !this.#isConnected;
+      if (isCurrent && result === 'refused') this.#listener.connectionRefused(this.peer);
     });
   }
 
   /**
    * Reports that the peer rejected us, distinguishing a server of another cluster from one of ours.
    */
-  #refused({ details, metadata }: ServiceError): void {
+  #onRejected({ details, metadata }: ServiceError): void {
     const [clusterId] = metadata.get(clusterIdKey);
-    const own = this.#gatekeeper.cluster().clusterId;
+    const own = this.#admission.cluster().clusterId;
     if (typeof clusterId !== 'string' || own === undefined || clusterId === own) {
       this.#listener.refused(`${this.peer} rejected the connection`, details);
-    } else this.#foreign(clusterId as ClusterId);
+    } else this.#reportForeignCluster(clusterId as ClusterId);
   }
 
-  #foreign(clusterId: ClusterId): void {
-    const address = addressOf(this.#place);
+  #reportForeignCluster(clusterId: ClusterId): void {
+    const address = toGrpcAddress(this.#address);
     this.#listener.foreign({ server: this.peer, clusterId, address, isAnswer: true });
   }
 
@@ -240,21 +249,21 @@ export class PeerLink {
   }
 
   /** Restarts the timer that reconnects a silent link. */
-  #guard(): void {
+  #resetWatchdog(): void {
     clearTimeout(this.#watchdog);
-    this.#watchdog = setTimeout(() => this.#broken(undefined), this.#silenceMs);
+    this.#watchdog = setTimeout(() => this.#reconnect(undefined), this.#silenceMs);
   }
 
   #receive(envelope: WireEnvelope | null, readBody: () => Message['body']): void {
     this.#watchdog?.refresh();
-    this.#healWatch.heard();
+    this.#reconnectProbe.recordActivity();
     try {
-      this.#listener.received(admit(this.#gatekeeper, envelope, readBody));
+      this.#listener.received(admit(this.#admission, envelope, readBody));
     } catch (error) {
-      const reason = reasonOf(error);
-      if (error instanceof ForeignMessage) this.#foreign(error.clusterId);
-      else this.#listener.refused(addressOf(this.#place), reason);
-      this.#broken(undefined);
+      const reason = getMalformedReason(error);
+      if (error instanceof ForeignClusterMessage) this.#reportForeignCluster(error.clusterId);
+      else this.#listener.refused(toGrpcAddress(this.#address), reason);
+      this.#reconnect(undefined);
     }
   }
 

@@ -2,11 +2,11 @@ import { mebibyte } from '../../common/types.ts';
 import type { Envelope, PullBatch, PullRefused } from '../../consensus/state/types.ts';
 import type { PullEntriesReply as WireReply } from '../generated/gossipraft/PullEntriesReply.ts';
 import { CountedWriter, type MessageStream } from '../grpc/counted-writer.ts';
-import { pieceMaxBytes } from '../wire/chunks.ts';
+import { chunkMaxBytes } from '../wire/chunks.ts';
 import { writeEnvelope } from '../wire/gossip.ts';
 import { writePullReply } from '../wire/messages.ts';
 
-type PullAnswer = {
+type QueuedReply = {
   readonly envelope: Envelope;
   readonly body: PullBatch | PullRefused;
   readonly sizeBytes: number;
@@ -18,7 +18,7 @@ type PullAnswer = {
  */
 const backlogMaxBytes = 32 * mebibyte;
 /** The maximum bytes handed to the connection at once: just enough to keep it busy. */
-const underWayMaxBytes = 2 * pieceMaxBytes;
+const inFlightMaxBytes = 2 * chunkMaxBytes;
 const messageOverheadBytes = 512;
 
 /**
@@ -26,20 +26,20 @@ const messageOverheadBytes = 512;
  * replies can be discarded when the puller opens a new stream, and a large entry is never encoded
  * all at once.
  */
-export class PullAnswers {
+export class PullReplyQueue {
   readonly #writer: CountedWriter<WireReply>;
   #pullId = 0;
-  #waiting: PullAnswer[] = [];
+  #waiting: QueuedReply[] = [];
   #waitingBytes = 0;
   /** The remaining chunks of the reply being sent. */
-  #parts: Iterator<WireReply> | undefined;
+  #chunks: Iterator<WireReply> | undefined;
 
   constructor(stream: MessageStream<WireReply>) {
     this.#writer = new CountedWriter(stream);
   }
 
   send(envelope: Envelope, body: PullBatch | PullRefused): void {
-    if (body.pullId !== this.#pullId) this.#beginAnew(body.pullId);
+    if (body.pullId !== this.#pullId) this.#reset(body.pullId);
     const sizeBytes = sizeOf(body);
     if (this.#waitingBytes + sizeBytes > backlogMaxBytes && this.#waitingBytes > 0) return;
     this.#waiting.push({ envelope, body, sizeBytes });
@@ -48,15 +48,15 @@ export class PullAnswers {
   }
 
   /** Discards the queued replies because the puller has opened a new stream. */
-  #beginAnew(pullId: number): void {
+  #reset(pullId: number): void {
     this.#pullId = pullId;
     this.#waiting = [];
     this.#waitingBytes = 0;
-    this.#parts = undefined;
+    this.#chunks = undefined;
   }
 
   #pump(): void {
-    while (this.#writer.isOpen && this.#writer.waitingBytes < underWayMaxBytes) {
+    while (this.#writer.isOpen && this.#writer.waitingBytes < inFlightMaxBytes) {
       const next = this.#next();
       if (next === undefined) return;
       this.#writer.write(next, sizeOfMessage(next), () => this.#pump());
@@ -65,19 +65,19 @@ export class PullAnswers {
 
   #next(): WireReply | undefined {
     for (;;) {
-      const part = this.#parts?.next();
-      if (part?.done === false) return part.value;
-      const answer = this.#waiting.shift();
-      if (answer === undefined) return undefined;
-      this.#waitingBytes -= answer.sizeBytes;
-      this.#parts = messagesOf(answer);
+      const chunk = this.#chunks?.next();
+      if (chunk?.done === false) return chunk.value;
+      const reply = this.#waiting.shift();
+      if (reply === undefined) return undefined;
+      this.#waitingBytes -= reply.sizeBytes;
+      this.#chunks = encodeReply(reply);
     }
   }
 }
 
-function* messagesOf({ envelope, body }: PullAnswer): Generator<WireReply> {
+function* encodeReply({ envelope, body }: QueuedReply): Generator<WireReply> {
   const wire = writeEnvelope(envelope);
-  for (const part of writePullReply(body)) yield { envelope: wire, ...part };
+  for (const chunk of writePullReply(body)) yield { envelope: wire, ...chunk };
 }
 
 const sizeOf = (body: PullBatch | PullRefused): number =>

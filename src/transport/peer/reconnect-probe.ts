@@ -1,12 +1,12 @@
 import type { Endpoint } from '../../common/addresses.ts';
-import { knock } from '../grpc/tcp-probe.ts';
+import { probeTcp } from '../grpc/tcp-probe.ts';
 
-type HealWatchOptions = {
-  readonly place: () => Endpoint;
+type ReconnectProbeOptions = {
+  readonly address: () => Endpoint;
   /** How long the link must be silent before probing starts. */
   readonly silentAfterMs: number;
-  readonly healed: () => void;
-  readonly knock?: typeof knock;
+  readonly onHealed: () => void;
+  readonly probe?: typeof probeTcp;
 };
 
 /**
@@ -14,38 +14,38 @@ type HealWatchOptions = {
  * so on, and retries a connect after 1, 3 and 7 s, so servers would otherwise reconnect seconds
  * late. A peer that is only slow accepts every probe and is not reconnected.
  */
-export class HealWatch {
-  readonly #options: HealWatchOptions;
+export class ReconnectProbe {
+  readonly #options: ReconnectProbeOptions;
   readonly #timer: NodeJS.Timeout;
   #heardAtMs = performance.now();
-  #isKnocking = false;
-  #isCut = false;
+  #isProbing = false;
+  #isPartitioned = false;
 
-  constructor(options: HealWatchOptions) {
+  constructor(options: ReconnectProbeOptions) {
     this.#options = options;
-    this.#timer = setInterval(() => void this.#look(), options.silentAfterMs / 2);
+    this.#timer = setInterval(() => void this.#probeIfSilent(), options.silentAfterMs / 2);
   }
 
   /** Records that a message arrived on the link. */
-  heard(): void {
+  recordActivity(): void {
     this.#heardAtMs = performance.now();
-    this.#isCut = false;
+    this.#isPartitioned = false;
   }
 
   stop(): void {
     clearInterval(this.#timer);
   }
 
-  async #look(): Promise<void> {
-    const { silentAfterMs, place, knock: tryIt = knock, healed } = this.#options;
+  async #probeIfSilent(): Promise<void> {
+    const { silentAfterMs, address, probe = probeTcp, onHealed } = this.#options;
     const heardAtMs = this.#heardAtMs;
-    if (this.#isKnocking || performance.now() - heardAtMs < silentAfterMs) return;
-    this.#isKnocking = true;
-    const found = await tryIt(place(), silentAfterMs);
-    this.#isKnocking = false;
+    if (this.#isProbing || performance.now() - heardAtMs < silentAfterMs) return;
+    this.#isProbing = true;
+    const result = await probe(address(), silentAfterMs);
+    this.#isProbing = false;
     if (heardAtMs !== this.#heardAtMs) return;
-    const isHealed = this.#isCut && found === 'open';
-    this.#isCut = found === 'silent' || found === 'unreachable';
-    if (isHealed) healed();
+    const isHealed = this.#isPartitioned && result === 'open';
+    this.#isPartitioned = result === 'silent' || result === 'unreachable';
+    if (isHealed) onHealed();
   }
 }

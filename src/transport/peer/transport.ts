@@ -11,7 +11,7 @@ import type { Message } from '../../consensus/state/types.ts';
 export type Transport = {
   send(message: Message): void;
   /** Replaces the set of peers and closes the links to all others. */
-  follow(peers: readonly PeerAddress[]): void;
+  setPeers(peers: readonly PeerAddress[]): void;
   /** Returns the peers that are currently connected. */
   connectedPeers(): readonly NodeId[];
   close(): Promise<void>;
@@ -28,13 +28,13 @@ export type TransportListener = {
    */
   connectionRefused(peer: NodeId): void;
   /** Called on contact with a server of another cluster. Its message has been dropped. */
-  foreign(foreigner: Foreigner): void;
+  foreign(peer: ForeignPeer): void;
   /** Called when an invalid message is dropped or a peer rejects our connection. */
   refused(address: string, reason: string): void;
 };
 
 /** A server of another cluster that connected to us or that listens at a peer's address. */
-export type Foreigner = {
+export type ForeignPeer = {
   readonly server: NodeId;
   readonly clusterId: ClusterId;
   readonly address: string;

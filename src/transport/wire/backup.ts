@@ -2,11 +2,11 @@ import type {
   BackupPiece as WirePiece,
   BackupPiece__Output as WirePieceRead,
 } from '../generated/gossipraft/BackupPiece.ts';
-import { count, MalformedMessage } from './validate.ts';
+import { MalformedMessage, requireCount } from './validate.ts';
 
 /* Converts backup chunks to and from their protobuf form. */
 
-type BackupPieceFields = {
+type BackupChunkFields = {
   readonly kind: 'record' | 'batch';
   readonly item: number;
   readonly offset: number;
@@ -16,29 +16,29 @@ type BackupPieceFields = {
 
 const kindNames = { record: 'BACKUP_KIND_RECORD', batch: 'BACKUP_KIND_BATCH' } as const;
 
-export const writePiece = ({ kind, data, ...place }: BackupPieceFields): WirePiece => ({
-  ...place,
+export const writeBackupChunk = ({ kind, data, ...location }: BackupChunkFields): WirePiece => ({
+  ...location,
   kind: kindNames[kind],
   data: Buffer.from(data),
 });
 
-export function readPiece({
+export function readBackupChunk({
   kind,
   item,
   offset,
   sizeBytes,
   data,
-}: WirePieceRead): BackupPieceFields {
+}: WirePieceRead): BackupChunkFields {
   return {
     kind: readKind(kind),
-    item: count(item, 'item'),
-    offset: count(offset, 'offset'),
-    sizeBytes: count(sizeBytes, 'size_bytes'),
+    item: requireCount(item, 'item'),
+    offset: requireCount(offset, 'offset'),
+    sizeBytes: requireCount(sizeBytes, 'size_bytes'),
     data,
   };
 }
 
-function readKind(kind: WirePieceRead['kind']): BackupPieceFields['kind'] {
+function readKind(kind: WirePieceRead['kind']): BackupChunkFields['kind'] {
   if (kind === kindNames.record) return 'record';
   if (kind === kindNames.batch) return 'batch';
   throw new MalformedMessage(`unknown backup chunk kind ${kind}`);

@@ -3,7 +3,7 @@ import type {
   PutEntriesRequest as WireRequest,
   PutEntriesRequest__Output as WireRequestRead,
 } from '../generated/gossipraft/PutEntriesRequest.ts';
-import { type Assembly, partsOf, pieceMaxBytes } from './chunks.ts';
+import { type ChunkAssembler, chunkMaxBytes, splitIntoChunks } from './chunks.ts';
 import { MalformedMessage } from './validate.ts';
 
 /** Encodes commands as one request, or a single oversized command as several chunks. */
@@ -12,11 +12,11 @@ export function* writeCommands(
   commands: readonly Uint8Array[],
 ): Generator<WireRequest> {
   const [command] = commands;
-  if (command === undefined || commands.length > 1 || command.length <= pieceMaxBytes) {
+  if (command === undefined || commands.length > 1 || command.length <= chunkMaxBytes) {
     yield { commands: commands.map(asBuffer), ...request };
     return;
   }
-  for (const { bytes, piece } of partsOf(command)) {
+  for (const { bytes, piece } of splitIntoChunks(command)) {
     yield { ...request, commands: [asBuffer(bytes)], piece };
   }
 }
@@ -27,16 +27,16 @@ export function* writeCommands(
  */
 export function readCommands(
   { requestId, commands, piece }: WireRequestRead,
-  assembly: Assembly,
+  assembler: ChunkAssembler,
 ): Uint8Array[] | undefined {
   if (piece === null) {
-    assembly.drop();
+    assembler.drop();
     return commands;
   }
-  const [part] = commands;
-  if (part === undefined || commands.length > 1) {
+  const [chunk] = commands;
+  if (chunk === undefined || commands.length > 1) {
     throw new MalformedMessage(`a chunked request must have one command, got ${commands.length}`);
   }
-  const whole = assembly.take(String(requestId), part, piece);
-  return whole === undefined ? undefined : [whole];
+  const command = assembler.add(String(requestId), chunk, piece);
+  return command === undefined ? undefined : [command];
 }

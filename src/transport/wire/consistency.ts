@@ -1,5 +1,5 @@
 import type { Consistency__Output as WireConsistency } from '../generated/gossipraft/Consistency.ts';
-import { meanings } from './validate.ts';
+import { invertEnumNames } from './validate.ts';
 
 const wireNames = {
   lease: 'CONSISTENCY_LEASE',
@@ -10,7 +10,7 @@ const wireNames = {
 /** The consistency level of a read. */
 export type ConsistencyName = keyof typeof wireNames;
 
-const names = meanings(wireNames);
+const names = invertEnumNames(wireNames);
 
 export const writeConsistency = (consistency: ConsistencyName): WireConsistency =>
   wireNames[consistency];

@@ -22,24 +22,37 @@ import type {
 } from '../generated/gossipraft/GossipEntry.ts';
 import type { Position__Output as WirePosition } from '../generated/gossipraft/Position.ts';
 import { readFact, writeFact } from './fact.ts';
-import { count, duration, name, optionalName, present, written } from './validate.ts';
+import {
+  asWireMessage,
+  optionalName,
+  requireCount,
+  requireDuration,
+  requireName,
+  requirePresent,
+} from './validate.ts';
 
 /*
  * Converts envelopes and gossip to and from their protobuf form, validating every received field.
  */
 
 /** Returns `{ [key]: value }`, or `{}` for undefined, which the generated types do not allow. */
-const given = <Key extends string, T>(key: Key, value: T | undefined): { [K in Key]?: T } =>
+const optionalField = <Key extends string, T>(key: Key, value: T | undefined): { [K in Key]?: T } =>
   (value === undefined ? {} : { [key]: value }) as { [K in Key]?: T };
 
 export function readPosition(wire: WirePosition | null | undefined, field: string): Position {
-  const { term, index } = present(wire, field);
-  return { term: count(term, `${field}.term`), index: count(index, `${field}.index`) };
+  const { term, index } = requirePresent(wire, field);
+  return {
+    term: requireCount(term, `${field}.term`),
+    index: requireCount(index, `${field}.index`),
+  };
 }
 
 function readConfigId(wire: WireConfigId | null, field: string): ConfigId {
-  const { term, version } = present(wire, field);
-  return { term: count(term, `${field}.term`), version: count(version, `${field}.version`) };
+  const { term, version } = requirePresent(wire, field);
+  return {
+    term: requireCount(term, `${field}.term`),
+    version: requireCount(version, `${field}.version`),
+  };
 }
 
 export const writeGossipEntry = ({ fact, ageMs }: GossipEntry): WireGossipEntry => ({
@@ -49,15 +62,15 @@ export const writeGossipEntry = ({ fact, ageMs }: GossipEntry): WireGossipEntry 
 
 export const readGossipEntry = ({ fact, ageMs }: WireGossipEntryRead): GossipEntry => ({
   fact: readFact(fact),
-  ageMs: duration(ageMs, 'ageMs'),
+  ageMs: requireDuration(ageMs, 'ageMs'),
 });
 
 export const writeConfig = ({ clusterId, id, members }: Config): WireConfig => ({
-  ...given('clusterId', clusterId),
+  ...optionalField('clusterId', clusterId),
   id,
   members: members.map(({ directoryId, ...member }) => ({
     ...member,
-    ...given('directoryId', directoryId),
+    ...optionalField('directoryId', directoryId),
   })),
 });
 
@@ -66,8 +79,8 @@ export function readConfig({ clusterId, id, members }: WireConfigRead): Config {
     clusterId: optionalName(clusterId, 'config.clusterId'),
     id: readConfigId(id, 'config.id'),
     members: members.map(member => ({
-      id: name(member.id, 'member.id'),
-      address: name(member.address, 'member.address'),
+      id: requireName(member.id, 'member.id'),
+      address: requireName(member.address, 'member.address'),
       directoryId: optionalName(member.directoryId, 'member.directoryId'),
       isVoter: member.isVoter,
       isLeaving: member.isLeaving,
@@ -77,14 +90,14 @@ export function readConfig({ clusterId, id, members }: WireConfigRead): Config {
 }
 
 const readDigestEntry = (wire: WireDigestEntry): DigestEntry => ({
-  owner: name(wire.owner, 'digest.owner'),
-  incarnation: count(wire.incarnation, 'digest.incarnation'),
-  sequence: count(wire.sequence, 'digest.sequence'),
+  owner: requireName(wire.owner, 'digest.owner'),
+  incarnation: requireCount(wire.incarnation, 'digest.incarnation'),
+  sequence: requireCount(wire.sequence, 'digest.sequence'),
 });
 
 export function writeEnvelope(envelope: Envelope): WireEnvelope {
   const { config, digest, clusterId } = envelope;
-  return written<WireEnvelope>({
+  return asWireMessage<WireEnvelope>({
     clusterId,
     clusterName: envelope.clusterName,
     from: envelope.from,
@@ -101,11 +114,11 @@ export function writeEnvelope(envelope: Envelope): WireEnvelope {
 export function readEnvelope(wire: WireEnvelopeRead): Envelope {
   return {
     clusterId: optionalName(wire.clusterId, 'clusterId'),
-    clusterName: name(wire.clusterName, 'clusterName'),
-    from: name(wire.from, 'from'),
-    fromDirectoryId: name(wire.fromDirectoryId, 'fromDirectoryId'),
-    to: name(wire.to, 'to'),
-    term: count(wire.term, 'term'),
+    clusterName: requireName(wire.clusterName, 'clusterName'),
+    from: requireName(wire.from, 'from'),
+    fromDirectoryId: requireName(wire.fromDirectoryId, 'fromDirectoryId'),
+    to: requireName(wire.to, 'to'),
+    term: requireCount(wire.term, 'term'),
     facts: wire.facts.map(readGossipEntry),
     digest: wire.hasDigest ? wire.digest.map(readDigestEntry) : undefined,
     config: wire.config === null ? undefined : readConfig(wire.config),

@@ -1,11 +1,11 @@
-import { normalizeAddress, problemOfAddress } from '../../common/addresses.ts';
+import { findAddressError, normalizeAddress } from '../../common/addresses.ts';
 import { serverName } from '../../common/server-name.ts';
 import type { MemberChange } from '../../common/types.ts';
 import type {
   MemberChange as WireChange,
   MemberChange__Output as WireChangeRead,
 } from '../generated/gossipraft/MemberChange.ts';
-import { MalformedMessage, name } from './validate.ts';
+import { MalformedMessage, requireName } from './validate.ts';
 
 export function writeMemberChange(change: MemberChange): WireChange {
   const { id } = change;
@@ -20,10 +20,10 @@ export function writeMemberChange(change: MemberChange): WireChange {
 }
 
 export function readMemberChange(wire: WireChangeRead): MemberChange {
-  const id = nameOfServer(wire.id);
+  const id = parseServerName(wire.id);
   if (wire.change === 'putAddress') {
     const address = wire.putAddress ?? '';
-    const problem = problemOfAddress(address);
+    const problem = findAddressError(address);
     if (problem !== undefined) throw new MalformedMessage(`${id}: ${problem}`);
     return { type: 'put', id, address: normalizeAddress(address) };
   }
@@ -31,13 +31,16 @@ export function readMemberChange(wire: WireChangeRead): MemberChange {
   if (wire.change !== 'replaceDirectoryId') {
     throw new MalformedMessage(`${id}: unknown type of membership change`);
   }
-  const directoryId = name<MemberDirectory>(wire.replaceDirectoryId ?? '', 'replaceDirectoryId');
+  const directoryId = requireName<MemberDirectory>(
+    wire.replaceDirectoryId ?? '',
+    'replaceDirectoryId',
+  );
   return { type: 'replace', id, directoryId };
 }
 
 type MemberDirectory = Extract<MemberChange, { type: 'replace' }>['directoryId'];
 
-function nameOfServer(text: string): MemberChange['id'] {
+function parseServerName(text: string): MemberChange['id'] {
   if (serverName.test(text)) return text as MemberChange['id'];
   throw new MalformedMessage(
     'expected a server name of letters, digits, ".", "_", "-", got ' +

@@ -1,5 +1,5 @@
 import { asBuffer } from '../../common/codec/byte-string.ts';
-import { endOfFit } from '../../common/collections/take-by-size.ts';
+import { findBatchEnd } from '../../common/collections/take-by-size.ts';
 import type {
   Entry,
   HeartbeatReply,
@@ -23,9 +23,16 @@ import type {
 import type { PullEntriesRequest__Output as WireRequest } from '../generated/gossipraft/PullEntriesRequest.ts';
 import type { PullRefused__Output as WireRefused } from '../generated/gossipraft/PullRefused.ts';
 import type { PullRefusedReason__Output as WireReason } from '../generated/gossipraft/PullRefusedReason.ts';
-import { type Assembly, type Piece, partsOf, pieceMaxBytes } from './chunks.ts';
+import { type ChunkAssembler, type ChunkHeader, chunkMaxBytes, splitIntoChunks } from './chunks.ts';
 import { readPosition } from './gossip.ts';
-import { count, duration, MalformedMessage, meanings, name, present } from './validate.ts';
+import {
+  invertEnumNames,
+  MalformedMessage,
+  requireCount,
+  requireDuration,
+  requireName,
+  requirePresent,
+} from './validate.ts';
 
 /* Converts heartbeat and pull messages to and from their protobuf form. */
 
@@ -35,12 +42,12 @@ const reasonNames = {
   notServing: 'PULL_REFUSED_REASON_NOT_SERVING',
   truncated: 'PULL_REFUSED_REASON_TRUNCATED',
 } as const satisfies Record<PullRefusedReason, WireReason>;
-const reasons = meanings(reasonNames);
+const reasons = invertEnumNames(reasonNames);
 
 export const readHeartbeatReply = (wire: WireHeartbeatReply): HeartbeatReply => ({
   type: 'heartbeatReply',
-  probeMs: duration(wire.probeMs, 'probeMs'),
-  staleMs: wire.staleMs === undefined ? undefined : duration(wire.staleMs, 'staleMs'),
+  probeMs: requireDuration(wire.probeMs, 'probeMs'),
+  staleMs: wire.staleMs === undefined ? undefined : requireDuration(wire.staleMs, 'staleMs'),
   upTo: readPosition(wire.upTo, 'upTo'),
 });
 
@@ -53,11 +60,11 @@ export const writeHeartbeatReply = ({ probeMs, staleMs, upTo }: HeartbeatReply) 
 export function readPullEntries(wire: WireRequest): PullEntries {
   return {
     type: 'pullEntries',
-    pullId: count(wire.pullId, 'pullId'),
+    pullId: requireCount(wire.pullId, 'pullId'),
     prev: readPosition(wire.prev, 'prev'),
-    logGeneration: count(wire.logGeneration, 'logGeneration'),
-    consumedBytes: count(wire.consumedBytes, 'consumedBytes'),
-    windowBytes: count(wire.windowBytes, 'windowBytes'),
+    logGeneration: requireCount(wire.logGeneration, 'logGeneration'),
+    consumedBytes: requireCount(wire.consumedBytes, 'consumedBytes'),
+    windowBytes: requireCount(wire.windowBytes, 'windowBytes'),
   };
 }
 
@@ -76,9 +83,9 @@ function readEntry(wire: WireEntry): Entry {
     throw new MalformedMessage(`entry.kind is ${kind}, expected a no-op or a command`);
   }
   return {
-    index: count(wire.index, 'entry.index'),
-    term: count(wire.term, 'entry.term'),
-    wallMs: count(wire.wallMs, 'entry.wallMs'),
+    index: requireCount(wire.index, 'entry.index'),
+    term: requireCount(wire.term, 'entry.term'),
+    wallMs: requireCount(wire.wallMs, 'entry.wallMs'),
     kind: kind === 'ENTRY_KIND_NOOP' ? 'noop' : 'command',
     payload: wire.payload,
   };
@@ -94,10 +101,10 @@ export function* writePullReply(body: PullBatch | PullRefused): Generator<Writte
     return;
   }
   let { prev } = body;
-  for (const entries of groupsOf(body.entries)) {
+  for (const entries of groupEntries(body.entries)) {
     const [first] = entries;
-    if (first !== undefined && first.payload.length > pieceMaxBytes) {
-      for (const { bytes, piece } of partsOf(first.payload)) {
+    if (first !== undefined && first.payload.length > chunkMaxBytes) {
+      for (const { bytes, piece } of splitIntoChunks(first.payload)) {
         yield writeBatch(body, prev, [{ ...first, payload: bytes }], piece);
       }
     } else yield writeBatch(body, prev, entries);
@@ -108,10 +115,10 @@ export function* writePullReply(body: PullBatch | PullRefused): Generator<Writte
 /**
  * Groups entries so that each group fits into one message. An oversized entry gets its own group.
  */
-function* groupsOf(entries: readonly Entry[]): Generator<readonly Entry[]> {
+function* groupEntries(entries: readonly Entry[]): Generator<readonly Entry[]> {
   let begin = 0;
   do {
-    const end = endOfFit(entries, begin, pieceMaxBytes, ({ payload }) => payload.length);
+    const end = findBatchEnd(entries, begin, chunkMaxBytes, ({ payload }) => payload.length);
     yield entries.slice(begin, end);
     begin = end;
   } while (begin < entries.length);
@@ -121,7 +128,7 @@ const writeBatch = (
   { pullId, sourceLast, path }: PullBatch,
   { term, index }: Position,
   entries: readonly Entry[],
-  piece?: Piece,
+  piece?: ChunkHeader,
 ): WrittenReply => ({
   batch: {
     pullId,
@@ -136,38 +143,41 @@ const writeBatch = (
 /**
  * Decodes a pull reply. The replies of one stream must be passed in order, with the same assembler.
  */
-export function readPullReply(wire: WireReply, assembly: Assembly): MessageBody {
-  if (wire.reply === 'batch') return readBatch(present(wire.batch, 'batch'), assembly);
-  if (wire.reply === 'refused') return readRefused(present(wire.refused, 'refused'));
+export function readPullReply(wire: WireReply, assembler: ChunkAssembler): MessageBody {
+  if (wire.reply === 'batch') return readBatch(requirePresent(wire.batch, 'batch'), assembler);
+  if (wire.reply === 'refused') return readRefused(requirePresent(wire.refused, 'refused'));
   throw new MalformedMessage('the reply is neither a batch nor a refusal');
 }
 
-const readBatch = (wire: WirePullBatch, assembly: Assembly): PullBatch => ({
+const readBatch = (wire: WirePullBatch, assembler: ChunkAssembler): PullBatch => ({
   type: 'pullBatch',
-  pullId: count(wire.pullId, 'pullId'),
+  pullId: requireCount(wire.pullId, 'pullId'),
   prev: readPosition(wire.prev, 'prev'),
-  entries: readEntries(wire, assembly),
+  entries: readEntries(wire, assembler),
   sourceLast: readPosition(wire.sourceLast, 'sourceLast'),
-  path: wire.path.map(id => name(id, 'path')),
+  path: wire.path.map(id => requireName(id, 'path')),
 });
 
 /**
  * Returns no entries while a chunked entry is incomplete. The empty batch still shows that the
  * source is alive.
  */
-function readEntries({ pullId, entries, piece }: WirePullBatch, assembly: Assembly): Entry[] {
-  const read = entries.map(readEntry);
+function readEntries(
+  { pullId, entries, piece }: WirePullBatch,
+  assembler: ChunkAssembler,
+): Entry[] {
+  const decoded = entries.map(readEntry);
   if (piece === null) {
-    assembly.drop();
-    return read;
+    assembler.drop();
+    return decoded;
   }
-  const [entry] = read;
-  if (entry === undefined || read.length > 1) {
-    throw new MalformedMessage(`a chunked batch must have one entry, got ${read.length}`);
+  const [entry] = decoded;
+  if (entry === undefined || decoded.length > 1) {
+    throw new MalformedMessage(`a chunked batch must have one entry, got ${decoded.length}`);
   }
   const { payload, ...header } = entry;
-  const whole = assembly.take(`${pullId} ${JSON.stringify(header)}`, payload, piece);
-  return whole === undefined ? [] : [{ ...header, payload: whole }];
+  const reassembled = assembler.add(`${pullId} ${JSON.stringify(header)}`, payload, piece);
+  return reassembled === undefined ? [] : [{ ...header, payload: reassembled }];
 }
 
 function readRefused(wire: WireRefused): PullRefused {
@@ -176,9 +186,9 @@ function readRefused(wire: WireRefused): PullRefused {
     throw new MalformedMessage(`unknown pull refusal reason ${wire.reason}`);
   return {
     type: 'pullRefused',
-    pullId: count(wire.pullId, 'pullId'),
+    pullId: requireCount(wire.pullId, 'pullId'),
     prev: readPosition(wire.prev, 'prev'),
-    logGeneration: count(wire.logGeneration, 'logGeneration'),
+    logGeneration: requireCount(wire.logGeneration, 'logGeneration'),
     reason,
     sourceLast: readPosition(wire.sourceLast, 'sourceLast'),
     hint: readPosition(wire.hint, 'hint'),

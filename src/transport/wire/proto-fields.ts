@@ -10,9 +10,10 @@ import { ByteWriter } from '../../common/codec/byte-writer.ts';
  * Protobuf wire types: varint (`count`), 64-bit (`float`), length-delimited (`bytes`) and 32-bit
  * (`short`).
  */
-const kinds = { count: 0, float: 1, bytes: 2, short: 5 } as const;
-type Kind = keyof typeof kinds;
-export const tagOf = (field: number, kind: Kind): number => 8 * field + kinds[kind];
+const wireTypes = { count: 0, float: 1, bytes: 2, short: 5 } as const;
+type WireType = keyof typeof wireTypes;
+export const makeTag = (field: number, wireType: WireType): number =>
+  8 * field + wireTypes[wireType];
 
 /** Writes protobuf fields, omitting default values (0, false and undefined). */
 export class FieldWriter {
@@ -20,7 +21,7 @@ export class FieldWriter {
 
   count(field: number, value: number): void {
     if (value === 0) return;
-    this.#bytes.count(tagOf(field, 'count'));
+    this.#bytes.count(makeTag(field, 'count'));
     this.#bytes.count(value);
   }
 
@@ -30,27 +31,27 @@ export class FieldWriter {
 
   float(field: number, value: number): void {
     if (value === 0) return;
-    this.#bytes.count(tagOf(field, 'float'));
+    this.#bytes.count(makeTag(field, 'float'));
     this.#bytes.float(value);
   }
 
   text(field: number, value: string | undefined): void {
     if (value === undefined) return;
-    this.#bytes.count(tagOf(field, 'bytes'));
+    this.#bytes.count(makeTag(field, 'bytes'));
     this.#bytes.utf8(value);
   }
 
   /** Writes a `bytes` field from a Latin-1 string. */
   latin1(field: number, value: string | undefined): void {
     if (value === undefined) return;
-    this.#bytes.count(tagOf(field, 'bytes'));
+    this.#bytes.count(makeTag(field, 'bytes'));
     this.#bytes.count(value.length);
     this.#bytes.latin1(value);
   }
 
   /** Writes a nested message with two integer fields. */
   counts(field: number, first: number, second: number): void {
-    this.#bytes.count(tagOf(field, 'bytes'));
+    this.#bytes.count(makeTag(field, 'bytes'));
     this.#bytes.count(sizeOfCount(first) + sizeOfCount(second));
     this.count(1, first);
     this.count(2, second);
@@ -58,9 +59,9 @@ export class FieldWriter {
 
   /** Writes a nested message with one double field per value. */
   floats(field: number, values: readonly number[]): void {
-    this.#bytes.count(tagOf(field, 'bytes'));
+    this.#bytes.count(makeTag(field, 'bytes'));
     this.#bytes.count(9 * values.filter(value => value !== 0).length);
-    for (const [place, value] of values.entries()) this.float(place + 1, value);
+    for (const [index, value] of values.entries()) this.float(index + 1, value);
   }
 
   /** Returns the bytes written and resets the writer. */
@@ -93,17 +94,17 @@ export function readFields<Message>(
   while (reader.remainingBytes > restBytes) {
     const tag = reader.count();
     const read = readers[tag];
-    if (read === undefined) passOver(reader, tag);
+    if (read === undefined) skipField(reader, tag);
     else read(reader, message);
   }
   return message;
 }
 
-function passOver(reader: ByteReader, tag: number): void {
-  const kind = tag % 8;
-  if (kind === kinds.float) reader.raw(8);
-  else if (kind === kinds.short) reader.raw(4);
-  else if (kind === kinds.bytes) reader.raw(reader.count());
+function skipField(reader: ByteReader, tag: number): void {
+  const wireType = tag % 8;
+  if (wireType === wireTypes.float) reader.raw(8);
+  else if (wireType === wireTypes.short) reader.raw(4);
+  else if (wireType === wireTypes.bytes) reader.raw(reader.count());
   // Skip a varint of any length.
   else while (reader.byte() >= 0x80);
 }

@@ -6,9 +6,9 @@ import type {
 } from '../generated/gossipraft/FetchSnapshotReply.ts';
 import type { FetchSnapshotRequest__Output as WireRequest } from '../generated/gossipraft/FetchSnapshotRequest.ts';
 import type { SnapshotHeader__Output as WireHeader } from '../generated/gossipraft/SnapshotHeader.ts';
-import { type Assembly, partsOf, pieceMaxBytes } from './chunks.ts';
+import { type ChunkAssembler, chunkMaxBytes, splitIntoChunks } from './chunks.ts';
 import { readPosition } from './gossip.ts';
-import { count, MalformedMessage, present } from './validate.ts';
+import { MalformedMessage, requireCount, requirePresent } from './validate.ts';
 
 /*
  * Encodes and validates snapshot transfer messages. The receiver writes their data straight to
@@ -29,9 +29,9 @@ export function readTransferRequest(request: WireRequest): TransferRequest {
   const { position, offset, afterSeq, throughSeq, takesParts } = request;
   return {
     known: position === null ? undefined : readPosition(position, 'position'),
-    offset: count(offset, 'offset'),
-    afterSeq: count(afterSeq, 'after_seq'),
-    throughSeq: count(throughSeq, 'through_seq'),
+    offset: requireCount(offset, 'offset'),
+    afterSeq: requireCount(afterSeq, 'after_seq'),
+    throughSeq: requireCount(throughSeq, 'through_seq'),
     takesParts,
   };
 }
@@ -46,7 +46,7 @@ type TransferHeader = {
 /** Validates a snapshot header. `knownBytes` is the resume offset that the receiver requested. */
 export function readTransferHeader(header: WireHeader, knownBytes: number): TransferHeader {
   const position = readPosition(header.position, 'position');
-  const sizeBytes = count<number>(header.sizeBytes, 'size_bytes');
+  const sizeBytes = requireCount<number>(header.sizeBytes, 'size_bytes');
   const { offset } = header;
   if ((offset !== 0 && offset !== knownBytes) || offset > sizeBytes) {
     throw new MalformedMessage(
@@ -64,11 +64,11 @@ export function* writeTransferredBatch(
   batch: TransferredBatch,
   { takesParts }: Pick<TransferRequest, 'takesParts'>,
 ): Generator<WireReply> {
-  if (!takesParts || batch.data.length <= pieceMaxBytes) {
+  if (!takesParts || batch.data.length <= chunkMaxBytes) {
     yield { batch: { ...batch, data: asBuffer(batch.data) } };
     return;
   }
-  for (const { bytes, piece } of partsOf(batch.data)) {
+  for (const { bytes, piece } of splitIntoChunks(batch.data)) {
     yield { batch: { ...batch, data: asBuffer(bytes) }, piece };
   }
 }
@@ -85,21 +85,21 @@ type TransferredBatch = {
 /** Decodes a journal batch. Returns undefined while chunks are missing. */
 export function readTransferredBatch(
   { batch: wire, piece }: Pick<WireReplyRead, 'batch' | 'piece'>,
-  assembly: Assembly,
+  assembler: ChunkAssembler,
 ): TransferredBatch | undefined {
-  const batch = present(wire, 'batch');
-  const firstSeq = count<number>(batch.firstSeq, 'first_seq');
-  const objects = count<number>(batch.count, 'count');
-  if (firstSeq === 0 || objects === 0)
+  const batch = requirePresent(wire, 'batch');
+  const firstSeq = requireCount<number>(batch.firstSeq, 'first_seq');
+  const entryCount = requireCount<number>(batch.count, 'count');
+  if (firstSeq === 0 || entryCount === 0)
     throw new MalformedMessage('first_seq and count of a journal batch must be at least 1');
-  const data = piece === null ? batch.data : assembly.take(String(firstSeq), batch.data, piece);
+  const data = piece === null ? batch.data : assembler.add(String(firstSeq), batch.data, piece);
   if (data === undefined) return undefined;
   return {
-    index: count(batch.index, 'index'),
-    term: count(batch.term, 'term'),
-    wallMs: count(batch.wallMs, 'wall_ms'),
+    index: requireCount(batch.index, 'index'),
+    term: requireCount(batch.term, 'term'),
+    wallMs: requireCount(batch.wallMs, 'wall_ms'),
     firstSeq,
-    count: objects,
+    count: entryCount,
     data,
   };
 }

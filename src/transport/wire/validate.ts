@@ -8,7 +8,7 @@ export class MalformedMessage extends Error {
 /**
  * Returns the message of a MalformedMessage. Rethrows any other error, which indicates a local bug.
  */
-export function reasonOf(error: unknown): string {
+export function getMalformedReason(error: unknown): string {
   if (error instanceof MalformedMessage) return error.message;
   throw error;
 }
@@ -16,17 +16,17 @@ export function reasonOf(error: unknown): string {
 const namesMaxLength = 256;
 
 /** Validates a non-negative integer that is small enough to be incremented safely. */
-export function count<T extends number>(value: number, field: string): T {
+export function requireCount<T extends number>(value: number, field: string): T {
   if (Number.isSafeInteger(value) && value >= 0 && value <= countMax) return value as T;
   throw new MalformedMessage(`${field} is ${value}, expected an integer from 0 to 2^52`);
 }
 
-export function duration(value: number, field: string): number {
+export function requireDuration(value: number, field: string): number {
   if (Number.isFinite(value) && value >= 0 && value <= countMax) return value;
   throw new MalformedMessage(`${field} is ${value}, not a duration`);
 }
 
-export function name<T extends string>(value: string, field: string): T {
+export function requireName<T extends string>(value: string, field: string): T {
   if (value.length > 0 && value.length <= namesMaxLength) return value as T;
   throw new MalformedMessage(`${field} is empty or too long`);
 }
@@ -34,23 +34,24 @@ export function name<T extends string>(value: string, field: string): T {
 export const optionalName = <T extends string>(
   value: string | undefined,
   field: string,
-): T | undefined => (value === undefined || value === '' ? undefined : name<T>(value, field));
+): T | undefined =>
+  value === undefined || value === '' ? undefined : requireName<T>(value, field);
 
-export function present<T>(value: T | null | undefined, field: string): T {
+export function requirePresent<T>(value: T | null | undefined, field: string): T {
   if (value !== null && value !== undefined) return value;
   throw new MalformedMessage(`${field} is missing`);
 }
 
 /** Builds a map from protobuf enum names to internal names. */
-export const meanings = <Name extends string>(
+export const invertEnumNames = <Name extends string>(
   wireNames: Readonly<Record<Name, string>>,
 ): ReadonlyMap<string, Name> =>
-  new Map(Object.entries<string>(wireNames).map(([name, wire]) => [wire, name as Name]));
+  new Map(Object.entries<string>(wireNames).map(([key, wire]) => [wire, key as Name]));
 
 /**
  * Casts fields to a generated message type. The encoder skips undefined fields, although the types
  * forbid them.
  */
-export const written = <Wire>(
+export const asWireMessage = <Wire>(
   fields: { readonly [Field in keyof Wire]: Wire[Field] | undefined },
 ): Wire => fields as Wire;

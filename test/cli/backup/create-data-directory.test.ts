@@ -2,7 +2,7 @@ import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
-import { makeDirectory } from '../../../src/cli/backup/create-data-directory.ts';
+import { restoreDirectory } from '../../../src/cli/backup/create-data-directory.ts';
 import { StartupError } from '../../../src/common/errors/startup-error.ts';
 import type { LogIndex, Term } from '../../../src/common/types.ts';
 import { countMax } from '../../../src/common/types.ts';
@@ -11,8 +11,8 @@ import { createReplicatedState } from '../../../src/machines/runtime/replicated-
 test('restoring fails and creates no directory when log indexes would overflow', async t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-restored-'));
   t.teardown(() => rmSync(root, { recursive: true }));
-  const make = (name: string, index: number) =>
-    makeDirectory(
+  const restore = (name: string, index: number) =>
+    restoreDirectory(
       join(root, name),
       { clusterName: 'cluster', nodeId: 'n0' },
       {
@@ -22,10 +22,10 @@ test('restoring fails and creates no directory when log indexes would overflow',
         origin: 'origin',
       },
     );
-  await make('often', countMax - 4e12);
+  await restore('often', countMax - 4e12);
   t.true(existsSync(join(root, 'often')));
   for (const index of [countMax - 2e12, countMax + 1e12]) {
-    const error = await t.throwsAsync(make('too-often', index), { instanceOf: StartupError });
+    const error = await t.throwsAsync(restore('too-often', index), { instanceOf: StartupError });
     t.regex(error?.message ?? '', /restored too many times/);
     t.false(existsSync(join(root, 'too-often')));
   }

@@ -8,18 +8,18 @@ test('LocalServers logs a spawn failure and schedules a restart', async t => {
     process.execPath = execPath;
   });
   process.execPath = '/nowhere/node';
-  const said: string[] = [];
+  const logged: string[] = [];
   const servers = new LocalServers({
     config: 'cluster.json',
     dataDir: undefined,
     logFormat: 'text',
-    say: (_, text) => said.push(text),
-    onNoneLeft: () => t.fail('expected a restart to be scheduled'),
+    log: (_, text) => logged.push(text),
+    onAllExited: () => t.fail('expected a restart to be scheduled'),
   });
-  servers.want(['n1']);
-  await until('the failure is logged', () => said.length > 0);
+  servers.setDesired(['n1']);
+  await until('the failure is logged', () => logged.length > 0);
   await servers.stop();
-  t.deepEqual(said, [
+  t.deepEqual(logged, [
     'n1 cannot be started (ENOENT): 0 of 1 servers running; restarting it in 3 s',
   ]);
 });

@@ -1,15 +1,22 @@
-import { type ClusterView, joinViews } from '../../../src/client/cluster/cluster-view.ts';
+import { type ClusterView, mergeViews } from '../../../src/client/cluster/cluster-view.ts';
 import type { Health } from '../../../src/client/cluster/health.ts';
 import type { ServerDescription } from '../../../src/client/cluster-client.ts';
 import type { Config, Fact, Member, Position, Term } from '../../../src/consensus/state/types.ts';
-import { at, fact, fresh, nodeId, threeServers, timings } from '../../consensus/fixtures.ts';
+import {
+  at,
+  fact,
+  makeGossipEntry,
+  nodeId,
+  threeServers,
+  timings,
+} from '../../consensus/fixtures.ts';
 
 /* Expected cluster health for combinations of server states. */
 
-export type Told = Partial<ServerDescription> & {
+export type ServerOverrides = Partial<ServerDescription> & {
   readonly own?: Partial<Fact>;
   /** Age of this server's fact in the other servers' gossip maps. */
-  readonly heardMs?: number;
+  readonly factAgeMs?: number;
   readonly member?: Partial<Member> | undefined;
   readonly isReachable?: boolean;
 };
@@ -18,37 +25,39 @@ const term = 3;
 const seen = { term: term as Term, round: 9 };
 const position: Position = at(term, 7);
 
-function factOf(id: string, own: Told['own'] = {}): Fact {
+function buildFact(id: string, factOverrides: ServerOverrides['own'] = {}): Fact {
   const role = id === 'n0' ? 'leader' : 'follower';
-  const standing = { leader: nodeId('n0'), seen, durable: position, commit: position };
-  return { ...fact(id, { term, ...standing }), role, ...own };
+  const progress = { leader: nodeId('n0'), seen, durable: position, commit: position };
+  return { ...fact(id, { term, ...progress }), role, ...factOverrides };
 }
 
 /** Builds the view of a cluster led by n0, with overrides for each server. */
-export function viewOf(told: Readonly<Record<string, Told>>): ClusterView {
-  const ids = Object.keys(told);
+export function buildView(overrides: Readonly<Record<string, ServerOverrides>>): ClusterView {
+  const ids = Object.keys(overrides);
   const members = ids.map(
     (id): Member => ({
       id: nodeId(id),
       address: `localhost:${id.slice(1)}`,
       hasMoved: false,
-      directoryId: factOf(id).directoryId,
+      directoryId: buildFact(id).directoryId,
       isVoter: true,
       isLeaving: false,
-      ...told[id]?.member,
+      ...overrides[id]?.member,
     }),
   );
   const config: Config = { ...threeServers, members };
-  const facts = ids.map(id => fresh(factOf(id, told[id]?.own), told[id]?.heardMs ?? 0));
+  const facts = ids.map(id =>
+    makeGossipEntry(buildFact(id, overrides[id]?.own), overrides[id]?.factAgeMs ?? 0),
+  );
   const descriptions = ids
-    .filter(id => told[id]?.isReachable !== false)
+    .filter(id => overrides[id]?.isReachable !== false)
     .map(
       (id): ServerDescription => ({
         server: id,
         leader: 'n0',
         config,
         facts: [
-          fresh(factOf(id, told[id]?.own)),
+          makeGossipEntry(buildFact(id, overrides[id]?.own)),
           ...facts.filter(({ fact: { owner } }) => owner !== id),
         ],
         connectedPeers: [],
@@ -56,12 +65,12 @@ export function viewOf(told: Readonly<Record<string, Told>>): ClusterView {
         counters: undefined,
         leaseRemainingMs: 0,
         foreigners: [],
-        openChanges: told[id]?.openChanges ?? [],
-        isRecovering: told[id]?.isRecovering ?? false,
-        damagedFiles: told[id]?.damagedFiles ?? [],
-        isDiskFull: told[id]?.isDiskFull ?? false,
+        openChanges: overrides[id]?.openChanges ?? [],
+        isRecovering: overrides[id]?.isRecovering ?? false,
+        damagedFiles: overrides[id]?.damagedFiles ?? [],
+        isDiskFull: overrides[id]?.isDiskFull ?? false,
         version: '0.2.0',
-        commandLevel: told[id]?.commandLevel ?? 1,
+        commandLevel: overrides[id]?.commandLevel ?? 1,
         figures: [],
         callers: [],
         queues: [],
@@ -69,20 +78,20 @@ export function viewOf(told: Readonly<Record<string, Told>>): ClusterView {
       }),
     );
   const servers = ids.map(id => ({ id, host: 'localhost', port: Number(id.slice(1)) }));
-  return joinViews(servers, descriptions);
+  return mergeViews(servers, descriptions);
 }
 
-export const longAgoMs = timings.electionTimeoutMs + 1;
+export const staleAgeMs = timings.electionTimeoutMs + 1;
 
 type Case = readonly [
   title: string,
-  told: Readonly<Record<string, Told>>,
+  told: Readonly<Record<string, ServerOverrides>>,
   health: Health,
   reason: RegExp,
   survives: number,
 ];
 
-const awaited = { directoryId: undefined, isVoter: false };
+const notStarted = { directoryId: undefined, isVoter: false };
 export const healthCases: readonly Case[] = [
   [
     'three healthy servers are GREEN',
@@ -108,21 +117,21 @@ export const healthCases: readonly Case[] = [
   ['a single server is GREEN', { n0: {} }, 'GREEN', /^the server is healthy$/, 0],
   [
     'a server is down',
-    { n0: {}, n1: {}, n2: { isReachable: false, heardMs: longAgoMs } },
+    { n0: {}, n1: {}, n2: { isReachable: false, factAgeMs: staleAgeMs } },
     'YELLOW',
     /^n2 cannot be reached$/,
     0,
   ],
   [
     'a server is partitioned from its peers but reachable by the client',
-    { n0: {}, n1: {}, n2: { heardMs: longAgoMs } },
+    { n0: {}, n1: {}, n2: { factAgeMs: staleAgeMs } },
     'YELLOW',
     /^n2 is partitioned from the leader n0$/,
     0,
   ],
   [
     'a server gossips but has seen no recent heartbeat round',
-    { n0: {}, n1: {}, n2: { own: { seenAgeMs: longAgoMs } } },
+    { n0: {}, n1: {}, n2: { own: { seenAgeMs: staleAgeMs } } },
     'YELLOW',
     /^n2 is partitioned/,
     0,
@@ -143,7 +152,7 @@ export const healthCases: readonly Case[] = [
   ],
   [
     'a replacement server has not started yet',
-    { n0: {}, n1: {}, n2: { member: awaited, isReachable: false, heardMs: longAgoMs } },
+    { n0: {}, n1: {}, n2: { member: notStarted, isReachable: false, factAgeMs: staleAgeMs } },
     'YELLOW',
     /^n2 has not started yet at localhost:2$/,
     0,
@@ -157,7 +166,7 @@ export const healthCases: readonly Case[] = [
   ],
   [
     'a server has lost its disk',
-    { n0: {}, n1: {}, n2: { own: { role: 'fresh' }, heardMs: longAgoMs } },
+    { n0: {}, n1: {}, n2: { own: { role: 'fresh' }, factAgeMs: staleAgeMs } },
     'YELLOW',
     /^n2 is not participating \(unexpected data directory\)$/,
     0,
@@ -203,8 +212,8 @@ export const healthCases: readonly Case[] = [
       n0: {},
       n1: {},
       n2: {},
-      n3: { isReachable: false, heardMs: longAgoMs },
-      n4: { isReachable: false, heardMs: longAgoMs },
+      n3: { isReachable: false, factAgeMs: staleAgeMs },
+      n4: { isReachable: false, factAgeMs: staleAgeMs },
     },
     'YELLOW',
     /^n3, n4 cannot be reached$/,
@@ -212,7 +221,7 @@ export const healthCases: readonly Case[] = [
   ],
   [
     'the leader has no quorum',
-    { n0: {}, n1: { heardMs: longAgoMs }, n2: { heardMs: longAgoMs } },
+    { n0: {}, n1: { factAgeMs: staleAgeMs }, n2: { factAgeMs: staleAgeMs } },
     'RED',
     /^the leader n0 has no quorum; n1, n2 are partitioned from the leader n0/,
     0,
@@ -235,9 +244,9 @@ export const healthCases: readonly Case[] = [
 
 /** Returns the title of the first failing case, if any. */
 export function checkHealth(): string | undefined {
-  const wrong = healthCases.find(([, told, health, reason, survives]) => {
-    const view = viewOf(told);
+  const failing = healthCases.find(([, overrides, health, reason, survives]) => {
+    const view = buildView(overrides);
     return view.health !== health || view.survives !== survives || !reason.test(view.reason);
   });
-  return wrong === undefined ? undefined : `health: ${wrong[0]}`;
+  return failing === undefined ? undefined : `health: ${failing[0]}`;
 }

@@ -1,52 +1,52 @@
 import test from 'ava';
-import { joinViews } from '../../../src/client/cluster/cluster-view.ts';
-import { healthSentence } from '../../../src/client/cluster/health.ts';
-import { healthCases, longAgoMs, viewOf } from './health-cases.ts';
+import { mergeViews } from '../../../src/client/cluster/cluster-view.ts';
+import { formatHealth } from '../../../src/client/cluster/health.ts';
+import { buildView, healthCases, staleAgeMs } from './health-cases.ts';
 
-for (const [title, told, health, reason, survives] of healthCases) {
+for (const [title, overrides, health, reason, survives] of healthCases) {
   test(`health: ${title}`, t => {
-    const view = viewOf(told);
+    const view = buildView(overrides);
     t.is(view.health, health, view.reason);
     t.regex(view.reason, reason);
     t.is(view.survives, survives);
-    t.true(healthSentence(view).startsWith(`${health}: ${view.reason}`));
+    t.true(formatHealth(view).startsWith(`${health}: ${view.reason}`));
   });
 }
 
 test('the health summary states how many more servers may fail', t => {
-  const three = viewOf({ n0: {}, n1: {}, n2: {} });
-  t.is(healthSentence(three), 'GREEN: all 3 servers are healthy; 1 may fail');
-  const two = viewOf({ n0: {}, n1: {}, n2: { heardMs: longAgoMs, isReachable: false } });
-  t.is(healthSentence(two), 'YELLOW: n2 cannot be reached; no more server may fail');
+  const three = buildView({ n0: {}, n1: {}, n2: {} });
+  t.is(formatHealth(three), 'GREEN: all 3 servers are healthy; 1 may fail');
+  const two = buildView({ n0: {}, n1: {}, n2: { factAgeMs: staleAgeMs, isReachable: false } });
+  t.is(formatHealth(two), 'YELLOW: n2 cannot be reached; no more server may fail');
 });
 
 test('a pending change reported by several servers is listed once', t => {
   const openChanges = ['the configuration file wants n3 removed: refused, there is no majority'];
-  const { changes } = viewOf({ n0: { openChanges }, n1: { openChanges }, n2: {} });
+  const { changes } = buildView({ n0: { openChanges }, n1: { openChanges }, n2: {} });
   t.deepEqual(changes, [`${openChanges[0]} (reported by n0, n1)`]);
 });
 
 test('a pending removal names the servers that block it', t => {
   const leaving = { isLeaving: true };
-  const waits = viewOf({ n0: {}, n1: { member: leaving }, n2: { heardMs: longAgoMs } });
-  t.deepEqual(waits.changes, ['n1 will be removed once n2 can reach the leader']);
-  t.deepEqual(viewOf({ n0: {}, n1: { member: leaving }, n2: {} }).changes, ['n1 is leaving']);
+  const blocked = buildView({ n0: {}, n1: { member: leaving }, n2: { factAgeMs: staleAgeMs } });
+  t.deepEqual(blocked.changes, ['n1 will be removed once n2 can reach the leader']);
+  t.deepEqual(buildView({ n0: {}, n1: { member: leaving }, n2: {} }).changes, ['n1 is leaving']);
 });
 
 test("a joining server below the cluster's feature level is reported as needing an upgrade", t => {
-  const awaited = { isVoter: false, directoryId: undefined };
-  const added = viewOf({ n0: { commandLevel: 2 }, n1: {}, n2: { member: awaited } });
+  const notStarted = { isVoter: false, directoryId: undefined };
+  const added = buildView({ n0: { commandLevel: 2 }, n1: {}, n2: { member: notStarted } });
   t.deepEqual(added.changes, [
     'n2 was added, but supports only feature level 1 and the cluster uses level 2: ' +
       'upgrade that server',
   ]);
-  const same = viewOf({ n0: { commandLevel: 1 }, n1: {}, n2: { member: awaited } });
+  const same = buildView({ n0: { commandLevel: 1 }, n1: {}, n2: { member: notStarted } });
   t.deepEqual(same.changes, ['n2 was added: waiting for it to start at localhost:2']);
 });
 
 test('membership is unknown when no server responds', t => {
-  const servers = ['n0', 'n1'].map((id, place) => ({ id, host: 'localhost', port: 1 + place }));
-  const { health, reason, members } = joinViews(servers, []);
+  const servers = ['n0', 'n1'].map((id, index) => ({ id, host: 'localhost', port: 1 + index }));
+  const { health, reason, members } = mergeViews(servers, []);
   t.is(health, 'RED');
   t.is(reason, 'there is no leader; n0, n1 cannot be reached');
   t.deepEqual(

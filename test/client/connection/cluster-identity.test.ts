@@ -6,32 +6,32 @@ const servers = ['n0', 'n1', 'n2'];
 test('one server of another cluster does not determine the cluster ID', t => {
   const identity = new ClusterIdentity('name');
   t.deepEqual(identity.cluster, { clusterName: 'name', clusterId: '' });
-  identity.told('n1', 'other');
+  identity.record('n1', 'other');
   t.false(identity.decide(servers, false), 'the first response is not a majority');
-  identity.told('n0', 'ours');
-  identity.told('n2', 'ours');
+  identity.record('n0', 'ours');
+  identity.record('n2', 'ours');
   t.true(identity.decide(servers, false));
   t.is(identity.cluster.clusterId, 'ours');
 });
 
 test('a minority sets a provisional cluster ID, which a majority can correct', t => {
   const identity = new ClusterIdentity('name');
-  identity.told('n1', 'other');
+  identity.record('n1', 'other');
   t.true(identity.decide(servers, true));
   t.is(identity.cluster.clusterId, 'other');
-  identity.told('n0', 'ours');
+  identity.record('n0', 'ours');
   t.false(identity.decide(servers, true), 'a tie changes nothing');
-  identity.told('n2', 'ours');
+  identity.record('n2', 'ours');
   t.true(identity.decide(servers, true));
   t.is(identity.cluster.clusterId, 'ours');
 });
 
 test('cluster IDs reported by servers that are no longer listed are ignored', t => {
   const identity = new ClusterIdentity('name');
-  identity.told('n7', 'old');
-  identity.told('n8', 'old');
-  identity.told('n0', 'ours');
-  identity.told('n1', 'ours');
+  identity.record('n7', 'old');
+  identity.record('n8', 'old');
+  identity.record('n0', 'ours');
+  identity.record('n1', 'ours');
   t.true(identity.decide(servers, false));
   t.is(identity.cluster.clusterId, 'ours');
 });

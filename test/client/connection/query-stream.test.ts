@@ -5,7 +5,7 @@ import type { QueriesRequest } from '../../../src/transport/generated/gossipraft
 
 const query = { name: 'keys.range' };
 const cluster = { clusterId: 'an-id', clusterName: 'test' };
-const answer = (server: string) => ({ answer: { view: { server } } });
+const buildReply = (server: string) => ({ answer: { view: { server } } });
 
 /** A fake gRPC call that records writes and replies on demand. */
 class FakeCall extends EventEmitter {
@@ -20,12 +20,12 @@ class FakeCall extends EventEmitter {
   /** Replies to the queries of the last message in the given order. */
   answerLast(inOrder: (ids: readonly number[]) => readonly number[]): void {
     const ids = (this.messages.at(-1)?.queries ?? []).map(({ id }) => Number(id));
-    const replies = inOrder(ids).map(id => ({ id, reply: answer(`n${id}`) }));
+    const replies = inOrder(ids).map(id => ({ id, reply: buildReply(`n${id}`) }));
     this.emit('data', { replies });
   }
 }
 
-function streamOfFakes() {
+function createFakeStream() {
   const calls: FakeCall[] = [];
   const open = () => {
     const call = new FakeCall();
@@ -38,21 +38,21 @@ function streamOfFakes() {
 }
 
 test('queries of one event-loop iteration share a message and get their own replies', async t => {
-  const { stream, calls, written } = streamOfFakes();
-  const asked = [1, 2, 3].map(() => stream.ask(query, 10_000));
+  const { stream, calls, written } = createFakeStream();
+  const replies = [1, 2, 3].map(() => stream.query(query, 10_000));
   await written();
   t.is(calls[0]?.messages.length, 1);
   t.like(calls[0]?.messages[0], cluster);
   calls[0]?.answerLast(ids => ids.toReversed());
-  const servers = (await Promise.all(asked)).map(reply => reply.answer?.view?.server);
+  const servers = (await Promise.all(replies)).map(reply => reply.answer?.view?.server);
   t.deepEqual(servers, ['n1', 'n2', 'n3']);
 });
 
 test('a stream failure rejects sent queries, and unsent queries open a new stream', async t => {
-  const { stream, calls, written } = streamOfFakes();
-  const lost = stream.ask(query, 10_000);
+  const { stream, calls, written } = createFakeStream();
+  const lost = stream.query(query, 10_000);
   await written();
-  const unsent = stream.ask(query, 10_000);
+  const unsent = stream.query(query, 10_000);
   calls[0]?.emit('error', new Error('the server has gone'));
   await t.throwsAsync(lost, { message: 'the server has gone' });
   await written();
@@ -62,12 +62,12 @@ test('a stream failure rejects sent queries, and unsent queries open a new strea
 });
 
 test('a reply after the timeout is ignored and does not affect later queries', async t => {
-  const { stream, calls, written } = streamOfFakes();
-  const late = stream.ask(query, 1);
+  const { stream, calls, written } = createFakeStream();
+  const late = stream.query(query, 1);
   await written();
   await t.throwsAsync(late, { message: 'the query timed out' });
   calls[0]?.answerLast(ids => ids);
-  const next = stream.ask(query, 10_000);
+  const next = stream.query(query, 10_000);
   await written();
   calls[0]?.answerLast(ids => ids);
   t.is((await next).answer?.view?.server, 'n2');

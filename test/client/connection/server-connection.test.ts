@@ -17,8 +17,8 @@ test('watches at the HTTP/2 stream limit do not block other calls', async t => {
     watches += 1;
     call.sendMetadata(new Metadata());
   };
-  const DescribeServer: ClientToServerHandlers['DescribeServer'] = (_, answer) =>
-    answer(null, { refused: { detail: 'it works' } });
+  const DescribeServer: ClientToServerHandlers['DescribeServer'] = (_, callback) =>
+    callback(null, { refused: { detail: 'it works' } });
   const service = { definition: ClientToServer.service, implementation: { Watch, DescribeServer } };
   const server = await startGrpcServer({ host, port }, [service]);
   t.teardown(() => server.close());
@@ -38,8 +38,8 @@ test('work and backup streams beyond one connection are served and block no call
   const accept = (): void => {
     streams += 1;
   };
-  const DescribeServer: ClientToServerHandlers['DescribeServer'] = (_, answer) =>
-    answer(null, { refused: { detail: 'it works' } });
+  const DescribeServer: ClientToServerHandlers['DescribeServer'] = (_, callback) =>
+    callback(null, { refused: { detail: 'it works' } });
   const implementation = { Work: accept, Backup: accept, DescribeServer };
   const server = await startGrpcServer({ host, port }, [
     { definition: ClientToServer.service, implementation },

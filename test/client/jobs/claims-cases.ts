@@ -1,26 +1,26 @@
 import assert from 'node:assert/strict';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { ClusterClient } from '../../../src/client/cluster-client.ts';
-import type { WorkListener, WorkWord } from '../../../src/client/connection/work-stream.ts';
+import type { WorkListener, WorkMessage } from '../../../src/client/connection/work-stream.ts';
 import { JobClaims } from '../../../src/client/jobs/claims.ts';
 import { decode } from '../../../src/common/codec/codec.ts';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
-import { takerShape } from '../../../src/machines/jobs/worker-operations.ts';
-import { answerQuery, encodeAnswer } from '../../../src/machines/runtime/query.ts';
+import { claimRequestCodec } from '../../../src/machines/jobs/worker-operations.ts';
+import { encodeQueryResult, executeQuery } from '../../../src/machines/runtime/query.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { addingJob } from '../../fixtures/commands.ts';
-import { LogOn } from '../../machines/runtime/log-on.ts';
+import { addJobOperation } from '../../fixtures/commands.ts';
+import { LogHarness } from '../../machines/runtime/log-on.ts';
 
-const wanted = { worker: 'w', queues: ['q'], max: 1, leaseMs: 30_000 };
-const patient = { waitMs: 60_000, signal: new AbortController().signal };
+const claimOptions = { worker: 'w', queues: ['q'], max: 1, leaseMs: 30_000 };
+const longWait = { waitMs: 60_000, signal: new AbortController().signal };
 
 /** The leader has handed a job to a waiting worker; its reply has not arrived yet. */
-function jobOnItsWay(refusals: ClusterError[] = []) {
-  const log = new LogOn();
+function setUpJobInFlight(refusals: ClusterError[] = []) {
+  const log = new LogHarness();
   log.open();
-  const sent: WorkWord[] = [];
+  const sent: WorkMessage[] = [];
   let listener: WorkListener | undefined;
   const claims = new JobClaims({
     openWork: (opened: WorkListener) => {
@@ -28,7 +28,7 @@ function jobOnItsWay(refusals: ClusterError[] = []) {
       const close = (): void => {
         listener = undefined;
       };
-      return { send: (word: WorkWord) => sent.push(word), close };
+      return { send: (message: WorkMessage) => sent.push(message), close };
     },
     transact: async (transaction: Transaction) => {
       await nextTurn();
@@ -36,17 +36,17 @@ function jobOnItsWay(refusals: ClusterError[] = []) {
       return { result: log.transact(transaction) };
     },
   } as unknown as ClusterClient);
-  const claimed = claims.claim(wanted, patient);
+  const claimed = claims.claim(claimOptions, longWait);
   listener?.opened();
-  const taker = decode(takerShape, sent[0]?.want as Uint8Array);
-  log.tick([addingJob('1'), { op: 'jobs.claim', takers: [taker] }]);
+  const request = decode(claimRequestCodec, sent[0]?.want as Uint8Array);
+  log.tick([addJobOperation('1'), { op: 'jobs.claim', takers: [request] }]);
   const view = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined };
-  const answer = answerQuery(log.state.states, 'jobs.claimed', { claim: taker.id }, view);
+  const answer = executeQuery(log.state.states, 'jobs.claimed', { claim: request.id }, view);
   return {
     ...{ log, claims, claimed },
     job: () => (log.state.states['jobs'] as JobsState).table.get(answer.jobs[0]?.number ?? 0),
     reconnect: () => listener?.opened(),
-    arrive: () => listener?.replied(taker.id, encodeAnswer('jobs.claimed', answer)),
+    arrive: () => listener?.replied(request.id, encodeQueryResult('jobs.claimed', answer)),
     passSeconds(seconds: number): void {
       for (let second = 0; second < seconds; second += 1) {
         log.wallMs += 1000;
@@ -59,8 +59,8 @@ function jobOnItsWay(refusals: ClusterError[] = []) {
 export const jobClaimsCases: readonly Case[] = [
   {
     title: 'a job delivered without a reconnect needs no extra log entry',
-    play: async () => {
-      const { log, claimed, arrive } = jobOnItsWay();
+    run: async () => {
+      const { log, claimed, arrive } = setUpJobInFlight();
       const { appliedIndex } = log.state;
       arrive();
       assert.equal((await claimed).length, 1);
@@ -69,8 +69,8 @@ export const jobClaimsCases: readonly Case[] = [
   },
   {
     title: 'a job delivered after a partition has its lease renewed',
-    play: async () => {
-      const { claimed, job, reconnect, arrive, passSeconds } = jobOnItsWay();
+    run: async () => {
+      const { claimed, job, reconnect, arrive, passSeconds } = setUpJobInFlight();
       passSeconds(25);
       reconnect();
       arrive();
@@ -81,8 +81,8 @@ export const jobClaimsCases: readonly Case[] = [
   },
   {
     title: 'a job whose lease ends before it is renewed does not reach the worker',
-    play: async () => {
-      const { claimed, reconnect, arrive, passSeconds } = jobOnItsWay();
+    run: async () => {
+      const { claimed, reconnect, arrive, passSeconds } = setUpJobInFlight();
       reconnect();
       arrive();
       passSeconds(31);
@@ -91,11 +91,11 @@ export const jobClaimsCases: readonly Case[] = [
   },
   {
     title: 'drain releases jobs in flight and rejects new claims',
-    play: async () => {
-      const { claims, claimed, job, arrive } = jobOnItsWay();
+    run: async () => {
+      const { claims, claimed, job, arrive } = setUpJobInFlight();
       const drained = claims.drain(60_000);
       await assert.rejects(claimed);
-      await assert.rejects(claims.claim(wanted, patient));
+      await assert.rejects(claims.claim(claimOptions, longWait));
       arrive();
       await drained;
       assert.deepEqual([job()?.state, job()?.run.attempt], ['ready', 0]);
@@ -103,8 +103,8 @@ export const jobClaimsCases: readonly Case[] = [
   },
   {
     title: 'drain releases jobs whose leases are being renewed',
-    play: async () => {
-      const { claims, claimed, job, reconnect, arrive } = jobOnItsWay();
+    run: async () => {
+      const { claims, claimed, job, reconnect, arrive } = setUpJobInFlight();
       reconnect();
       arrive();
       await Promise.all([claims.drain(60_000), assert.rejects(claimed)]);
@@ -113,8 +113,10 @@ export const jobClaimsCases: readonly Case[] = [
   },
   {
     title: 'a lease renewal is retried when the client is overloaded',
-    play: async () => {
-      const { claimed, reconnect, arrive } = jobOnItsWay([new ClusterError('overloaded', 'full')]);
+    run: async () => {
+      const { claimed, reconnect, arrive } = setUpJobInFlight([
+        new ClusterError('overloaded', 'full'),
+      ]);
       reconnect();
       arrive();
       assert.equal((await claimed).length, 1);

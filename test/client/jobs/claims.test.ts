@@ -1,5 +1,4 @@
 import test from 'ava';
 import { jobClaimsCases } from './claims-cases.ts';
 
-for (const { title, play } of jobClaimsCases)
-  test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of jobClaimsCases) test(title, t => t.notThrowsAsync(async () => run()));

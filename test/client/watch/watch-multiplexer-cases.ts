@@ -7,11 +7,11 @@ import {
 import type { WatchStreamSpec } from '../../../src/client/watch/watch-stream.ts';
 import { type ByteString, endOfKey } from '../../../src/common/codec/byte-string.ts';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
-import { changesAfter, placeOf } from '../../../src/machines/runtime/query.ts';
+import { changesAfter, getWatchCursor } from '../../../src/machines/runtime/query.ts';
 import type { Operation, WatchFilter } from '../../../src/machines/runtime/registry.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
-import { LogOn } from '../../machines/runtime/log-on.ts';
+import { LogHarness } from '../../machines/runtime/log-on.ts';
 
 type Filter = WatchFilter<'keys'>;
 type Stream = { readonly spec: WatchStreamSpec<'keys'>; through: number | undefined };
@@ -37,7 +37,7 @@ const remove = (key: string): Operation => ({
 class Harness {
   readonly streams = new Set<Stream>();
   readonly multiplexer: WatchMultiplexer;
-  readonly #log = new LogOn();
+  readonly #log = new LogHarness();
 
   constructor(limits: Partial<MultiplexerLimits> = {}) {
     this.#log.open();
@@ -56,7 +56,7 @@ class Harness {
   }
 
   get revision(): number {
-    return placeOf(this.#log.state.states, 'keys');
+    return getWatchCursor(this.#log.state.states, 'keys');
   }
 
   write(...success: Operation[]): void {
@@ -64,7 +64,7 @@ class Harness {
   }
 
   read(filter: Filter, place: number, maxBytes = 1e9) {
-    return changesAfter(this.#log.state.states, 'keys', { place, maxBytes }, filter, view);
+    return changesAfter(this.#log.state.states, 'keys', { cursor: place, maxBytes }, filter, view);
   }
 
   watch(filter: Filter, after: number, onChanges?: () => void) {
@@ -154,7 +154,7 @@ const matchesServerFiltering = fc.asyncProperty(fc.array(step, { minLength: 60 }
 export const watchMultiplexerCases: readonly Case[] = [
   {
     title: 'shared watches receive exactly the changes that a stream of their own would',
-    async play() {
+    async run() {
       const options = { seed: 1, numRuns: 100, endOnFailure: true };
       const result = await fc.check(matchesServerFiltering, options);
       assert(!result.failed, `seed 1, path ${result.counterexamplePath}: ${result.errorInstance}`);
@@ -162,7 +162,7 @@ export const watchMultiplexerCases: readonly Case[] = [
   },
   {
     title: 'a watch paused by the callback of another watch misses nothing',
-    async play() {
+    async run() {
       const harness = new Harness();
       harness.watch(everything, 0, () => second.pause());
       const second = harness.watch(everything, 0);
@@ -177,7 +177,7 @@ export const watchMultiplexerCases: readonly Case[] = [
   },
   {
     title: 'a watch beyond the limit ends with overloaded, and an ended watch frees its slot',
-    async play() {
+    async run() {
       const harness = new Harness({ watchesMax: 1 });
       const first = harness.watch(everything, 0);
       const second = harness.watch(everything, 0);
@@ -191,7 +191,7 @@ export const watchMultiplexerCases: readonly Case[] = [
   },
   {
     title: 'a watch that cannot start its replay ends with overloaded',
-    async play() {
+    async run() {
       const harness = new Harness({ catchUpStallMs: 1 });
       harness.write(put('a'));
       const first = harness.watch(everything, 0);

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { watchMultiplexerCases } from './watch-multiplexer-cases.ts';
 
-for (const { title, play } of watchMultiplexerCases) {
-  test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of watchMultiplexerCases) {
+  test(title, t => t.notThrowsAsync(async () => run()));
 }

@@ -1,10 +1,10 @@
 import test from 'ava';
 import { type Command, decodeCommand } from '../../../src/machines/runtime/command.ts';
 import { encodeResult } from '../../../src/machines/runtime/result.ts';
-import { append, only } from '../../fixtures/commands.ts';
-import { clientOfFakes } from '../../fixtures/fake-servers.ts';
+import { append, txn } from '../../fixtures/commands.ts';
+import { connectToFakeServers } from '../../fixtures/fake-servers.ts';
 import { until } from '../../fixtures/until.ts';
-import { flightCases } from '../flight-cases.ts';
+import { inFlightCases } from '../flight-cases.ts';
 
 type Transact = Extract<Command, { type: 'transact' }>;
 
@@ -12,7 +12,7 @@ test('a refused command is resent with its sequence number and holds back ackedB
   const seen: Transact[] = [];
   let acks: { write(reply: object): void } | undefined;
   const result = encodeResult({ type: 'done', succeeded: true, answers: [] });
-  const client = await clientOfFakes(t, [
+  const client = await connectToFakeServers(t, [
     {
       AckEntries: call => {
         acks = call;
@@ -31,7 +31,7 @@ test('a refused command is resent with its sequence number and holds back ackedB
     },
   ]);
   const put = (name: string): void => {
-    client.transact(only(append(name, 1, '[{}]')), { timeoutMs: 30_000 }).catch(() => undefined);
+    client.transact(txn(append(name, 1, '[{}]')), { timeoutMs: 30_000 }).catch(() => undefined);
   };
   put('a');
   await until('the first put arrives', () => seen.length === 1);
@@ -47,4 +47,4 @@ test('a refused command is resent with its sequence number and holds back ackedB
   t.true(seen.every(({ ackedBelow }) => ackedBelow === 1));
 });
 
-for (const { title, play } of flightCases) test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of inFlightCases) test(title, t => t.notThrowsAsync(async () => run()));

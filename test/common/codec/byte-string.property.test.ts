@@ -2,8 +2,8 @@ import test from 'ava';
 import fc from 'fast-check';
 import {
   type ByteString,
-  byteStringOf,
   endOfPrefix,
+  toByteString,
 } from '../../../src/common/codec/byte-string.ts';
 
 /** Byte strings biased towards 254 and 255. */
@@ -11,7 +11,7 @@ const bytes = fc
   .array(fc.oneof(fc.constant(255), fc.constant(254), fc.integer({ min: 0, max: 255 })), {
     maxLength: 5,
   })
-  .map(list => byteStringOf(Uint8Array.from(list)));
+  .map(list => toByteString(Uint8Array.from(list)));
 
 const isBelow = (key: ByteString, end: ByteString): boolean => end === '' || key < end;
 

@@ -1,5 +1,5 @@
 import { ByteReader, MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
-import type { Shape } from '../../../src/common/codec/codec.ts';
+import type { Codec } from '../../../src/common/codec/codec.ts';
 
 /** Boundary values for lengths, codes and integers. */
 const counts = [0, 0, 1, 1, 1, 2, 2, 3, 4, 5, 127, 128, 1000, 2 ** 32, Number.MAX_SAFE_INTEGER];
@@ -8,7 +8,7 @@ const texts = ['a', 'text/plain', 'ü€😀', 'a longer one: '.repeat(8), ''];
 const attemptsMax = 50_000;
 
 /** A reader that returns random primitives, which turns any codec into a value generator. */
-class ChanceReader extends ByteReader {
+class RandomReader extends ByteReader {
   #seed: number;
 
   constructor(seed: number) {
@@ -58,11 +58,11 @@ class ChanceReader extends ByteReader {
 }
 
 /** Generates a valid value for a codec, deterministically from the seed. */
-export function valueBySeed<Value>(shape: Shape<Value>, seed: number): Value {
-  const reader = new ChanceReader(seed);
+export function generateValue<Value>(codec: Codec<Value>, seed: number): Value {
+  const reader = new RandomReader(seed);
   for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
     try {
-      return shape.read(reader);
+      return codec.read(reader);
     } catch (error) {
       if (!(error instanceof MalformedBytes)) throw error;
     }

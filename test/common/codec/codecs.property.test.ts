@@ -1,11 +1,12 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
-import { decode, encode, type Shape } from '../../../src/common/codec/codec.ts';
+import { type Codec, decode, encode } from '../../../src/common/codec/codec.ts';
 import {
   byteString,
   bytes,
   count,
+  enumeration,
   fields,
   flag,
   float,
@@ -16,13 +17,12 @@ import {
   optional,
   refined,
   text,
-  UnknownKind,
-  word,
+  UnknownVariant,
 } from '../../../src/common/codec/codecs.ts';
-import { wrongOfBytes, wrongOfValue } from './codec-check.ts';
+import { checkCanonical, checkRoundTrip } from './codec-check.ts';
 
 const even = refined(count(), value => value % 2 === 0, 'an odd number');
-const shapes: Readonly<Record<string, Shape<unknown>>> = {
+const codecs: Readonly<Record<string, Codec<unknown>>> = {
   count: count(),
   'count within bounds': count({ min: 2, max: 1000 }),
   integer,
@@ -32,7 +32,7 @@ const shapes: Readonly<Record<string, Shape<unknown>>> = {
   identifier: identifier({ max: 200 }),
   byteString: byteString({ max: 500 }),
   bytes: bytes({ max: 500 }),
-  word: word('a', 'b'),
+  word: enumeration('a', 'b'),
   optional: optional(count()),
   list: list(text({ max: 20 }), { max: 3 }),
   fields: fields({ a: count(), b: optional(text({ max: 9 })), c: fields({}) }),
@@ -43,16 +43,16 @@ const shapes: Readonly<Record<string, Shape<unknown>>> = {
   }),
 };
 
-for (const [name, shape] of Object.entries(shapes)) {
+for (const [name, codec] of Object.entries(codecs)) {
   test(`${name} codec: values round-trip and have exactly one encoding`, t => {
     fc.assert(
       fc.property(fc.integer(), seed => {
-        t.is(wrongOfValue(shape, seed), undefined);
+        t.is(checkRoundTrip(codec, seed), undefined);
       }),
     );
     fc.assert(
-      fc.property(fc.uint8Array({ maxLength: 40 }), any => {
-        t.is(wrongOfBytes(shape, any), undefined);
+      fc.property(fc.uint8Array({ maxLength: 40 }), input => {
+        t.is(checkCanonical(codec, input), undefined);
       }),
       { numRuns: 500 },
     );
@@ -60,35 +60,35 @@ for (const [name, shape] of Object.entries(shapes)) {
 }
 
 test('arbitrary numbers, strings and bytes round-trip', t => {
-  const all = fields({ n: integer, f: float, t: text({ max: 1e6 }), b: byteString() });
+  const recordCodec = fields({ n: integer, f: float, t: text({ max: 1e6 }), b: byteString() });
   const value = fc.record({
     n: fc.maxSafeInteger().map(n => n + 0),
     f: fc.double({ noNaN: true, noDefaultInfinity: true }),
     t: fc.string({ unit: 'grapheme', maxLength: 200 }),
-    b: fc.uint8Array({ maxLength: 300 }).map(some => Buffer.from(some).toString('latin1') as never),
+    b: fc.uint8Array({ maxLength: 300 }).map(data => Buffer.from(data).toString('latin1') as never),
   });
   fc.assert(
-    fc.property(value, one => {
-      t.deepEqual(decode(all, encode(all, one)), one);
+    fc.property(value, record => {
+      t.deepEqual(decode(recordCodec, encode(recordCodec, record)), record);
     }),
   );
 });
 
 test('a UUID identifier encodes to 17 bytes and round-trips', t => {
-  const shape = identifier({ max: 100 });
+  const codec = identifier({ max: 100 });
   fc.assert(
     fc.property(fc.uuid(), uuid => {
-      t.is(encode(shape, uuid).length, 17);
-      t.is(decode(shape, encode(shape, uuid)), uuid);
+      t.is(encode(codec, uuid).length, 17);
+      t.is(decode(codec, encode(codec, uuid)), uuid);
       for (const other of [uuid.toUpperCase(), uuid.replace('-', '_'), `${uuid}0`]) {
-        t.is(decode(shape, encode(shape, other)), other);
+        t.is(decode(codec, encode(codec, other)), other);
       }
     }),
   );
 });
 
 test('encode rejects values that decode would reject', t => {
-  const refused: readonly (readonly [Shape<never>, unknown])[] = [
+  const invalid: readonly (readonly [Codec<never>, unknown])[] = [
     [count() as never, -1],
     [count() as never, 1.5],
     [count() as never, 2 ** 53],
@@ -104,13 +104,13 @@ test('encode rejects values that decode would reject', t => {
     [byteString({ min: 1 }) as never, ''],
     [byteString({ max: 2 }) as never, 'abc'],
     [bytes({ max: 2 }) as never, Buffer.alloc(3)],
-    [word('a', 'b') as never, 'c'],
+    [enumeration('a', 'b') as never, 'c'],
     [list(count(), { max: 1 }) as never, [1, 2]],
     [even as never, 3],
-    [shapes['oneOf'] as never, { is: 'three' }],
+    [codecs['oneOf'] as never, { is: 'three' }],
   ];
-  for (const [place, [shape, value]] of refused.entries()) {
-    t.throws(() => encode(shape, value as never), { instanceOf: RangeError }, `${place}`);
+  for (const [index, [codec, value]] of invalid.entries()) {
+    t.throws(() => encode(codec, value as never), { instanceOf: RangeError }, `${index}`);
   }
   // A failed encode must not leave bytes in the shared writer.
   t.deepEqual([...encode(count(), 300)], [0xac, 0x02]);
@@ -119,14 +119,14 @@ test('encode rejects values that decode would reject', t => {
 test('a forged length is rejected before memory is allocated', t => {
   const forged = encode(count(), 2 ** 40);
   const before = process.memoryUsage();
-  for (const shape of [
+  for (const codec of [
     list(count()),
     list(fields({})),
     byteString(),
     bytes(),
     text({ max: 2e9 }),
   ]) {
-    t.throws(() => decode(shape as Shape<unknown>, Buffer.concat([forged, Buffer.alloc(64)])), {
+    t.throws(() => decode(codec as Codec<unknown>, Buffer.concat([forged, Buffer.alloc(64)])), {
       instanceOf: MalformedBytes,
     });
   }
@@ -135,8 +135,8 @@ test('a forged length is rejected before memory is allocated', t => {
 });
 
 test('an unknown variant code is distinguished from corruption', t => {
-  t.throws(() => decode(shapes['oneOf'] as Shape<unknown>, Buffer.of(3, 1)), {
-    instanceOf: UnknownKind,
+  t.throws(() => decode(codecs['oneOf'] as Codec<unknown>, Buffer.of(3, 1)), {
+    instanceOf: UnknownVariant,
     message: 'unknown is code 3',
   });
 });

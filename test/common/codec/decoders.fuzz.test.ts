@@ -8,7 +8,7 @@ import { splitJsonArray } from '../../../src/common/codec/split-json-array.ts';
 import { readStoredBatch } from '../../../src/common/codec/stored-json.ts';
 import type { Entry } from '../../../src/consensus/state/types.ts';
 import { decodeCommand, encodeCommand } from '../../../src/machines/runtime/command.ts';
-import { oldCommandText } from '../../../src/machines/runtime/legacy/old-text.ts';
+import { formatLegacyCommand } from '../../../src/machines/runtime/legacy/old-text.ts';
 import { stateLimits } from '../../../src/machines/runtime/replicated-state.ts';
 import { decodeResult, encodeResult } from '../../../src/machines/runtime/result.ts';
 import { readTransactions } from '../../../src/server/rpc/validate-commands.ts';
@@ -17,10 +17,16 @@ import { decodeRecord, encodeEntry, recordBytes } from '../../../src/storage/log
 import { readFact, writeFact } from '../../../src/transport/wire/fact.ts';
 import { MalformedMessage } from '../../../src/transport/wire/validate.ts';
 import { fact } from '../../consensus/fixtures.ts';
-import { addingJob, putKey } from '../../fixtures/commands.ts';
-import { oldLogs } from '../../fixtures/old-logs.ts';
-import { anyCommand, anyResult } from '../../machines/runtime/any-values.ts';
-import { acquire, append, LogOn, recordsOf, restored } from '../../machines/runtime/log-on.ts';
+import { addJobOperation, putKey } from '../../fixtures/commands.ts';
+import { loadOldLogs } from '../../fixtures/old-logs.ts';
+import { generateCommand, generateResult } from '../../machines/runtime/any-values.ts';
+import {
+  acquire,
+  append,
+  captureRecords,
+  LogHarness,
+  restoreState,
+} from '../../machines/runtime/log-on.ts';
 import { forEachSeed, mutateBytes } from './mutate-bytes.ts';
 
 function fuzz(
@@ -73,7 +79,7 @@ fuzz('the JSON scanner and splitter agree with JSON.parse', 10_000, documents, b
   assert.equal(scan.elementCount, value.length);
   assert.equal(
     scan.firstNonObject ?? -1,
-    value.findIndex(one => !JSON.stringify(one).startsWith('{')),
+    value.findIndex(element => !JSON.stringify(element).startsWith('{')),
   );
   assert.deepEqual(splitJsonArray(bytes).map(parse), value);
 });
@@ -99,7 +105,7 @@ fuzz('a stored batch reads as JSON with the same count and content', 4000, docum
   assert.equal(content(Buffer.concat(elements.map(unwrap))), content(bytes));
 });
 
-const commands = Array.from({ length: 24 }, (_, seed) => encodeCommand(anyCommand(seed)));
+const commands = Array.from({ length: 24 }, (_, seed) => encodeCommand(generateCommand(seed)));
 fuzz('a mutated command is rejected or re-encodes to the same bytes', 1500, commands, bytes => {
   const command = attempt(() => decodeCommand(bytes), MalformedBytes);
   if (command !== undefined) assert.deepEqual(encodeCommand(command), bytes);
@@ -107,15 +113,15 @@ fuzz('a mutated command is rejected or re-encodes to the same bytes', 1500, comm
   if (admitted !== undefined) assert.deepEqual(admitted, [command]);
 });
 
-const results = Array.from({ length: 24 }, (_, seed) => encodeResult(anyResult(seed)));
+const results = Array.from({ length: 24 }, (_, seed) => encodeResult(generateResult(seed)));
 fuzz('a mutated result is rejected or re-encodes to the same bytes', 1500, results, bytes => {
   const result = attempt(() => decodeResult(bytes), MalformedBytes);
   if (result !== undefined) assert.deepEqual(encodeResult(result), bytes);
 });
 
-const oldCommands = oldLogs()[0]?.entries.map(({ payload }) => payload) ?? [];
+const oldCommands = loadOldLogs()[0]?.entries.map(({ payload }) => payload) ?? [];
 fuzz('a mutated command of release 0.1.0 still has a text form', 1500, oldCommands, bytes => {
-  assert.notEqual(oldCommandText(bytes), '');
+  assert.notEqual(formatLegacyCommand(bytes), '');
 });
 
 fuzz('a mutated gossip fact is rejected or round-trips', 3000, [writeFact(fact('n0'))], bytes => {
@@ -137,15 +143,15 @@ fuzz('a mutated log record is rejected or unchanged', 3000, [record], bytes => {
   if (read !== undefined) assert.deepEqual(read, decodeRecord(record, 0));
 });
 
-const log = new LogOn();
+const log = new LogHarness();
 log.open();
-log.run({ type: 'raiseLevel', level: stateLimits.knownLevel });
+log.run({ type: 'raiseLevel', level: stateLimits.supportedLevel });
 log.do(putKey('a', '1'), putKey('b', '2', 1000), acquire('lock', 'me'), append('batch'));
 log.transact(
-  { success: [addingJob('1'), addingJob('2'), putKey('a', '3')] },
+  { success: [addJobOperation('1'), addJobOperation('2'), putKey('a', '3')] },
   { key: 'k', fingerprint: '' },
 );
-const records = recordsOf(log.state);
+const records = captureRecords(log.state);
 fuzz('a mutated snapshot record loads or throws MalformedBytes', 1000, records, (bytes, index) => {
-  attempt(() => restored(records.with(index, bytes), log.state), MalformedBytes);
+  attempt(() => restoreState(records.with(index, bytes), log.state), MalformedBytes);
 });

@@ -1,9 +1,9 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { jsonMember } from '../../../src/common/codec/json-member.ts';
+import { findJsonMember } from '../../../src/common/codec/json-member.ts';
 
 const member = (json: string, name: string): string | undefined => {
-  const found = jsonMember(new TextEncoder().encode(json), name);
+  const found = findJsonMember(new TextEncoder().encode(json), name);
   return found && new TextDecoder().decode(found);
 };
 

@@ -11,7 +11,7 @@ const change = fc.record({
   number: fc.option(fc.nat(), { nil: undefined, freq: 2 }),
 });
 
-const after = (map: PersistentMap<Item>, { key, number }: Change): PersistentMap<Item> =>
+const applyChange = (map: PersistentMap<Item>, { key, number }: Change): PersistentMap<Item> =>
   number === undefined ? map.without(key) : map.with(key, { number });
 
 const sorted = (model: ReadonlyMap<string, Item>): [string, Item][] =>
@@ -22,15 +22,15 @@ test('PersistentMap behaves like a sorted Map, and old versions never change', t
   const property = fc.property(changes, fc.string({ maxLength: 2 }), (plan, start) => {
     let map = PersistentMap.empty<Item>();
     const model = new Map<string, Item>();
-    const past: { map: PersistentMap<Item>; entries: [string, Item][] }[] = [];
-    for (const [place, step] of plan.entries()) {
-      map = after(map, step);
+    const versions: { map: PersistentMap<Item>; entries: [string, Item][] }[] = [];
+    for (const [index, step] of plan.entries()) {
+      map = applyChange(map, step);
       if (step.number === undefined) model.delete(step.key);
       else model.set(step.key, { number: step.number });
-      if (place % 50 === 0) past.push({ map, entries: sorted(model) });
+      if (index % 50 === 0) versions.push({ map, entries: sorted(model) });
     }
-    past.push({ map, entries: sorted(model) });
-    for (const version of past) {
+    versions.push({ map, entries: sorted(model) });
+    for (const version of versions) {
       t.deepEqual([...version.map.entries()], version.entries);
       t.is(version.map.size, version.entries.length);
       t.deepEqual(
@@ -63,22 +63,22 @@ test('withoutAll removes the given keys and leaves the old version unchanged', t
     let map = PersistentMap.empty<Item>();
     for (const [number, name] of all.entries()) map = map.with(name, { number });
     const ascending = sorted(new Map([...map.entries()]));
-    const isGone = (place: number): boolean => (place * 7919) % 1000 < share * 1000;
-    const gone = ascending.filter((_, place) => isGone(place)).map(([name]) => name);
-    const kept = ascending.filter((_, place) => !isGone(place));
-    const rest = map.withoutAll(gone);
-    t.deepEqual([...rest.entries()], kept);
-    t.is(rest.size, kept.length);
+    const isRemoved = (index: number): boolean => (index * 7919) % 1000 < share * 1000;
+    const removed = ascending.filter((_, index) => isRemoved(index)).map(([name]) => name);
+    const remaining = ascending.filter((_, index) => !isRemoved(index));
+    const rest = map.withoutAll(removed);
+    t.deepEqual([...rest.entries()], remaining);
+    t.is(rest.size, remaining.length);
     t.deepEqual([...map.entries()], ascending);
     // The resulting tree must support further updates.
-    const [first = 'a'] = gone;
-    const again = rest.with(first, { number: -1 });
-    t.deepEqual(again.get(first), { number: -1 });
+    const [first = 'a'] = removed;
+    const reinserted = rest.with(first, { number: -1 });
+    t.deepEqual(reinserted.get(first), { number: -1 });
     t.deepEqual(
-      [...again.withoutAll([first]).entries()],
-      gone.length === 0 ? [...again.without(first).entries()] : kept,
+      [...reinserted.withoutAll([first]).entries()],
+      removed.length === 0 ? [...reinserted.without(first).entries()] : remaining,
     );
-    for (const [name, item] of kept) t.deepEqual(rest.get(name), item);
+    for (const [name, item] of remaining) t.deepEqual(rest.get(name), item);
   });
   fc.assert(property, { numRuns: 60 });
 });
@@ -95,9 +95,9 @@ test('withAll is equivalent to inserting the entries one by one', t => {
     t.deepEqual([...all.entries()], sorted(model));
     t.is(all.size, model.size);
     t.deepEqual([...map.entries()], before);
-    const [one = ''] = second;
-    model.delete(one);
-    t.deepEqual([...all.without(one).entries()], sorted(model));
+    const [sample = ''] = second;
+    model.delete(sample);
+    t.deepEqual([...all.without(sample).entries()], sorted(model));
   });
   fc.assert(property, { numRuns: 60 });
 });
@@ -112,14 +112,16 @@ test('differences yields exactly the entries that changed between two versions',
   const property = fc.property(names, changes, (first, plan) => {
     const entries = sorted(new Map(first.map((name, number) => [name, { number }])));
     const before = PersistentMap.fromSorted(entries);
-    const map = plan.reduce(after, before);
+    const map = plan.reduce(applyChange, before);
     const expected = new Map<string, readonly (Item | undefined)[]>();
     for (const key of new Set([...first, ...plan.map(step => step.key)])) {
       const pair = [before.get(key), map.get(key)];
       if (pair[0] !== pair[1]) expected.set(key, pair);
     }
     const found = new Map(
-      [...map.differences(before)].map(one => [one.key, [one.before, one.after]] as const),
+      [...map.differences(before)].map(
+        sample => [sample.key, [sample.before, sample.after]] as const,
+      ),
     );
     t.deepEqual(sortedPairs(found), sortedPairs(expected));
   });
@@ -129,15 +131,15 @@ test('differences yields exactly the entries that changed between two versions',
 test('withoutRange removes the range and leaves the old version unchanged', t => {
   const names = fc.uniqueArray(fc.string({ maxLength: 3 }), { maxLength: 1500, size: 'max' });
   const bound = fc.string({ maxLength: 2 });
-  const property = fc.property(names, bound, bound, (all, one, other) => {
-    const [start, end] = one < other ? [one, other] : [other, one];
+  const property = fc.property(names, bound, bound, (all, sample, other) => {
+    const [start, end] = sample < other ? [sample, other] : [other, sample];
     let map = PersistentMap.empty<Item>();
     for (const [number, name] of all.entries()) map = map.with(name, { number });
     const before = [...map.entries()];
     const rest = map.withoutRange(start, end);
-    const kept = before.filter(([key]) => key < start || key >= end);
-    t.deepEqual([...rest.entries()], kept);
-    t.is(rest.size, kept.length);
+    const remaining = before.filter(([key]) => key < start || key >= end);
+    t.deepEqual([...rest.entries()], remaining);
+    t.is(rest.size, remaining.length);
     t.deepEqual([...map.entries()], before);
     const { taken } = map.extract(['', ...before.map(([key]) => key).filter(key => key >= start)]);
     t.deepEqual(

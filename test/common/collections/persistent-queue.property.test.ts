@@ -1,6 +1,6 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { Sequence } from '../../../src/common/collections/persistent-queue.ts';
+import { PersistentQueue } from '../../../src/common/collections/persistent-queue.ts';
 
 const step = fc.oneof(
   { weight: 4, arbitrary: fc.record({ append: fc.integer({ min: 1, max: 700 }) }) },
@@ -8,13 +8,13 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.record({ back: fc.nat(5) }) },
 );
 
-type Version = { readonly sequence: Sequence<number>; readonly items: readonly number[] };
+type Version = { readonly sequence: PersistentQueue<number>; readonly items: readonly number[] };
 type Step = { append?: number; dropShare?: number; back?: number };
 
 /** Runs the steps and returns every version. A step may branch from an older version. */
-function versionsOf(plan: readonly Step[], start: number): Version[] {
+function buildVersions(plan: readonly Step[], start: number): Version[] {
   let number = 0;
-  let last: Version = { sequence: Sequence.emptyAt<number>(start), items: [] };
+  let last: Version = { sequence: PersistentQueue.emptyAt<number>(start), items: [] };
   const versions = [last];
   for (const { append = 0, dropShare = 0, back = 0 } of plan) {
     let { sequence, items } = versions.at(-1 - back) ?? last;
@@ -23,8 +23,8 @@ function versionsOf(plan: readonly Step[], start: number): Version[] {
       items = [...items, number];
       number += 1;
     }
-    const gone = Math.floor(dropShare * items.length);
-    last = { sequence: sequence.from(sequence.first + gone), items: items.slice(gone) };
+    const dropCount = Math.floor(dropShare * items.length);
+    last = { sequence: sequence.from(sequence.first + dropCount), items: items.slice(dropCount) };
     versions.push(last);
   }
   return versions;
@@ -32,7 +32,7 @@ function versionsOf(plan: readonly Step[], start: number): Version[] {
 
 test('PersistentQueue behaves like an array, and appending never changes another version', t => {
   const property = fc.property(fc.array(step, { maxLength: 12 }), fc.nat(2000), (plan, start) => {
-    for (const { sequence, items } of versionsOf(plan, start)) {
+    for (const { sequence, items } of buildVersions(plan, start)) {
       t.is(sequence.length, items.length);
       t.deepEqual([...sequence.items()], items);
       t.is(sequence.get(sequence.first - 1), undefined);

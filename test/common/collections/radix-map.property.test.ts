@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { Alarms } from '../../../src/common/collections/indexed-heap.ts';
-import { NumberedMap } from '../../../src/common/collections/radix-map.ts';
+import { IndexedHeap } from '../../../src/common/collections/indexed-heap.ts';
+import { RadixMap } from '../../../src/common/collections/radix-map.ts';
 
 /** Dense keys, sparse keys, and keys at which the tree gains a level. */
 const number = fc.oneof(
@@ -14,23 +14,23 @@ const sorted = (map: ReadonlyMap<number, number>) => [...map].sort(([a], [b]) =>
 
 test('RadixMap behaves like a Map sorted by key', t => {
   const property = fc.property(fc.array(step, { maxLength: 100 }), number, (steps, from) => {
-    const map = new NumberedMap<number>();
-    const naive = new Map<number, number>();
+    const map = new RadixMap<number>();
+    const model = new Map<number, number>();
     for (const { number, item } of steps) {
       if (item === undefined) {
         map.delete(number);
-        naive.delete(number);
+        model.delete(number);
       } else {
         map.set(number, item);
-        naive.set(number, item);
+        model.set(number, item);
       }
-      t.deepEqual(map.first, sorted(naive)[0]);
+      t.deepEqual(map.first, sorted(model)[0]);
     }
-    t.is(map.size, naive.size);
-    for (const { number } of steps) t.is(map.get(number), naive.get(number));
-    t.deepEqual([...map.entries()], sorted(naive));
-    const behind = sorted(naive).filter(([other]) => other >= from);
-    t.deepEqual([...map.entries(from)], behind);
+    t.is(map.size, model.size);
+    for (const { number } of steps) t.is(map.get(number), model.get(number));
+    t.deepEqual([...map.entries()], sorted(model));
+    const tail = sorted(model).filter(([other]) => other >= from);
+    t.deepEqual([...map.entries(from)], tail);
   });
   fc.assert(property, { numRuns: 300, includeErrorInReport: true });
 });
@@ -38,16 +38,16 @@ test('RadixMap behaves like a Map sorted by key', t => {
 test('a snapshot is unaffected by later changes', t => {
   const steps = fc.array(step, { maxLength: 40 });
   const property = fc.property(fc.array(steps, { maxLength: 6 }), rounds => {
-    const map = new NumberedMap<number>();
-    const held: [Iterable<unknown>, unknown][] = [];
+    const map = new RadixMap<number>();
+    const snapshots: [Iterable<unknown>, unknown][] = [];
     for (const round of rounds) {
       for (const { number, item } of round) {
         if (item === undefined) map.delete(number);
         else map.set(number, item);
       }
-      held.push([map.hold(), [...map.entries()]]);
+      snapshots.push([map.snapshot(), [...map.entries()]]);
     }
-    for (const [seen, right] of held) t.deepEqual([...seen], right);
+    for (const [actual, expected] of snapshots) t.deepEqual([...actual], expected);
   });
   fc.assert(property, { numRuns: 300, includeErrorInReport: true });
 });
@@ -58,20 +58,20 @@ test('alarms are ordered by time, with ties broken by number', t => {
     atMs: fc.option(fc.nat({ max: 20 }), { nil: undefined }),
   });
   const property = fc.property(fc.array(set, { maxLength: 100 }), sets => {
-    const alarms = new Alarms();
-    const naive = new Map<number, number>();
-    const next = () => [...naive].sort(([a, atA], [b, atB]) => atA - atB || a - b)[0];
+    const alarms = new IndexedHeap();
+    const model = new Map<number, number>();
+    const next = () => [...model].sort(([a, atA], [b, atB]) => atA - atB || a - b)[0];
     for (const { number, atMs } of sets) {
       alarms.set(number, atMs);
-      if (atMs === undefined) naive.delete(number);
-      else naive.set(number, atMs);
+      if (atMs === undefined) model.delete(number);
+      else model.set(number, atMs);
       t.deepEqual([alarms.first, alarms.firstMs], next() ?? [undefined, undefined]);
     }
-    t.is(alarms.size, naive.size);
+    t.is(alarms.size, model.size);
     for (let first = next(); first !== undefined; first = next()) {
       t.deepEqual([alarms.first, alarms.firstMs], first);
       alarms.set(first[0], undefined);
-      naive.delete(first[0]);
+      model.delete(first[0]);
     }
   });
   fc.assert(property, { numRuns: 300, includeErrorInReport: true });

@@ -1,8 +1,8 @@
 import test from 'ava';
-import { told, toldLeaderships } from './told-leadership.ts';
+import { dumpCases, formatDump } from './told-leadership.ts';
 
-for (const { what, events, sentences } of toldLeaderships) {
-  test(what, t => {
-    t.deepEqual(told(events), sentences);
+for (const { title, events, lines } of dumpCases) {
+  test(title, t => {
+    t.deepEqual(formatDump(events), lines);
   });
 }

@@ -3,16 +3,16 @@ import type { Term } from '../../../src/consensus/state/types.ts';
 import {
   at,
   fact,
-  happen,
-  hear,
+  fireElectionTimer,
   makeLeader,
-  missLeader,
-  moment,
+  monotonicMs,
   nodeId,
   ofType,
   receive,
+  receiveFacts,
   replica,
-  sent,
+  sentMessages,
+  stepAt,
   threeServers,
 } from '../fixtures.ts';
 
@@ -20,22 +20,22 @@ const term = (value: number): Term => value as Term;
 
 test('an election timeout starts a pre-vote without persisting anything', t => {
   const server = replica({ term: 3 });
-  const effects = missLeader(server, 1500);
+  const effects = fireElectionTimer(server, 1500);
 
   t.is(server.role, 'preCandidate');
   t.is(server.term, term(3));
   t.deepEqual(ofType(effects, 'persistVote'), []);
   t.deepEqual(
-    sent(effects).flatMap(({ type, to }) => (type === 'requestVote' ? [to] : [])),
+    sentMessages(effects).flatMap(({ type, to }) => (type === 'requestVote' ? [to] : [])),
     ['n1', 'n2'],
   );
 });
 
 test('a pre-vote quorum starts an election, and the vote is persisted before any message', t => {
   const server = replica({ term: 3 });
-  missLeader(server, 1500);
+  fireElectionTimer(server, 1500);
 
-  const effects = hear(server, 1501, fact('n1', { term: 3, support: nodeId('n0') }));
+  const effects = receiveFacts(server, 1501, fact('n1', { term: 3, support: nodeId('n0') }));
 
   t.is(server.role, 'candidate');
   t.deepEqual(ofType(effects, 'persistVote'), [
@@ -47,11 +47,16 @@ test('a pre-vote quorum starts an election, and the vote is persisted before any
 
 test('a relayed vote counts like a direct one', t => {
   const server = replica({ term: 3 });
-  missLeader(server, 1500);
-  hear(server, 1501, fact('n1', { term: 3 }), fact('n2', { term: 3, support: nodeId('n0') }));
+  fireElectionTimer(server, 1500);
+  receiveFacts(
+    server,
+    1501,
+    fact('n1', { term: 3 }),
+    fact('n2', { term: 3, support: nodeId('n0') }),
+  );
   t.is(server.role, 'candidate');
 
-  hear(
+  receiveFacts(
     server,
     1502,
     fact('n1', { term: 4, sequence: 2, vote: nodeId('n1') }),
@@ -63,14 +68,18 @@ test('a relayed vote counts like a direct one', t => {
 
 test('a server votes once per term, for the first candidate', t => {
   const server = replica({ term: 3 });
-  const effects = hear(server, 10, fact('n1', { term: 4, role: 'candidate', vote: nodeId('n1') }));
+  const effects = receiveFacts(
+    server,
+    10,
+    fact('n1', { term: 4, role: 'candidate', vote: nodeId('n1') }),
+  );
   t.deepEqual(ofType(effects, 'persistVote').at(-1), {
     type: 'persistVote',
     term: term(4),
     vote: nodeId('n1'),
   });
 
-  hear(server, 11, fact('n2', { term: 4, role: 'candidate', vote: nodeId('n2') }));
+  receiveFacts(server, 11, fact('n2', { term: 4, role: 'candidate', vote: nodeId('n2') }));
   t.is(server.vote, nodeId('n1'));
 });
 
@@ -80,7 +89,7 @@ test('a repeated RequestVote from the same candidate gets the same vote', t => {
   receive(server, 10, { type: 'requestVote' }, candidate);
   const effects = receive(server, 11, { type: 'requestVote' }, candidate);
 
-  t.deepEqual(sent(effects), [{ type: 'requestVoteReply', to: 'n1' }]);
+  t.deepEqual(sentMessages(effects), [{ type: 'requestVoteReply', to: 'n1' }]);
   const [reply] = ofType(effects, 'send');
   t.like(reply?.message.envelope.facts[0]?.fact, { term: 4, vote: 'n1' });
   t.deepEqual(ofType(effects, 'persistVote'), [], 'nothing is written a second time');
@@ -88,9 +97,9 @@ test('a repeated RequestVote from the same candidate gets the same vote', t => {
 
 test('a server denies its vote to a candidate with a less up-to-date log', t => {
   const server = replica({ terms: [1, 2, 2] });
-  hear(server, 10, fact('n1', { term: 3, role: 'candidate', last: at(2, 2) }));
+  receiveFacts(server, 10, fact('n1', { term: 3, role: 'candidate', last: at(2, 2) }));
   t.is(server.vote, undefined);
-  hear(server, 11, fact('n2', { term: 4, role: 'candidate', last: at(2, 3) }));
+  receiveFacts(server, 11, fact('n2', { term: 4, role: 'candidate', last: at(2, 3) }));
   t.is(server.vote, nodeId('n2'));
 });
 
@@ -102,12 +111,12 @@ test('a server denies pre-votes while it has recently heard from the leader', t 
     leader: nodeId('n2'),
     seen: { term: term(1), round: 5 },
   });
-  hear(server, 100, leader);
+  receiveFacts(server, 100, leader);
 
-  hear(server, 900, fact('n1', { term: 1, role: 'preCandidate' }));
-  t.is(server.election.support, undefined);
-  hear(server, 1100, fact('n1', { term: 1, sequence: 2, role: 'preCandidate' }));
-  t.is(server.election.support, nodeId('n1'), 'the pre-vote is granted after an election timeout');
+  receiveFacts(server, 900, fact('n1', { term: 1, role: 'preCandidate' }));
+  t.is(server.election.preVote, undefined);
+  receiveFacts(server, 1100, fact('n1', { term: 1, sequence: 2, role: 'preCandidate' }));
+  t.is(server.election.preVote, nodeId('n1'), 'the pre-vote is granted after an election timeout');
 });
 
 test('only a new leader round resets the election timer', t => {
@@ -120,14 +129,14 @@ test('only a new leader round resets the election timer', t => {
       leader: nodeId('n2'),
       seen: { term: term(1), round },
     });
-  hear(server, 100, leader(1, 5));
+  receiveFacts(server, 100, leader(1, 5));
   const {
     election: { deadline: electionDeadline },
     evidence: { seenAt },
   } = server;
 
-  hear(server, 800, leader(2, 5));
-  hear(
+  receiveFacts(server, 800, leader(2, 5));
+  receiveFacts(
     server,
     800,
     fact('n1', { term: 1, leader: nodeId('n2'), seen: { term: term(1), round: 5 } }),
@@ -135,8 +144,8 @@ test('only a new leader round resets the election timer', t => {
   t.is(server.election.deadline, electionDeadline);
   t.is(server.evidence.seenAt, seenAt);
 
-  hear(server, 900, leader(3, 6));
-  t.is(server.evidence.seenAt, moment(900));
+  receiveFacts(server, 900, leader(3, 6));
+  t.is(server.evidence.seenAt, monotonicMs(900));
 });
 
 test('a relayed leader round is backdated by its age', t => {
@@ -147,10 +156,10 @@ test('a relayed leader round is backdated by its age', t => {
     seen: { term: term(1), round: 9 },
     seenAgeMs: 250,
   });
-  hear(server, 1000, relayed);
+  receiveFacts(server, 1000, relayed);
 
   t.is(server.leader, nodeId('n2'));
-  t.is(server.evidence.seenAt, moment(750));
+  t.is(server.evidence.seenAt, monotonicMs(750));
 });
 
 test('a leader steps down when it learns of a higher term through gossip', t => {
@@ -158,7 +167,7 @@ test('a leader steps down when it learns of a higher term through gossip', t => 
   makeLeader(server, 1500);
   t.is(server.role, 'leader');
 
-  const effects = hear(
+  const effects = receiveFacts(
     server,
     1600,
     fact('n1', { term: 2, sequence: 102 }),
@@ -171,20 +180,25 @@ test('a leader steps down when it learns of a higher term through gossip', t => 
 });
 
 test('check-quorum deposes an isolated leader, but counts relayed acknowledgements', t => {
-  const lonely = replica({ terms: [1] });
-  makeLeader(lonely, 1000);
-  for (let nowMs = 1100; nowMs <= 3200; nowMs += 100) happen(lonely, nowMs, { type: 'tick' });
-  t.is(lonely.role, 'follower');
+  const isolated = replica({ terms: [1] });
+  makeLeader(isolated, 1000);
+  for (let nowMs = 1100; nowMs <= 3200; nowMs += 100) stepAt(isolated, nowMs, { type: 'tick' });
+  t.is(isolated.role, 'follower');
 
   const heard = replica({ terms: [1] });
   makeLeader(heard, 1000);
   for (let nowMs = 1100; nowMs <= 5000; nowMs += 100) {
-    happen(heard, nowMs, { type: 'tick' });
+    stepAt(heard, nowMs, { type: 'tick' });
     const seen = { term: heard.term, round: heard.leadership?.round ?? 0 };
     const durable = at(heard.term, heard.log.lastIndex);
-    const saying = { term: heard.term, sequence: nowMs, leader: nodeId('n0'), seen, durable };
-    const witness = fact('n2', saying);
-    hear(heard, nowMs, fact('n1', { term: 0, sequence: 200 + nowMs, incarnation: 2 }), witness);
+    const fields = { term: heard.term, sequence: nowMs, leader: nodeId('n0'), seen, durable };
+    const witness = fact('n2', fields);
+    receiveFacts(
+      heard,
+      nowMs,
+      fact('n1', { term: 0, sequence: 200 + nowMs, incarnation: 2 }),
+      witness,
+    );
   }
   t.is(heard.role, 'leader');
 });
@@ -192,15 +206,15 @@ test('check-quorum deposes an isolated leader, but counts relayed acknowledgemen
 test('a leader whose disk stalls starts no rounds', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
-  happen(server, 1010, {
+  stepAt(server, 1010, {
     type: 'propose',
     proposals: [{ id: 1, payload: new Uint8Array(1) }],
     wallMs: 5 as never,
   });
-  happen(server, 1100, { type: 'tick' });
+  stepAt(server, 1100, { type: 'tick' });
   const before = server.leadership?.round;
 
-  const effects = happen(server, 1700, { type: 'tick' });
+  const effects = stepAt(server, 1700, { type: 'tick' });
 
   t.is(server.leadership?.round, before);
   t.deepEqual(
@@ -213,27 +227,32 @@ test('a leader whose disk stalls starts no rounds', t => {
 
 test('a server postpones its election deadline after a process pause', t => {
   const server = replica({ term: 1 });
-  server.election.deadline = moment(1200);
-  happen(server, 100, { type: 'tick' });
-  happen(server, 9000, { type: 'tick' });
+  server.election.deadline = monotonicMs(1200);
+  stepAt(server, 100, { type: 'tick' });
+  stepAt(server, 9000, { type: 'tick' });
   t.is(server.role, 'follower');
   t.true(server.election.deadline > 9000);
 });
 
 test('a server halts when a peer knows a later incarnation of it', t => {
   const server = replica({ term: 1 });
-  const effects = hear(server, 1, fact('n1', { term: 1 }), fact('n0', { term: 1, incarnation: 9 }));
+  const effects = receiveFacts(
+    server,
+    1,
+    fact('n1', { term: 1 }),
+    fact('n0', { term: 1, incarnation: 9 }),
+  );
   t.is(ofType(effects, 'halt').length, 1);
 });
 
 test('a pre-vote from a wiped server with a new data directory is ignored', t => {
   const server = replica({ term: 3 });
-  missLeader(server, 1500);
-  const stranger = {
+  fireElectionTimer(server, 1500);
+  const wiped = {
     ...fact('n1', { term: 3, support: nodeId('n0') }),
     directoryId: 'new' as never,
   };
-  hear(server, 1501, stranger);
+  receiveFacts(server, 1501, wiped);
   t.is(server.role, 'preCandidate');
 });
 
@@ -242,14 +261,14 @@ test('a candidate with an older configuration gets neither a vote nor a pre-vote
   const server = replica({ term: 3, config });
   const older = { configId: { term: term(2), version: 4 }, last: at(3, 9) };
   const heard = 3000;
-  hear(server, heard, fact('n1', { term: 3, role: 'preCandidate', ...older }));
-  t.is(server.election.support, undefined);
-  hear(server, heard, fact('n1', { term: 4, sequence: 2, role: 'candidate', ...older }));
+  receiveFacts(server, heard, fact('n1', { term: 3, role: 'preCandidate', ...older }));
+  t.is(server.election.preVote, undefined);
+  receiveFacts(server, heard, fact('n1', { term: 4, sequence: 2, role: 'candidate', ...older }));
   t.is(server.vote, undefined);
   t.is(server.term, term(4));
 
   const current = { configId: config.id, last: at(3, 9) };
-  hear(server, heard, fact('n2', { term: 4, role: 'candidate', ...current }));
+  receiveFacts(server, heard, fact('n2', { term: 4, role: 'candidate', ...current }));
   t.is(server.vote, nodeId('n2'));
 });
 
@@ -258,20 +277,20 @@ test('a candidate doubles its timeout after each lost election, up to a limit', 
   const waits: number[] = [];
   let nowMs = 3000;
   for (let lost = 0; lost < 6; lost += 1) {
-    missLeader(server, nowMs);
+    fireElectionTimer(server, nowMs);
     const { term: current } = server;
     const support = { term: current, sequence: 10 + lost, support: nodeId('n0') };
-    hear(server, nowMs, fact('n1', support));
+    receiveFacts(server, nowMs, fact('n1', support));
     t.is(server.role, 'candidate');
     waits.push(server.election.deadline - nowMs);
     nowMs = server.election.deadline;
   }
   const bounds = [1000, 2000, 4000, 4000, 4000, 4000];
-  for (const [place, waitMs] of waits.entries()) {
-    const bound = bounds[place] ?? 0;
-    t.true(waitMs >= bound / 2 && waitMs <= bound, `wait ${place} of ${waitMs} ms`);
+  for (const [index, waitMs] of waits.entries()) {
+    const bound = bounds[index] ?? 0;
+    t.true(waitMs >= bound / 2 && waitMs <= bound, `wait ${index} of ${waitMs} ms`);
   }
-  hear(
+  receiveFacts(
     server,
     nowMs,
     fact('n2', {

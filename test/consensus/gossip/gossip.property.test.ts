@@ -1,14 +1,22 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { saysTheSame } from '../../../src/consensus/gossip/fact-equality.ts';
+import { hasSameContent } from '../../../src/consensus/gossip/fact-equality.ts';
 import {
-  considerDigest,
-  digestOf,
+  applyDigest,
+  buildDigest,
   mergeFact,
-  newsFor,
+  takeUnsentFacts,
 } from '../../../src/consensus/gossip/gossip.ts';
 import type { Fact } from '../../../src/consensus/state/types.ts';
-import { at, fact, fresh, hear, moment, nodeId, replica } from '../fixtures.ts';
+import {
+  at,
+  fact,
+  makeGossipEntry,
+  monotonicMs,
+  nodeId,
+  receiveFacts,
+  replica,
+} from '../fixtures.ts';
 
 const anyFact = fc
   .record({
@@ -23,7 +31,7 @@ const anyFact = fc
 
 function merged(...batches: Fact[][]): Record<string, Fact> {
   const server = replica();
-  for (const value of batches.flat()) mergeFact(server, fresh(value), moment(0));
+  for (const value of batches.flat()) mergeFact(server, makeGossipEntry(value), monotonicMs(0));
   const known = [...server.facts.values()].map(entry => [entry.fact.owner, entry.fact] as const);
   return Object.fromEntries(known.toSorted(([a], [b]) => a.localeCompare(b)));
 }
@@ -41,49 +49,52 @@ test('merging facts is commutative, associative and idempotent', t => {
 
 test('a fact is resent to a peer only when its digest shows that the fact was lost', t => {
   const server = replica({ remembered: { knownBoots: [] } });
-  hear(server, 1, fact('n2', { sequence: 5 }));
+  receiveFacts(server, 1, fact('n2', { sequence: 5 }));
   const peer = server.peers.get('n1' as never);
   if (peer === undefined) throw new Error('expected n1 to be a peer');
   // The heartbeat reply went to n2, so n1 has not been sent the fact yet.
-  const owners = () => newsFor(server, peer, moment(2)).map(entry => entry.fact.owner);
+  const owners = () => takeUnsentFacts(server, peer, monotonicMs(2)).map(entry => entry.fact.owner);
   t.deepEqual(owners(), ['n0', 'n2']);
   t.deepEqual(owners(), ['n0']);
-  considerDigest(server, peer, [{ owner: 'n2' as never, incarnation: 1, sequence: 4 }]);
+  applyDigest(server, peer, [{ owner: 'n2' as never, incarnation: 1, sequence: 4 }]);
   t.deepEqual(owners(), ['n0', 'n2']);
-  considerDigest(server, peer, digestOf(server));
+  applyDigest(server, peer, buildDigest(server));
   t.deepEqual(owners(), ['n0']);
 });
 
 test('a relay adds the time it held a fact to the fact’s age', t => {
   const server = replica();
-  mergeFact(server, fresh(fact('n2', { sequence: 5 }), 30), moment(100));
+  mergeFact(server, makeGossipEntry(fact('n2', { sequence: 5 }), 30), monotonicMs(100));
   const peer = server.peers.get('n1' as never);
   if (peer === undefined) throw new Error('expected n1 to be a peer');
-  t.is(newsFor(server, peer, moment(140)).find(entry => entry.fact.owner === 'n2')?.ageMs, 70);
+  t.is(
+    takeUnsentFacts(server, peer, monotonicMs(140)).find(entry => entry.fact.owner === 'n2')?.ageMs,
+    70,
+  );
 });
 
 /** Returns a value that differs from `value`. */
-function otherThan(value: unknown): unknown {
+function mutateValue(value: unknown): unknown {
   if (typeof value === 'number') return value + 1;
   if (typeof value === 'boolean') return !value;
   if (typeof value !== 'object' || value === null) return `not ${String(value)}`;
   const [[name, part] = ['', undefined]] = Object.entries(value);
-  return { ...value, [name]: otherThan(part) };
+  return { ...value, [name]: mutateValue(part) };
 }
 
 test('fact comparison covers every field except the sequence and time-dependent ones', t => {
   const value = fact('n0', { term: 2 });
-  const passing = ['sequence', 'seenAgeMs', 'olderLeaseMs'];
-  for (const [field, said] of Object.entries(value)) {
-    const other = { ...value, [field]: otherThan(said) } as Fact;
-    t.is(saysTheSame(value, other), passing.includes(field), field);
+  const ignoredFields = ['sequence', 'seenAgeMs', 'olderLeaseMs'];
+  for (const [field, original] of Object.entries(value)) {
+    const other = { ...value, [field]: mutateValue(original) } as Fact;
+    t.is(hasSameContent(value, other), ignoredFields.includes(field), field);
   }
 });
 
 test('a server publishes no new fact while its state is unchanged', t => {
   const server = replica({ term: 1 });
   const sequences = [10, 20, 30].map(nowMs => {
-    hear(server, nowMs, fact('n1', { term: 1, sequence: nowMs }));
+    receiveFacts(server, nowMs, fact('n1', { term: 1, sequence: nowMs }));
     return server.ownFact.sequence;
   });
   t.deepEqual(sequences, [1, 1, 1]);
@@ -91,12 +102,12 @@ test('a server publishes no new fact while its state is unchanged', t => {
 
 test('granting a pre-vote again publishes a new fact, so that relays forward it', t => {
   const server = replica({ term: 1 });
-  const ask = (nowMs: number): Fact | undefined => {
-    hear(server, nowMs, fact('n1', { term: 1, sequence: nowMs, role: 'preCandidate' }));
+  const requestPreVote = (nowMs: number): Fact | undefined => {
+    receiveFacts(server, nowMs, fact('n1', { term: 1, sequence: nowMs, role: 'preCandidate' }));
     return server.facts.get(nodeId('n0'))?.fact;
   };
-  const first = ask(2000);
-  const second = ask(2100);
+  const first = requestPreVote(2000);
+  const second = requestPreVote(2100);
   t.is(first?.support, nodeId('n1'));
   t.like(second, { support: first?.support, sequence: (first?.sequence ?? 0) + 1 });
 });

@@ -3,18 +3,18 @@ import { leaseRemainingMs } from '../../../src/consensus/reads/leader-lease.ts';
 import type { Replica } from '../../../src/consensus/state/replica.ts';
 import type { Effect, Fact, Member, MemberChange } from '../../../src/consensus/state/types.ts';
 import {
-  answersIn,
   applyAll,
   at,
-  directoryOf,
+  directoryIdFor,
   fact,
-  happen,
-  hear,
+  getResponses,
   makeLeader,
-  moment,
+  monotonicMs,
   nodeId,
   persistAll,
+  receiveFacts,
   replica,
+  stepAt,
   threeServers,
 } from '../fixtures.ts';
 
@@ -23,182 +23,197 @@ let sequence = 1000;
 /**
  * Makes `id` acknowledge n0's round, log and configuration. `fields` overrides parts of its fact.
  */
-function follow(server: Replica, nowMs: number, id: string, fields: Partial<Fact> = {}): Effect[] {
+function acknowledge(
+  server: Replica,
+  nowMs: number,
+  id: string,
+  fields: Partial<Fact> = {},
+): Effect[] {
   const { term, log, leadership, config } = server;
   sequence += 1;
   const seen = { term, round: leadership?.round ?? 0 };
   const durable = at(term, log.lastIndex);
   const configId = config?.id as Fact['configId'];
   const current = { term, sequence, leader: nodeId('n0'), seen, durable, configId };
-  return hear(server, nowMs, fact(id, { ...current, ...fields } as never));
+  return receiveFacts(server, nowMs, fact(id, { ...current, ...fields } as never));
 }
 
 /** Returns n0 as a leader that has committed an entry of its term with both followers. */
-function settledLeader(): Replica {
+function establishedLeader(): Replica {
   const server = replica();
   makeLeader(server, 1000);
-  follow(server, 1010, 'n1');
-  follow(server, 1010, 'n2');
+  acknowledge(server, 1010, 'n1');
+  acknowledge(server, 1010, 'n2');
   applyAll(server, 1020);
   return server;
 }
 
 const change = (server: Replica, nowMs: number, ...changes: MemberChange[]): Effect[] =>
-  happen(server, nowMs, { type: 'changeMembers', id: 7, changes });
+  stepAt(server, nowMs, { type: 'changeMembers', id: 7, changes });
 const put = (id: string, address = `${id}:1`): MemberChange => ({
   type: 'put',
   id: nodeId(id),
   address,
 });
 const remove = (id: string): MemberChange => ({ type: 'remove', id: nodeId(id) });
-const outcomeOf = (effects: readonly Effect[]) => answersIn(effects)[0];
-const namesOf = (server: Replica, isWanted: (member: Member) => boolean): string[] =>
-  (server.config?.members ?? []).filter(isWanted).map(({ id }) => id);
-const votersOf = (server: Replica): string[] => namesOf(server, ({ isVoter }) => isVoter);
+const firstResponse = (effects: readonly Effect[]) => getResponses(effects)[0];
+const memberIds = (server: Replica, predicate: (member: Member) => boolean): string[] =>
+  (server.config?.members ?? []).filter(predicate).map(({ id }) => id);
+const voterIds = (server: Replica): string[] => memberIds(server, ({ isVoter }) => isVoter);
 
 const freshFact = (id: string): Partial<Fact> => ({
   role: 'fresh',
   term: 0 as never,
   durable: at(0, 0),
-  directoryId: directoryOf(id),
+  directoryId: directoryIdFor(id),
 });
 
 test('a leader writes its term into the configuration before it changes anything', t => {
-  const server = settledLeader();
+  const server = establishedLeader();
   t.deepEqual(server.config?.id, { term: server.term, version: 1 });
 });
 
 test('a membership change is accepted only once a majority has it', t => {
-  const server = settledLeader();
-  t.is(outcomeOf(change(server, 1100, put('n3'))), undefined);
+  const server = establishedLeader();
+  t.is(firstResponse(change(server, 1100, put('n3'))), undefined);
   t.deepEqual(
-    namesOf(server, ({ directoryId }) => directoryId === undefined),
+    memberIds(server, ({ directoryId }) => directoryId === undefined),
     ['n3'],
   );
-  t.deepEqual(outcomeOf(follow(server, 1110, 'n1')), { type: 'membersAccepted' });
+  t.deepEqual(firstResponse(acknowledge(server, 1110, 'n1')), { type: 'membersAccepted' });
 });
 
 test('an added server becomes a learner, then a voter once it has caught up', t => {
-  const server = settledLeader();
+  const server = establishedLeader();
   change(server, 1100, put('n3'));
-  follow(server, 1110, 'n1');
-  follow(server, 1115, 'n3', { ...freshFact('n3'), configId: threeServers.id });
+  acknowledge(server, 1110, 'n1');
+  acknowledge(server, 1115, 'n3', { ...freshFact('n3'), configId: threeServers.id });
   t.is(server.config?.members.at(-1)?.directoryId, undefined, 'n3 has an older configuration');
-  follow(server, 1120, 'n3', freshFact('n3'));
-  t.is(server.config?.members.at(-1)?.directoryId, directoryOf('n3'));
-  t.deepEqual(votersOf(server), ['n0', 'n1', 'n2']);
-  follow(server, 1130, 'n1');
-  follow(server, 1140, 'n3', { durable: at(0, 0) });
-  t.deepEqual(votersOf(server), ['n0', 'n1', 'n2'], 'n3 has no entries yet');
-  follow(server, 1150, 'n3');
-  t.deepEqual(votersOf(server), ['n0', 'n1', 'n2', 'n3']);
+  acknowledge(server, 1120, 'n3', freshFact('n3'));
+  t.is(server.config?.members.at(-1)?.directoryId, directoryIdFor('n3'));
+  t.deepEqual(voterIds(server), ['n0', 'n1', 'n2']);
+  acknowledge(server, 1130, 'n1');
+  acknowledge(server, 1140, 'n3', { durable: at(0, 0) });
+  t.deepEqual(voterIds(server), ['n0', 'n1', 'n2'], 'n3 has no entries yet');
+  acknowledge(server, 1150, 'n3');
+  t.deepEqual(voterIds(server), ['n0', 'n1', 'n2', 'n3']);
 });
 
 test('an added server cannot join until it supports the cluster’s feature level', t => {
-  const server = settledLeader();
+  const server = establishedLeader();
   applyAll(server, 1050, 2);
   change(server, 1100, put('n3'));
-  follow(server, 1110, 'n1', { commandLevel: 2 });
-  follow(server, 1120, 'n3', freshFact('n3'));
+  acknowledge(server, 1110, 'n1', { commandLevel: 2 });
+  acknowledge(server, 1120, 'n3', freshFact('n3'));
   t.is(server.config?.members.at(-1)?.directoryId, undefined, 'n3 could not read the log');
-  follow(server, 1125, 'n3', { ...freshFact('n3'), commandLevel: 2 });
-  t.is(server.config?.members.at(-1)?.directoryId, directoryOf('n3'));
-  follow(server, 1130, 'n1', { commandLevel: 2 });
-  follow(server, 1150, 'n3', { commandLevel: 1 });
-  t.deepEqual(votersOf(server), ['n0', 'n1', 'n2']);
-  follow(server, 1160, 'n3', { commandLevel: 2 });
-  t.deepEqual(votersOf(server), ['n0', 'n1', 'n2', 'n3']);
+  acknowledge(server, 1125, 'n3', { ...freshFact('n3'), commandLevel: 2 });
+  t.is(server.config?.members.at(-1)?.directoryId, directoryIdFor('n3'));
+  acknowledge(server, 1130, 'n1', { commandLevel: 2 });
+  acknowledge(server, 1150, 'n3', { commandLevel: 1 });
+  t.deepEqual(voterIds(server), ['n0', 'n1', 'n2']);
+  acknowledge(server, 1160, 'n3', { commandLevel: 2 });
+  t.deepEqual(voterIds(server), ['n0', 'n1', 'n2', 'n3']);
 });
 
 test('each configuration change waits until a majority has the previous one', t => {
-  const server = settledLeader();
+  const server = establishedLeader();
   change(server, 1100, remove('n1'), remove('n2'));
-  t.deepEqual(votersOf(server), ['n0', 'n1', 'n2']);
-  follow(server, 1110, 'n2');
-  t.deepEqual(votersOf(server), ['n0', 'n2'], 'one at a time');
-  follow(server, 1120, 'n2', { configId: { term: server.term, version: 2 } });
-  t.deepEqual(votersOf(server), ['n0', 'n2'], 'n2 lacks the new configuration');
-  follow(server, 1130, 'n2');
-  t.deepEqual(votersOf(server), ['n0']);
+  t.deepEqual(voterIds(server), ['n0', 'n1', 'n2']);
+  acknowledge(server, 1110, 'n2');
+  t.deepEqual(voterIds(server), ['n0', 'n2'], 'one at a time');
+  acknowledge(server, 1120, 'n2', { configId: { term: server.term, version: 2 } });
+  t.deepEqual(voterIds(server), ['n0', 'n2'], 'n2 lacks the new configuration');
+  acknowledge(server, 1130, 'n2');
+  t.deepEqual(voterIds(server), ['n0']);
 });
 
 test('a membership change waits until an entry of the leader’s term commits', t => {
   const server = replica();
   makeLeader(server, 1000);
   change(server, 1100, put('n3'));
-  follow(server, 1110, 'n1', { durable: at(0, 0) });
+  acknowledge(server, 1110, 'n1', { durable: at(0, 0) });
   t.is(server.config?.members.length, 3);
-  follow(server, 1120, 'n1');
+  acknowledge(server, 1120, 'n1');
   t.is(
     server.config?.members.length,
     3,
     'the no-op has committed, and the change follows in the next step',
   );
-  follow(server, 1130, 'n1');
+  acknowledge(server, 1130, 'n1');
   t.is(server.config?.members.length, 4);
 });
 
 test('a membership change that would lose the majority is refused with a reason', t => {
-  const server = settledLeader();
+  const server = establishedLeader();
   // n2 is silent from now on.
-  follow(server, 2500, 'n1');
-  const outcome = outcomeOf(change(server, 2501, remove('n1')));
+  acknowledge(server, 2500, 'n1');
+  const outcome = firstResponse(change(server, 2501, remove('n1')));
   t.is(outcome?.type, 'refused');
   t.regex(
     outcome !== undefined && 'problem' in outcome ? outcome.problem : '',
     /of n0, n2, only n0 can be reached/,
   );
-  t.is(outcomeOf(change(server, 2502, remove('n0'), remove('n1'), remove('n2')))?.type, 'refused');
-  t.is(outcomeOf(change(server, 2503, put('n9', 'n1:1')))?.type, 'refused', 'n1 has the address');
   t.is(
-    outcomeOf(change(server, 2504, remove('n9')))?.type,
+    firstResponse(change(server, 2502, remove('n0'), remove('n1'), remove('n2')))?.type,
+    'refused',
+  );
+  t.is(
+    firstResponse(change(server, 2503, put('n9', 'n1:1')))?.type,
+    'refused',
+    'n1 has the address',
+  );
+  t.is(
+    firstResponse(change(server, 2504, remove('n9')))?.type,
     'membersAccepted',
     'n9 is not a member',
   );
-  t.deepEqual(votersOf(server), ['n0', 'n1', 'n2']);
+  t.deepEqual(voterIds(server), ['n0', 'n1', 'n2']);
 });
 
 test('a leader that is being removed transfers leadership before the voters change', t => {
-  const server = settledLeader();
+  const server = establishedLeader();
   change(server, 1100, remove('n0'));
-  follow(server, 1110, 'n1');
+  acknowledge(server, 1110, 'n1');
   t.is(server.leadership?.transfer?.to, undefined, 'no link was ever confirmed');
   const { peers } = server;
-  for (const peer of peers.values()) peer.confirmedAt = moment(1110);
-  follow(server, 1120, 'n1');
+  for (const peer of peers.values()) peer.confirmedAt = monotonicMs(1110);
+  acknowledge(server, 1120, 'n1');
   t.is(server.leadership?.transfer?.to, nodeId('n1'));
-  t.deepEqual(votersOf(server), ['n0', 'n1', 'n2']);
+  t.deepEqual(voterIds(server), ['n0', 'n1', 'n2']);
 });
 
 test('a membership change invalidates the lease until the next confirmed round', t => {
-  const server = settledLeader();
-  t.true(leaseRemainingMs(server, moment(1020)) > 0);
+  const server = establishedLeader();
+  t.true(leaseRemainingMs(server, monotonicMs(1020)) > 0);
   change(server, 1100, put('n3'));
-  t.is(leaseRemainingMs(server, moment(1100)), 0);
-  follow(server, 1110, 'n1');
-  t.true(leaseRemainingMs(server, moment(1110)) > 0, 'a round of the new configuration was seen');
+  t.is(leaseRemainingMs(server, monotonicMs(1100)), 0);
+  acknowledge(server, 1110, 'n1');
+  t.true(
+    leaseRemainingMs(server, monotonicMs(1110)) > 0,
+    'a round of the new configuration was seen',
+  );
 });
 
 test('a replaced data directory loses its vote and cannot rejoin on its own', t => {
-  const server = settledLeader();
-  const directoryId = directoryOf('n2');
+  const server = establishedLeader();
+  const directoryId = directoryIdFor('n2');
   change(server, 1100, { type: 'replace', id: nodeId('n2'), directoryId });
-  t.deepEqual(votersOf(server), ['n0', 'n1']);
-  follow(server, 1110, 'n1');
-  follow(server, 1120, 'n2');
+  t.deepEqual(voterIds(server), ['n0', 'n1']);
+  acknowledge(server, 1110, 'n1');
+  acknowledge(server, 1120, 'n2');
   t.is(server.facts.get(nodeId('n2')), undefined, 'facts from the old directory are ignored');
-  follow(server, 1130, 'n2', { ...freshFact('n2'), directoryId: 'another' as never });
+  acknowledge(server, 1130, 'n2', { ...freshFact('n2'), directoryId: 'another' as never });
   t.is(server.config?.members.at(-1)?.directoryId, 'another' as never);
-  const own = { type: 'replace', id: nodeId('n0'), directoryId: directoryOf('n0') } as const;
-  follow(server, 1140, 'n1');
-  t.is(outcomeOf(change(server, 1150, own))?.type, 'refused', 'the leader cannot be replaced');
+  const own = { type: 'replace', id: nodeId('n0'), directoryId: directoryIdFor('n0') } as const;
+  acknowledge(server, 1140, 'n1');
+  t.is(firstResponse(change(server, 1150, own))?.type, 'refused', 'the leader cannot be replaced');
 });
 
 test('a deposed leader reports an unknown outcome for a pending membership change', t => {
-  const server = settledLeader();
+  const server = establishedLeader();
   change(server, 1100, put('n3'));
-  const effects = hear(server, 1110, fact('n1', { term: server.term + 1, sequence: 5000 }));
-  t.like(outcomeOf(effects), { type: 'refused', reason: 'deposed' });
-  t.like(outcomeOf(change(server, 1120, put('n4'))), { type: 'refused', reason: 'notLeader' });
+  const effects = receiveFacts(server, 1110, fact('n1', { term: server.term + 1, sequence: 5000 }));
+  t.like(firstResponse(effects), { type: 'refused', reason: 'deposed' });
+  t.like(firstResponse(change(server, 1120, put('n4'))), { type: 'refused', reason: 'notLeader' });
   persistAll(server, 1130);
 });

@@ -4,153 +4,159 @@ import { isVoter, type Replica } from '../../../src/consensus/state/replica.ts';
 import type { Config, Effect, Fact, Term } from '../../../src/consensus/state/types.ts';
 import {
   at,
-  beat,
-  directoryOf,
+  configWithoutN0,
+  directoryIdFor,
+  emittedTypes,
   fact,
-  happen,
-  hear,
-  learn,
-  moment,
-  news,
+  fireHeartbeatTimer,
+  monotonicMs,
+  nextFact,
   nodeId,
   ofType,
+  receiveConfig,
+  receiveFacts,
   replica,
-  sent,
+  sentMessages,
+  stepAt,
   threeServers,
-  told,
-  withoutUs,
 } from '../fixtures.ts';
 
 /** A configuration in which n0 has been replaced by a server with another data directory. */
-const withAnother: Config = {
+const configWithN0Replaced: Config = {
   ...threeServers,
-  id: withoutUs.id,
+  id: configWithoutN0.id,
   members: threeServers.members.map(member =>
-    member.id === 'n0' ? { ...member, directoryId: directoryOf('another') } : member,
+    member.id === 'n0' ? { ...member, directoryId: directoryIdFor('another') } : member,
   ),
 };
 
 /** Creates a fact that acknowledges the configuration without n0 and an entry of its term. */
-function knows(id: string, fields: Omit<Partial<Fact>, 'term'> & { term?: number } = {}): Fact {
-  const current = { term: 3, durable: at(3, 4), configId: withoutUs.id };
-  return news(id, { ...current, ...fields });
+function ackFact(id: string, fields: Omit<Partial<Fact>, 'term'> & { term?: number } = {}): Fact {
+  const current = { term: 3, durable: at(3, 4), configId: configWithoutN0.id };
+  return nextFact(id, { ...current, ...fields });
 }
 
-const isGone = (effects: readonly Effect[]): boolean => ofType(effects, 'removed').length > 0;
+const isRemoved = (effects: readonly Effect[]): boolean => ofType(effects, 'removed').length > 0;
 
 test('a removed server stops once a majority has the new configuration and its entries', t => {
   const server = replica({ terms: [1, 1, 2] });
-  const effects = learn(server, 10, withoutUs);
-  t.is(ofType(effects, 'persistConfig')[0]?.config, withoutUs);
-  t.false(isGone(effects));
-  const first = beat(server, 20);
-  t.true(told(first).includes('notNamed'));
+  const effects = receiveConfig(server, 10, configWithoutN0);
+  t.is(ofType(effects, 'persistConfig')[0]?.config, configWithoutN0);
+  t.false(isRemoved(effects));
+  const first = fireHeartbeatTimer(server, 20);
+  t.true(emittedTypes(first).includes('notNamed'));
   t.deepEqual(
-    sent(first).flatMap(({ type, to }) => (type === 'heartbeat' ? [to] : [])),
+    sentMessages(first).flatMap(({ type, to }) => (type === 'heartbeat' ? [to] : [])),
     ['n1', 'n2'],
     'n0 keeps sending heartbeats',
   );
 
-  hear(server, 30, knows('n1'));
-  t.false(isGone(beat(server, 40)), 'one of two voters is not a majority');
-  for (const [what, missing] of [
-    ['another configuration', knows('n2', { configId: threeServers.id })],
-    ['moved on to a later term', knows('n2', { term: 4 })],
-    ['may lack committed entries', knows('n2', { durable: at(2, 3) })],
-    ['another data directory', knows('n2', { directoryId: directoryOf('other') })],
+  receiveFacts(server, 30, ackFact('n1'));
+  t.false(isRemoved(fireHeartbeatTimer(server, 40)), 'one of two voters is not a majority');
+  for (const [label, missing] of [
+    ['another configuration', ackFact('n2', { configId: threeServers.id })],
+    ['moved on to a later term', ackFact('n2', { term: 4 })],
+    ['may lack committed entries', ackFact('n2', { durable: at(2, 3) })],
+    ['another data directory', ackFact('n2', { directoryId: directoryIdFor('other') })],
   ] as const) {
-    hear(server, 50, missing);
-    const effect = beat(server, 60);
-    t.false(isGone(effect), what);
-    t.false(told(effect).includes('notNamed'), 'the event is emitted only once');
+    receiveFacts(server, 50, missing);
+    const effect = fireHeartbeatTimer(server, 60);
+    t.false(isRemoved(effect), label);
+    t.false(emittedTypes(effect).includes('notNamed'), 'the event is emitted only once');
   }
-  hear(server, 70, knows('n2'));
-  const last = beat(server, 80);
-  t.true(isGone(last));
-  t.true(told(last).includes('removed'));
-  t.false(isGone(beat(server, 90)), 'once');
+  receiveFacts(server, 70, ackFact('n2'));
+  const last = fireHeartbeatTimer(server, 80);
+  t.true(isRemoved(last));
+  t.true(emittedTypes(last).includes('removed'));
+  t.false(isRemoved(fireHeartbeatTimer(server, 90)), 'once');
 });
 
 test('a removed server keeps running until a majority has its last entry', t => {
   const server = replica({ terms: [1, 3, 3, 3, 3] });
-  learn(server, 10, withoutUs);
-  hear(server, 20, knows('n1'));
-  hear(server, 20, knows('n2'));
-  t.false(isGone(beat(server, 30)));
-  hear(server, 40, knows('n1', { durable: at(3, 5) }));
-  hear(server, 40, knows('n2', { durable: at(3, 6) }));
-  t.true(isGone(beat(server, 50)));
+  receiveConfig(server, 10, configWithoutN0);
+  receiveFacts(server, 20, ackFact('n1'));
+  receiveFacts(server, 20, ackFact('n2'));
+  t.false(isRemoved(fireHeartbeatTimer(server, 30)));
+  receiveFacts(server, 40, ackFact('n1', { durable: at(3, 5) }));
+  receiveFacts(server, 40, ackFact('n2', { durable: at(3, 6) }));
+  t.true(isRemoved(fireHeartbeatTimer(server, 50)));
 });
 
 test('a server is a voter again when a newer configuration undoes its removal', t => {
   const server = replica({ terms: [1] });
-  learn(server, 10, withoutUs);
-  beat(server, 20);
+  receiveConfig(server, 10, configWithoutN0);
+  fireHeartbeatTimer(server, 20);
   t.false(isVoter(server));
   const next = { ...threeServers, id: { term: 4 as Term, version: 1 } };
-  learn(server, 30, next);
+  receiveConfig(server, 30, next);
   t.true(isVoter(server));
-  const effects = beat(server, 40);
-  t.true(told(effects).includes('namedAgain'));
-  t.false(isGone(effects));
-  t.false(told(beat(server, 50)).includes('namedAgain'), 'once');
+  const effects = fireHeartbeatTimer(server, 40);
+  t.true(emittedTypes(effects).includes('namedAgain'));
+  t.false(isRemoved(effects));
+  t.false(emittedTypes(fireHeartbeatTimer(server, 50)).includes('namedAgain'), 'once');
 });
 
 test('a server restarted during its removal keeps waiting, and neither votes nor campaigns', t => {
-  const server = replica({ terms: [1], term: 3, config: withoutUs });
+  const server = replica({ terms: [1], term: 3, config: configWithoutN0 });
   t.is(server.role, 'follower');
   t.deepEqual([...server.peers.keys()], ['n1', 'n2']);
-  server.election.deadline = moment(5);
-  const effects = happen(server, 5, { type: 'tick' });
-  t.true(told(effects).includes('notNamed'));
-  t.false(sent(effects).some(({ type }) => type === 'requestVote'));
+  server.election.deadline = monotonicMs(5);
+  const effects = stepAt(server, 5, { type: 'tick' });
+  t.true(emittedTypes(effects).includes('notNamed'));
+  t.false(sentMessages(effects).some(({ type }) => type === 'requestVote'));
   t.is(nextDeadline(server), server.heartbeatDeadline, 'no election timer runs');
-  hear(server, 10, knows('n1', { role: 'candidate', vote: nodeId('n1'), last: at(3, 9) }));
+  receiveFacts(
+    server,
+    10,
+    ackFact('n1', { role: 'candidate', vote: nodeId('n1'), last: at(3, 9) }),
+  );
   t.is(server.vote, undefined);
 });
 
 /** Returns n0 restarted after its removal completed. */
-const leftUnder = (config: Config): Replica =>
+const restartRemoved = (config: Config): Replica =>
   replica({ terms: [1, 1], term: 3, config, remembered: { isDeparted: true } });
 
 /** Returns a later configuration with n1, n2 and the given entry for n0. */
-const nextWith = (...own: Config['members']): Config => ({
-  ...withoutUs,
+const nextConfigWith = (...own: Config['members']): Config => ({
+  ...configWithoutN0,
   id: { term: 4 as Term, version: 11 },
-  members: [...withoutUs.members, ...own],
+  members: [...configWithoutN0.members, ...own],
 });
-const named = threeServers.members[0];
-if (named === undefined) throw new Error('expected n0 to be a member');
-const awaited = { ...named, directoryId: undefined, isVoter: false };
+const votingN0 = threeServers.members[0];
+if (votingN0 === undefined) throw new Error('expected n0 to be a member');
+const pendingN0 = { ...votingN0, directoryId: undefined, isVoter: false };
 
 test('a removal is persisted before the server stops, and reported at the next start', t => {
   const server = replica({ terms: [1] });
-  learn(server, 10, withoutUs);
-  hear(server, 20, knows('n1'), knows('n2'));
-  const effects = beat(server, 30).filter(({ type }) => type === 'remember' || type === 'removed');
+  receiveConfig(server, 10, configWithoutN0);
+  receiveFacts(server, 20, ackFact('n1'), ackFact('n2'));
+  const effects = fireHeartbeatTimer(server, 30).filter(
+    ({ type }) => type === 'remember' || type === 'removed',
+  );
   t.deepEqual(effects, [{ type: 'remember', what: { isDeparted: true } }, { type: 'removed' }]);
 
-  const again = leftUnder(withoutUs);
-  t.is(again.role, 'fresh');
-  t.deepEqual([...again.peers.keys()], ['n1', 'n2'], 'n0 contacts the last known members');
-  t.deepEqual(told(beat(again, 10)), ['leftBefore']);
-  t.deepEqual(told(beat(again, 20)), [], 'once');
-  t.false(isVoter(again));
+  const restarted = restartRemoved(configWithoutN0);
+  t.is(restarted.role, 'fresh');
+  t.deepEqual([...restarted.peers.keys()], ['n1', 'n2'], 'n0 contacts the last known members');
+  t.deepEqual(emittedTypes(fireHeartbeatTimer(restarted, 10)), ['leftBefore']);
+  t.deepEqual(emittedTypes(fireHeartbeatTimer(restarted, 20)), [], 'once');
+  t.false(isVoter(restarted));
 });
 
 test('a removed server rejoins with its log when it is added again', t => {
-  const server = leftUnder(withoutUs);
-  learn(server, 10, nextWith(awaited));
+  const server = restartRemoved(configWithoutN0);
+  receiveConfig(server, 10, nextConfigWith(pendingN0));
   t.is(server.role, 'fresh');
   t.deepEqual(
-    server.newcomer.awaitedIn,
-    nextWith().id,
+    server.newcomer.pendingConfigId,
+    nextConfigWith().id,
     'n0 reports the configuration that added it',
   );
-  const back = { ...nextWith(named), id: { term: 4 as Term, version: 12 } };
-  const effects = learn(server, 20, back);
+  const rejoinConfig = { ...nextConfigWith(votingN0), id: { term: 4 as Term, version: 12 } };
+  const effects = receiveConfig(server, 20, rejoinConfig);
   t.is(server.role, 'follower');
-  t.is(server.config, back);
+  t.is(server.config, rejoinConfig);
   t.is(Number(server.log.lastIndex), 2);
   const kinds = effects.map(({ type }) => type);
   t.deepEqual(ofType(effects, 'remember'), [{ type: 'remember', what: { isDeparted: false } }]);
@@ -158,48 +164,56 @@ test('a removed server rejoins with its log when it is added again', t => {
 });
 
 test('a removed server neither adopts an old configuration nor bootstraps a new cluster', t => {
-  const server = leftUnder(withoutUs);
-  learn(server, 10, { ...threeServers, id: { term: 3 as Term, version: 8 } });
+  const server = restartRemoved(configWithoutN0);
+  receiveConfig(server, 10, { ...threeServers, id: { term: 3 as Term, version: 8 } });
   t.is(server.role, 'fresh');
   for (const id of ['n1', 'n2']) {
-    const founding = { role: 'fresh', sponsor: directoryOf('n0'), membersHash: 'three' } as const;
-    hear(server, 20, fact(id, { ...founding, sequence: 2000 }));
+    const bootstrapFields = {
+      role: 'fresh',
+      sponsor: directoryIdFor('n0'),
+      membersHash: 'three',
+    } as const;
+    receiveFacts(server, 20, fact(id, { ...bootstrapFields, sequence: 2000 }));
   }
-  beat(server, 30);
+  fireHeartbeatTimer(server, 30);
   t.is(server.config, undefined);
 });
 
 test('a replaced data directory rejoins only when a configuration lists it again', t => {
-  const config = { ...nextWith(awaited), id: withoutUs.id };
-  const server = leftUnder(config);
-  beat(server, 10);
+  const config = { ...nextConfigWith(pendingN0), id: configWithoutN0.id };
+  const server = restartRemoved(config);
+  fireHeartbeatTimer(server, 10);
   t.is(server.facts.get(nodeId('n0'))?.fact.configId, config.id, 'n0 reports that it is joining');
-  learn(server, 20, nextWith({ ...awaited, directoryId: directoryOf('another') }));
+  receiveConfig(
+    server,
+    20,
+    nextConfigWith({ ...pendingN0, directoryId: directoryIdFor('another') }),
+  );
   t.is(server.role, 'fresh');
-  learn(server, 30, { ...nextWith(named), id: { term: 4 as Term, version: 12 } });
+  receiveConfig(server, 30, { ...nextConfigWith(votingN0), id: { term: 4 as Term, version: 12 } });
   t.is(server.role, 'follower');
 });
 
 test('a replaced server does not count itself toward the quorum that confirms its removal', t => {
   const server = replica({ terms: [1] });
-  learn(server, 10, withAnother);
+  receiveConfig(server, 10, configWithN0Replaced);
   t.false(isVoter(server));
-  const [event] = ofType(beat(server, 20), 'tell').flatMap(({ event: one }) =>
-    one.type === 'notNamed' ? [one] : [],
+  const [event] = ofType(fireHeartbeatTimer(server, 20), 'tell').flatMap(({ event: emitted }) =>
+    emitted.type === 'notNamed' ? [emitted] : [],
   );
   t.true(event?.isReplaced);
-  hear(server, 30, knows('n1'));
-  t.false(isGone(beat(server, 40)), 'only one of three voters has confirmed');
-  hear(server, 50, knows('n2'));
-  t.true(isGone(beat(server, 60)));
+  receiveFacts(server, 30, ackFact('n1'));
+  t.false(isRemoved(fireHeartbeatTimer(server, 40)), 'only one of three voters has confirmed');
+  receiveFacts(server, 50, ackFact('n2'));
+  t.true(isRemoved(fireHeartbeatTimer(server, 60)));
 });
 
 test('a non-member is sent all facts and the configuration in every reply', t => {
-  const server = replica({ config: withoutUs });
+  const server = replica({ config: configWithoutN0 });
   const other = replica();
-  hear(other, 10, knows('n1', { configId: threeServers.id }));
-  hear(other, 20, fact('n2', { directoryId: directoryOf('wiped') }));
-  const effects = hear(other, 30, fact('n2', { directoryId: directoryOf('wiped') }));
+  receiveFacts(other, 10, ackFact('n1', { configId: threeServers.id }));
+  receiveFacts(other, 20, fact('n2', { directoryId: directoryIdFor('wiped') }));
+  const effects = receiveFacts(other, 30, fact('n2', { directoryId: directoryIdFor('wiped') }));
   const [reply] = ofType(effects, 'send').map(({ message }) => message.envelope);
   t.deepEqual(
     reply?.facts.map(entry => entry.fact.owner),
@@ -207,7 +221,7 @@ test('a non-member is sent all facts and the configuration in every reply', t =>
   );
   t.is(reply?.config, other.config);
   // Facts relayed by a single server are enough to complete the removal.
-  learn(server, 10, withoutUs);
-  hear(server, 20, knows('n1'), knows('n2'));
-  t.true(isGone(beat(server, 30)));
+  receiveConfig(server, 10, configWithoutN0);
+  receiveFacts(server, 20, ackFact('n1'), ackFact('n2'));
+  t.true(isRemoved(fireHeartbeatTimer(server, 30)));
 });

@@ -1,28 +1,28 @@
 import test from 'ava';
 import { nextDeadline } from '../../../src/consensus/index.ts';
 import {
-  horizonOf,
+  getHorizon,
+  getStalenessMs,
   learnHorizon,
-  staleMsOf,
 } from '../../../src/consensus/reads/bounded-staleness.ts';
 import { leaseRemainingMs } from '../../../src/consensus/reads/leader-lease.ts';
 import type { Replica } from '../../../src/consensus/state/replica.ts';
 import type { Term } from '../../../src/consensus/state/types.ts';
 import {
-  answersIn,
   at,
   fact,
-  happen,
-  hear,
+  fireElectionTimer,
+  getResponses,
   makeLeader,
-  missLeader,
-  moment,
+  monotonicMs,
   nodeId,
   ofType,
   persistAll,
   receive,
+  receiveFacts,
   replica,
-  sent,
+  sentMessages,
+  stepAt,
   timings,
 } from '../fixtures.ts';
 
@@ -30,9 +30,9 @@ const leaseMs = (timings.leaseMs * 0.99) / 1.01;
 const term = (value: number): Term => value as Term;
 
 /** Makes n1 acknowledge n0's current round and entire log. */
-const follow = (server: Replica, nowMs: number, sequence: number): void => {
+const acknowledge = (server: Replica, nowMs: number, sequence: number): void => {
   const { term, log, leadership } = server;
-  hear(
+  receiveFacts(
     server,
     nowMs,
     fact('n1', {
@@ -49,7 +49,7 @@ const follow = (server: Replica, nowMs: number, sequence: number): void => {
 function leaderWithTransferee(): Replica {
   const server = replica();
   makeLeader(server, 1000);
-  follow(server, 1010, 200);
+  acknowledge(server, 1010, 200);
   receive(
     server,
     1011,
@@ -62,97 +62,97 @@ function leaderWithTransferee(): Replica {
 test('a lease counts from the start of the round, not from its confirmation', t => {
   const server = replica();
   makeLeader(server, 1000);
-  t.is(leaseRemainingMs(server, moment(1000)), 0, 'no round is confirmed yet');
-  follow(server, 1300, 200);
+  t.is(leaseRemainingMs(server, monotonicMs(1000)), 0, 'no round is confirmed yet');
+  acknowledge(server, 1300, 200);
   t.is(server.commit.term, server.term);
   const startedAt = server.leadership?.confirmedAt ?? 0;
   t.is(startedAt, 1000);
-  t.is(leaseRemainingMs(server, moment(1300)), startedAt + leaseMs - 1300);
-  t.is(leaseRemainingMs(server, moment(startedAt + timings.leaseMs)), 0);
+  t.is(leaseRemainingMs(server, monotonicMs(1300)), startedAt + leaseMs - 1300);
+  t.is(leaseRemainingMs(server, monotonicMs(startedAt + timings.leaseMs)), 0);
 });
 
 test('a clock jump invalidates the lease until the next round is confirmed', t => {
   const server = replica();
   makeLeader(server, 1000);
-  follow(server, 1010, 200);
-  t.true(leaseRemainingMs(server, moment(1020)) > 0);
-  happen(server, 1020, { type: 'clockJumped' });
-  t.is(leaseRemainingMs(server, moment(1020)), 0);
-  server.heartbeatDeadline = moment(1030);
-  happen(server, 1030, { type: 'tick' });
-  follow(server, 1040, 201);
-  t.true(leaseRemainingMs(server, moment(1040)) > 0);
+  acknowledge(server, 1010, 200);
+  t.true(leaseRemainingMs(server, monotonicMs(1020)) > 0);
+  stepAt(server, 1020, { type: 'clockJumped' });
+  t.is(leaseRemainingMs(server, monotonicMs(1020)), 0);
+  server.heartbeatDeadline = monotonicMs(1030);
+  stepAt(server, 1030, { type: 'tick' });
+  acknowledge(server, 1040, 201);
+  t.true(leaseRemainingMs(server, monotonicMs(1040)) > 0);
 });
 
 test('replies to heartbeats sent before a clock jump give no staleness bound', t => {
   const server = replica();
   const answer = { type: 'heartbeatReply', staleMs: 5, upTo: at(0, 0) } as const;
   learnHorizon(server, { ...answer, probeMs: 1000 });
-  t.not(horizonOf(server), undefined);
-  happen(server, 1020, { type: 'clockJumped' });
-  t.is(horizonOf(server), undefined);
+  t.not(getHorizon(server), undefined);
+  stepAt(server, 1020, { type: 'clockJumped' });
+  t.is(getHorizon(server), undefined);
   learnHorizon(server, { ...answer, probeMs: 1010 });
-  t.is(horizonOf(server), undefined);
+  t.is(getHorizon(server), undefined);
   learnHorizon(server, { ...answer, probeMs: 1030 });
-  t.not(horizonOf(server), undefined);
+  t.not(getHorizon(server), undefined);
 });
 
 test('after a clock jump, a leader has no staleness bound until its next confirmed round', t => {
   const server = replica();
   makeLeader(server, 1000);
-  follow(server, 1010, 200);
-  t.not(horizonOf(server), undefined);
-  happen(server, 1020, { type: 'clockJumped' });
-  t.is(horizonOf(server), undefined);
-  server.heartbeatDeadline = moment(1030);
-  happen(server, 1030, { type: 'tick' });
-  follow(server, 1040, 201);
-  t.is(horizonOf(server)?.asOf, moment(1030));
+  acknowledge(server, 1010, 200);
+  t.not(getHorizon(server), undefined);
+  stepAt(server, 1020, { type: 'clockJumped' });
+  t.is(getHorizon(server), undefined);
+  server.heartbeatDeadline = monotonicMs(1030);
+  stepAt(server, 1030, { type: 'tick' });
+  acknowledge(server, 1040, 201);
+  t.is(getHorizon(server)?.asOf, monotonicMs(1030));
 });
 
 test('a new leader defers commits until the old lease expires, then commits on a timer', t => {
   const server = replica({ term: 1 });
-  server.leases.seenAt = moment(0);
-  missLeader(server, 2000);
-  hear(server, 2000, fact('n1', { term: 1, sequence: 100, support: nodeId('n0') }));
+  server.leases.seenAt = monotonicMs(0);
+  fireElectionTimer(server, 2000);
+  receiveFacts(server, 2000, fact('n1', { term: 1, sequence: 100, support: nodeId('n0') }));
   const vote = { term: 2, sequence: 101, vote: nodeId('n0'), olderLeaseMs: 500 };
-  hear(server, 2000, fact('n1', vote));
+  receiveFacts(server, 2000, fact('n1', vote));
   t.is(server.role, 'leader');
   persistAll(server, 2001);
-  follow(server, 2010, 102);
+  acknowledge(server, 2010, 102);
   t.is(Number(server.commit.index), 0);
   const deadline = 2000 + (500 * 1.01) / 0.99;
-  t.is(server.leases.deferCommitUntil, moment(deadline));
-  server.heartbeatDeadline = moment(9999);
-  t.is(nextDeadline(server), moment(deadline));
-  happen(server, deadline, { type: 'tick' });
+  t.is(server.leases.deferCommitUntil, monotonicMs(deadline));
+  server.heartbeatDeadline = monotonicMs(9999);
+  t.is(nextDeadline(server), monotonicMs(deadline));
+  stepAt(server, deadline, { type: 'tick' });
   t.is(Number(server.commit.index), 1);
 });
 
 test('a restarted voter assumes a full lease, unless it is still in term 0', t => {
   const candidate = fact('n1', { term: 2, role: 'candidate', last: at(9, 9) });
   const restarted = replica({ term: 1 });
-  hear(restarted, 100, candidate);
+  receiveFacts(restarted, 100, candidate);
   t.is(restarted.vote, nodeId('n1'));
   t.is(restarted.facts.get(nodeId('n0'))?.fact.olderLeaseMs, timings.leaseMs - 100);
   const fresh = replica();
-  hear(fresh, 100, candidate);
+  receiveFacts(fresh, 100, candidate);
   t.is(fresh.facts.get(nodeId('n0'))?.fact.olderLeaseMs, 0);
 });
 
 /** Returns n0 after it has seen a round from a leader with the given lease duration. */
-function followerOf(leaseMs: number, options: Parameters<typeof replica>[0] = {}): Replica {
+function followerWithLease(leaseMs: number, options: Parameters<typeof replica>[0] = {}): Replica {
   const server = replica({ term: 1, remembered: { leaseOwedMs: 0 }, ...options });
   const seen = { term: term(1), round: 1 };
   const leader = { term: 1, leader: nodeId('n1'), seen, seenLeaseMs: leaseMs };
-  hear(server, 100, fact('n1', { ...leader, role: 'leader' }));
+  receiveFacts(server, 100, fact('n1', { ...leader, role: 'leader' }));
   return server;
 }
 
 test('a voter reports the leader’s lease duration, whether longer or shorter than its own', t => {
   for (const leaseMs of [5000, 10]) {
-    const server = followerOf(leaseMs);
-    hear(server, 200, fact('n2', { term: 2, role: 'candidate', last: at(9, 9) }));
+    const server = followerWithLease(leaseMs);
+    receiveFacts(server, 200, fact('n2', { term: 2, role: 'candidate', last: at(9, 9) }));
     t.is(server.vote, nodeId('n2'));
     t.is(server.facts.get(nodeId('n0'))?.fact.olderLeaseMs, Math.max(0, 100 + leaseMs - 200));
   }
@@ -161,9 +161,13 @@ test('a voter reports the leader’s lease duration, whether longer or shorter t
 test('followers relay the lease duration together with the round', t => {
   const server = replica({ term: 1, remembered: { leaseOwedMs: 0 } });
   const seen = { term: term(1), round: 1 };
-  hear(server, 100, fact('n2', { term: 1, leader: nodeId('n1'), seen, seenLeaseMs: 5000 }));
+  receiveFacts(server, 100, fact('n2', { term: 1, leader: nodeId('n1'), seen, seenLeaseMs: 5000 }));
   t.is(server.facts.get(nodeId('n0'))?.fact.seenLeaseMs, 5000);
-  hear(server, 200, fact('n2', { term: 2, sequence: 2, role: 'candidate', last: at(9, 9) }));
+  receiveFacts(
+    server,
+    200,
+    fact('n2', { term: 2, sequence: 2, role: 'candidate', last: at(9, 9) }),
+  );
   t.is(server.facts.get(nodeId('n0'))?.fact.olderLeaseMs, 4900);
 });
 
@@ -171,24 +175,28 @@ test('a longer lease duration is persisted before its round is acknowledged', t 
   const server = replica({ term: 1, remembered: { leaseOwedMs: 900 } });
   const seen = { term: term(1), round: 1 };
   const leader = { term: 1, leader: nodeId('n1'), seen, seenLeaseMs: 5000 };
-  const effects = hear(server, 100, fact('n1', { ...leader, role: 'leader' }));
+  const effects = receiveFacts(server, 100, fact('n1', { ...leader, role: 'leader' }));
   t.deepEqual(ofType(effects, 'remember'), [{ type: 'remember', what: { leaseOwedMs: 5000 } }]);
   const kinds = effects.map(({ type }) => type);
   t.true(kinds.indexOf('remember') < kinds.indexOf('send'));
   const again = { ...leader, seen: { ...seen, round: 2 }, sequence: 2 };
-  t.deepEqual(ofType(hear(server, 110, fact('n1', again)), 'remember'), [], 'persisted only once');
+  t.deepEqual(
+    ofType(receiveFacts(server, 110, fact('n1', again)), 'remember'),
+    [],
+    'persisted only once',
+  );
 });
 
 test('a restarted voter honours the longest persisted lease until it expires', t => {
-  const server = followerOf(900, { remembered: { leaseOwedMs: 5000 } });
-  hear(server, 200, fact('n2', { term: 2, role: 'candidate', last: at(9, 9) }));
+  const server = followerWithLease(900, { remembered: { leaseOwedMs: 5000 } });
+  receiveFacts(server, 200, fact('n2', { term: 2, role: 'candidate', last: at(9, 9) }));
   t.is(server.facts.get(nodeId('n0'))?.fact.olderLeaseMs, 4800);
 
-  const later = followerOf(900, { remembered: { leaseOwedMs: 5000 } });
+  const later = followerWithLease(900, { remembered: { leaseOwedMs: 5000 } });
   const beat = (nowMs: number): unknown[] => {
-    later.heartbeatDeadline = moment(nowMs);
-    later.election.deadline = moment(9999);
-    return ofType(happen(later, nowMs, { type: 'tick' }), 'remember');
+    later.heartbeatDeadline = monotonicMs(nowMs);
+    later.election.deadline = monotonicMs(9999);
+    return ofType(stepAt(later, nowMs, { type: 'tick' }), 'remember');
   };
   t.deepEqual(beat(4999), []);
   t.deepEqual(beat(5000), [{ type: 'remember', what: { leaseOwedMs: 900 } }]);
@@ -197,28 +205,32 @@ test('a restarted voter honours the longest persisted lease until it expires', t
 test('a leader persists its own lease duration with its first round', t => {
   const server = replica({ term: 1, remembered: { leaseOwedMs: 0 } });
   makeLeader(server, 1000);
-  t.is(server.leases.owedMs, timings.leaseMs);
+  t.is(server.leases.persistedMs, timings.leaseMs);
 });
 
 test('a peer with different timing settings is reported once', t => {
   const server = replica({ term: 1 });
   const timing = { ...timings, leaseMs: 5000 };
-  const told = (sequence: number): unknown[] =>
-    ofType(hear(server, 100, fact('n1', { term: 1, sequence, timing })), 'tell').filter(
+  const timingEvents = (sequence: number): unknown[] =>
+    ofType(receiveFacts(server, 100, fact('n1', { term: 1, sequence, timing })), 'tell').filter(
       ({ event }) => event.type === 'timingDiffers',
     );
-  t.is(told(2).length, 1);
-  t.is(told(3).length, 0);
+  t.is(timingEvents(2).length, 1);
+  t.is(timingEvents(3).length, 0);
 });
 
 test('leadership is not transferred to a server that is recovering from log loss', t => {
   const server = leaderWithTransferee();
   const { term } = server;
   for (const id of ['n1', 'n2']) {
-    hear(server, 1011, fact(id, { term, sequence: 300, isRecovering: true, durable: at(1, 1) }));
+    receiveFacts(
+      server,
+      1011,
+      fact(id, { term, sequence: 300, isRecovering: true, durable: at(1, 1) }),
+    );
   }
-  const effects = happen(server, 1012, { type: 'transferLeadership', id: 7, to: undefined });
-  t.like(answersIn(effects)[0], {
+  const effects = stepAt(server, 1012, { type: 'transferLeadership', id: 7, to: undefined });
+  t.like(getResponses(effects)[0], {
     reason: 'noTransfer',
     problem: 'no other voter can be reached',
   });
@@ -226,18 +238,18 @@ test('leadership is not transferred to a server that is recovering from log loss
 
 test('a leadership transfer releases the lease, refuses writes and ends when the target campaigns', t => {
   const server = leaderWithTransferee();
-  const effects = happen(server, 1012, { type: 'transferLeadership', id: 7, to: nodeId('n1') });
-  t.is(leaseRemainingMs(server, moment(1012)), 0);
-  const messages = sent(effects).filter(({ to }) => to === 'n1');
+  const effects = stepAt(server, 1012, { type: 'transferLeadership', id: 7, to: nodeId('n1') });
+  t.is(leaseRemainingMs(server, monotonicMs(1012)), 0);
+  const messages = sentMessages(effects).filter(({ to }) => to === 'n1');
   t.true(messages.length > 0);
   t.is(server.facts.get(nodeId('n0'))?.fact.transferee, nodeId('n1'));
-  const refused = happen(server, 1013, {
+  const refused = stepAt(server, 1013, {
     type: 'propose',
     proposals: [{ id: 1, payload: new Uint8Array(1) }],
     wallMs: 1 as never,
   });
-  t.like(answersIn(refused)[0], { type: 'refused', reason: 'transferring' });
-  const deposed = hear(
+  t.like(getResponses(refused)[0], { type: 'refused', reason: 'transferring' });
+  const deposed = receiveFacts(
     server,
     1014,
     fact('n1', { term: server.term + 1, sequence: 202, role: 'candidate', isTransferee: true }),
@@ -250,23 +262,23 @@ test('a leadership transfer releases the lease, refuses writes and ends when the
 
 test('after a transfer times out, the leader continues without a lease', t => {
   const server = leaderWithTransferee();
-  happen(server, 1012, { type: 'transferLeadership', id: 7, to: nodeId('n1') });
+  stepAt(server, 1012, { type: 'transferLeadership', id: 7, to: nodeId('n1') });
   // Keep a quorum acknowledging the leader's rounds.
-  server.heartbeatDeadline = moment(1500);
-  happen(server, 1500, { type: 'tick' });
-  follow(server, 1510, 250);
-  server.heartbeatDeadline = moment(1012 + timings.electionTimeoutMs);
-  const [ended] = answersIn(happen(server, 1012 + timings.electionTimeoutMs, { type: 'tick' }));
+  server.heartbeatDeadline = monotonicMs(1500);
+  stepAt(server, 1500, { type: 'tick' });
+  acknowledge(server, 1510, 250);
+  server.heartbeatDeadline = monotonicMs(1012 + timings.electionTimeoutMs);
+  const [ended] = getResponses(stepAt(server, 1012 + timings.electionTimeoutMs, { type: 'tick' }));
   t.is(ended?.type, 'refused');
   t.regex(ended !== undefined && 'problem' in ended ? ended.problem : '', /did not take over/);
-  follow(server, 2020, 300);
+  acknowledge(server, 2020, 300);
   t.is(server.role, 'leader');
-  t.is(leaseRemainingMs(server, moment(2020)), 0);
+  t.is(leaseRemainingMs(server, monotonicMs(2020)), 0);
 });
 
 test('a transfer target campaigns immediately, and its voters report no old lease', t => {
   const transferee = replica({ term: 1 });
-  hear(
+  receiveFacts(
     transferee,
     10,
     fact('n1', { term: 1, role: 'leader', leader: nodeId('n1'), transferee: nodeId('n0') }),
@@ -274,7 +286,11 @@ test('a transfer target campaigns immediately, and its voters report no old leas
   t.is(transferee.role, 'candidate');
   t.is(transferee.term, 2 as Term);
   const voter = replica({ term: 1 });
-  hear(voter, 10, fact('n1', { term: 2, role: 'candidate', isTransferee: true, last: at(9, 9) }));
+  receiveFacts(
+    voter,
+    10,
+    fact('n1', { term: 2, role: 'candidate', isTransferee: true, last: at(9, 9) }),
+  );
   t.is(voter.vote, nodeId('n1'));
   t.is(voter.facts.get(nodeId('n0'))?.fact.olderLeaseMs, 0);
 });
@@ -282,22 +298,22 @@ test('a transfer target campaigns immediately, and its voters report no old leas
 test('staleness is measured from when the heartbeat was sent, plus the age in the reply', t => {
   const server = replica({ terms: [1] });
   const leader = fact('n1', { term: 1, role: 'leader', leader: nodeId('n1'), sequence: 2 });
-  hear(server, 900, leader);
+  receiveFacts(server, 900, leader);
   receive(
     server,
     1000,
     { type: 'heartbeatReply', probeMs: 800, staleMs: 100, upTo: at(1, 1) },
     leader,
   );
-  const horizon = horizonOf(server);
+  const horizon = getHorizon(server);
   if (horizon === undefined) return t.fail('expected a horizon');
-  t.is(horizon.asOf, moment(800 - (100 * 1.01) / 0.99));
-  t.is(staleMsOf(server, horizon, moment(1000)), ((1000 - horizon.asOf) * 1.01) / 0.99);
+  t.is(horizon.asOf, monotonicMs(800 - (100 * 1.01) / 0.99));
+  t.is(getStalenessMs(server, horizon, monotonicMs(1000)), ((1000 - horizon.asOf) * 1.01) / 0.99);
   receive(
     server,
     1001,
     { type: 'heartbeatReply', probeMs: 700, staleMs: 500, upTo: at(1, 1) },
     { ...leader, sequence: 3 },
   );
-  t.is(horizonOf(server), horizon, 'an older horizon is ignored');
+  t.is(getHorizon(server), horizon, 'an older horizon is ignored');
 });

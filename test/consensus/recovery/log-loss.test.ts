@@ -1,38 +1,39 @@
 import test from 'ava';
-import { noteRemoval } from '../../../src/consensus/recovery/log-loss.ts';
+import { recordTruncation } from '../../../src/consensus/recovery/log-loss.ts';
 import { noPosition } from '../../../src/consensus/state/position.ts';
 import type { Replica } from '../../../src/consensus/state/replica.ts';
 import type { Effect, Fact, Position, Term } from '../../../src/consensus/state/types.ts';
 import {
   at,
-  directoryOf,
-  entriesOf,
+  directoryIdFor,
+  emittedTypes,
   fact,
-  happen,
-  hear,
-  missLeader,
-  moment,
+  fireElectionTimer,
+  makeEntries,
+  monotonicMs,
   nodeId,
   ofType,
   persistAll,
   receive,
+  receiveFacts,
   replica,
-  sent,
+  sentMessages,
+  stepAt,
   timings,
-  told,
 } from '../fixtures.ts';
 
 const ownFact = (server: Replica): Fact | undefined => server.facts.get(nodeId('n0'))?.fact;
-const remembered = (effects: readonly Effect[]): unknown[] =>
+const metadataWrites = (effects: readonly Effect[]): unknown[] =>
   ofType(effects, 'remember').map(({ what }) => what);
 
 /** Returns n0 restarted after losing all but two log entries. */
-const damaged = (): Replica => replica({ terms: [1, 1], remembered: { isRecovering: true } });
+const recoveringReplica = (): Replica =>
+  replica({ terms: [1, 1], remembered: { isRecovering: true } });
 
 let sequence = 500;
 
 /** Delivers a heartbeat reply to n0, by default from n1, the leader of term 1. */
-function answer(
+function receiveReply(
   server: Replica,
   commit: Position,
   fields: { probeMs?: number; from?: string } = {},
@@ -60,7 +61,7 @@ function pull(server: Replica, terms: readonly number[]): Effect[] {
       type: 'pullBatch',
       pullId,
       prev,
-      entries: entriesOf(terms, prev.index + 1),
+      entries: makeEntries(terms, prev.index + 1),
       sourceLast: at(1, prev.index + terms.length),
       path: [nodeId('n1')],
     },
@@ -70,42 +71,42 @@ function pull(server: Replica, terms: readonly number[]): Effect[] {
 }
 
 test('a server recovering from log loss does not vote, pre-vote or campaign', t => {
-  const server = damaged();
+  const server = recoveringReplica();
   const candidate = { term: 2, role: 'candidate', last: at(9, 9) } as const;
-  hear(server, 10, fact('n1', candidate));
+  receiveFacts(server, 10, fact('n1', candidate));
   t.is(server.vote, undefined);
-  const asking = { term: 2, role: 'preCandidate', last: at(9, 9) } as const;
-  hear(server, 20, fact('n2', asking));
-  t.is(server.election.support, undefined);
+  const preCandidate = { term: 2, role: 'preCandidate', last: at(9, 9) } as const;
+  receiveFacts(server, 20, fact('n2', preCandidate));
+  t.is(server.election.preVote, undefined);
   const transferee = {
     term: 2,
     role: 'leader',
     leader: nodeId('n1'),
     transferee: nodeId('n0'),
   } as const;
-  hear(server, 30, fact('n1', { ...transferee, sequence: 2 }));
-  t.deepEqual(ofType(missLeader(server, 5000), 'persistVote'), []);
+  receiveFacts(server, 30, fact('n1', { ...transferee, sequence: 2 }));
+  t.deepEqual(ofType(fireElectionTimer(server, 5000), 'persistVote'), []);
   t.is(server.role, 'follower');
 });
 
 test('a recovering server reports no durable position', t => {
-  const server = damaged();
-  hear(server, 10, fact('n1', { term: 1 }));
+  const server = recoveringReplica();
+  receiveFacts(server, 10, fact('n1', { term: 1 }));
   t.deepEqual(ownFact(server)?.durable, noPosition);
   t.deepEqual(ownFact(server)?.last, at(1, 2));
   t.true(ownFact(server)?.isRecovering);
 });
 
 test('a recovering server acknowledges entries again once it reaches the leaderâ€™s commit position', t => {
-  const server = damaged();
-  answer(server, at(1, 4));
+  const server = recoveringReplica();
+  receiveReply(server, at(1, 4));
   t.deepEqual(server.recovery.target, at(1, 4));
-  t.deepEqual(remembered(pull(server, [1])), [], 'only three of four entries are durable');
+  t.deepEqual(metadataWrites(pull(server, [1])), [], 'only three of four entries are durable');
   receive(server, 90, { type: 'updatePositionReply' }, fact('n1', { term: 1 }));
   const effects = pull(server, [1]);
-  t.deepEqual(remembered(effects), [{ isRecovering: false }]);
+  t.deepEqual(metadataWrites(effects), [{ isRecovering: false }]);
   t.deepEqual(
-    told(effects).filter(type => type === 'logRecovered'),
+    emittedTypes(effects).filter(type => type === 'logRecovered'),
     ['logRecovered'],
   );
   const kinds = effects.map(({ type }) => type);
@@ -116,18 +117,18 @@ test('a recovering server acknowledges entries again once it reaches the leaderâ
 test('a server starts in recovery if its log ends before the saved commit position', t => {
   const short = replica({ terms: [1, 1], remembered: { committed: at(1, 3) } });
   t.true(short.recovery.isRecovering);
-  const whole = replica({ terms: [1, 1, 1], remembered: { committed: at(1, 2) } });
-  t.false(whole.recovery.isRecovering);
-  t.deepEqual(whole.commit, at(1, 2), 'the commit position is restored');
+  const intact = replica({ terms: [1, 1, 1], remembered: { committed: at(1, 2) } });
+  t.false(intact.recovery.isRecovering);
+  t.deepEqual(intact.commit, at(1, 2), 'the commit position is restored');
 });
 
 test('the commit position is saved periodically when it has advanced', t => {
   const server = replica({ terms: [1, 1, 1] });
-  hear(server, 10, fact('n1', { term: 1, commit: at(1, 2) }));
+  receiveFacts(server, 10, fact('n1', { term: 1, commit: at(1, 2) }));
   const beat = (nowMs: number): unknown[] => {
-    server.heartbeatDeadline = moment(nowMs);
-    server.election.deadline = moment(nowMs + 1);
-    return remembered(happen(server, nowMs, { type: 'tick' }));
+    server.heartbeatDeadline = monotonicMs(nowMs);
+    server.election.deadline = monotonicMs(nowMs + 1);
+    return metadataWrites(stepAt(server, nowMs, { type: 'tick' }));
   };
   t.deepEqual(beat(100), []);
   const laterMs = 10 * timings.electionTimeoutMs;
@@ -136,45 +137,55 @@ test('the commit position is saved periodically when it has advanced', t => {
 });
 
 /** Creates a fact that n0 published in an earlier boot. */
-const earlier = (fields: Partial<Fact>): Fact =>
+const earlierBootFact = (fields: Partial<Fact>): Fact =>
   fact('n0', { incarnation: 0, sequence: 9, ...fields, term: 1 });
 
 test('a server enters recovery when a peer knows that its log was longer', t => {
   const server = replica({ terms: [1, 1] });
-  const effects = hear(server, 10, fact('n1', { term: 1 }), earlier({ durable: at(1, 3) }));
-  t.deepEqual(remembered(effects), [{ isRecovering: true }]);
-  t.true(told(effects).includes('logLost'));
+  const effects = receiveFacts(
+    server,
+    10,
+    fact('n1', { term: 1 }),
+    earlierBootFact({ durable: at(1, 3) }),
+  );
+  t.deepEqual(metadataWrites(effects), [{ isRecovering: true }]);
+  t.true(emittedTypes(effects).includes('logLost'));
   t.true(server.recovery.isRecovering);
 });
 
 test('a server does not mistake its own truncation for log loss', t => {
   const server = replica({ terms: [1, 1], remembered: { removedFrom: at(1, 3) } });
-  hear(server, 10, fact('n1', { term: 1 }), earlier({ durable: at(1, 4) }));
+  receiveFacts(server, 10, fact('n1', { term: 1 }), earlierBootFact({ durable: at(1, 4) }));
   t.false(server.recovery.isRecovering);
-  hear(server, 20, fact('n1', { term: 2, sequence: 2 }), earlier({ durable: at(2, 3) }));
+  receiveFacts(
+    server,
+    20,
+    fact('n1', { term: 2, sequence: 2 }),
+    earlierBootFact({ durable: at(2, 3) }),
+  );
   t.true(server.recovery.isRecovering, 'entries written after the truncation count as lost');
 });
 
 test('the truncation record still covers an earlier truncation after older entries are removed', t => {
-  const removing = (removedFrom: ReturnType<typeof at>) => {
+  const truncateAfter = (removedFrom: ReturnType<typeof at>) => {
     const server = replica({ terms: [1, 2, 2], remembered: { removedFrom } });
-    noteRemoval(server, { now: server.bootedAt, effects: [], outbox: [] }, at(2, 3).index);
+    recordTruncation(server, { now: server.bootedAt, effects: [], outbox: [] }, at(2, 3).index);
     return server.recovery.removedFrom;
   };
-  t.deepEqual(removing(at(3, 2)), at(3, 2));
-  t.deepEqual(removing(at(3, 4)), at(3, 3));
-  t.deepEqual(removing(at(1, 2)), at(2, 3), 'the record must not cover later writes');
+  t.deepEqual(truncateAfter(at(3, 2)), at(3, 2));
+  t.deepEqual(truncateAfter(at(3, 4)), at(3, 3));
+  t.deepEqual(truncateAfter(at(1, 2)), at(2, 3), 'the record must not cover later writes');
 });
 
 test('truncation records are merged when the remaining log is older than the first truncation', t => {
   const server = replica({ terms: [1, 2, 2, 4], remembered: { removedFrom: at(3, 2) } });
-  noteRemoval(server, { now: server.bootedAt, effects: [], outbox: [] }, at(4, 4).index);
+  recordTruncation(server, { now: server.bootedAt, effects: [], outbox: [] }, at(4, 4).index);
   t.deepEqual(server.recovery.removedFrom, at(4, 2));
 });
 
 test('a truncation is recorded on disk before it happens', t => {
   const server = replica({ terms: [1, 2, 2] });
-  hear(server, 10, fact('n1', { term: 3, role: 'leader', leader: nodeId('n1') }));
+  receiveFacts(server, 10, fact('n1', { term: 3, role: 'leader', leader: nodeId('n1') }));
   server.pulling.stream = undefined;
   receive(
     server,
@@ -192,14 +203,14 @@ test('a truncation is recorded on disk before it happens', t => {
           ? 0
           : (server.pulling.stream as { pullId: number }).pullId,
       prev: at(1, 1),
-      entries: entriesOf([3], 2),
+      entries: makeEntries([3], 2),
       sourceLast: at(3, 2),
       path: [nodeId('n1')],
     },
     fact('n1', { term: 3, sequence: 3, role: 'leader', leader: nodeId('n1') }),
   );
   const kinds = effects.map(({ type }) => type);
-  t.deepEqual(remembered(effects), [{ removedFrom: at(2, 2) }]);
+  t.deepEqual(metadataWrites(effects), [{ removedFrom: at(2, 2) }]);
   t.true(kinds.indexOf('remember') < kinds.indexOf('truncate'));
 });
 
@@ -209,41 +220,46 @@ test('a server with a rolled-back data directory halts before it votes', t => {
     { incarnation: 2, sequence: 1 },
     { incarnation: 1, sequence: 99 },
   ]) {
-    const effects = hear(replica({ term: 1 }), 10, candidate, fact('n0', { ...newer, term: 2 }));
+    const effects = receiveFacts(
+      replica({ term: 1 }),
+      10,
+      candidate,
+      fact('n0', { ...newer, term: 2 }),
+    );
     t.regex(ofType(effects, 'halt')[0]?.reason ?? '', /restored from an older copy/);
     t.deepEqual(ofType(effects, 'persistVote'), []);
   }
-  const another = fact('n0', { incarnation: 9, directoryId: directoryOf('another') });
-  t.deepEqual(ofType(hear(replica({ term: 1 }), 20, candidate, another), 'halt'), []);
+  const another = fact('n0', { incarnation: 9, directoryId: directoryIdFor('another') });
+  t.deepEqual(ofType(receiveFacts(replica({ term: 1 }), 20, candidate, another), 'halt'), []);
 });
 
 test('a peer is sent its own fact until it shows one that is at least as new', t => {
   const server = replica({ term: 1 });
-  const tellsOfN1 = (effects: readonly Effect[]): boolean[] =>
+  const echoesN1Fact = (effects: readonly Effect[]): boolean[] =>
     ofType(effects, 'send')
       .filter(({ message }) => message.envelope.to === 'n1')
       .map(({ message }) => message.envelope.facts.some(({ fact: { owner } }) => owner === 'n1'));
   const known = fact('n1', { term: 1, incarnation: 3, sequence: 7 });
-  hear(server, 10, fact('n2', { term: 1 }), known);
+  receiveFacts(server, 10, fact('n2', { term: 1 }), known);
   const connect = (nowMs: number): Effect[] =>
-    happen(server, nowMs, { type: 'connected', peer: nodeId('n1') });
-  t.deepEqual(tellsOfN1(connect(20)), [true]);
-  hear(server, 30, fact('n1', { term: 1, incarnation: 2, sequence: 8 }));
-  t.deepEqual(tellsOfN1(connect(35)), [true], 'a fact from an older incarnation is not enough');
-  const shown = hear(server, 40, fact('n1', { term: 1, incarnation: 3, sequence: 8 }));
-  t.deepEqual(tellsOfN1(shown), [false]);
-  t.deepEqual(tellsOfN1(connect(50)), [true], 'a new connection may lead to another process');
-  t.true(sent(shown).length > 0);
+    stepAt(server, nowMs, { type: 'connected', peer: nodeId('n1') });
+  t.deepEqual(echoesN1Fact(connect(20)), [true]);
+  receiveFacts(server, 30, fact('n1', { term: 1, incarnation: 2, sequence: 8 }));
+  t.deepEqual(echoesN1Fact(connect(35)), [true], 'a fact from an older incarnation is not enough');
+  const shown = receiveFacts(server, 40, fact('n1', { term: 1, incarnation: 3, sequence: 8 }));
+  t.deepEqual(echoesN1Fact(shown), [false]);
+  t.deepEqual(echoesN1Fact(connect(50)), [true], 'a new connection may lead to another process');
+  t.true(sentMessages(shown).length > 0);
 });
 
 test('majorityLost is emitted once when a majority of voters has lost log entries', t => {
-  const server = damaged();
+  const server = recoveringReplica();
   const beat = (nowMs: number): string[] => {
-    server.heartbeatDeadline = moment(nowMs);
-    return told(happen(server, nowMs, { type: 'tick' }));
+    server.heartbeatDeadline = monotonicMs(nowMs);
+    return emittedTypes(stepAt(server, nowMs, { type: 'tick' }));
   };
   t.false(beat(100).includes('majorityLost'));
-  hear(server, 150, fact('n2', { term: 1, isRecovering: true }));
+  receiveFacts(server, 150, fact('n2', { term: 1, isRecovering: true }));
   t.true(beat(200).includes('majorityLost'));
   t.false(beat(300).includes('majorityLost'), 'once');
 });
@@ -265,7 +281,7 @@ test('a server halts instead of truncating a committed entry', t => {
       type: 'pullBatch',
       pullId,
       prev: at(1, 2),
-      entries: entriesOf([2], 3),
+      entries: makeEntries([2], 3),
       sourceLast: at(2 as Term, 3),
       path: [nodeId('n1')],
     },

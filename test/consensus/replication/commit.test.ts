@@ -1,16 +1,16 @@
 import test from 'ava';
 import type { Effect, Position } from '../../../src/consensus/state/types.ts';
 import {
-  answersIn,
   at,
   fact,
-  happen,
-  hear,
+  getResponses,
   makeLeader,
   nodeId,
   ofType,
   persistAll,
+  receiveFacts,
   replica,
+  stepAt,
 } from '../fixtures.ts';
 
 const committed = (effects: readonly Effect[]): Position[] =>
@@ -22,21 +22,22 @@ test('a leader commits an entry once a majority holds it on disk, its own disk i
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   const durable = at(2, 2);
-  t.deepEqual(committed(hear(server, 1001, fact('n1', { term: 2, sequence: 200, durable }))), [
-    durable,
-  ]);
+  t.deepEqual(
+    committed(receiveFacts(server, 1001, fact('n1', { term: 2, sequence: 200, durable }))),
+    [durable],
+  );
 });
 
 test('the leader counts itself toward a commit only once the entry is durable', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
-  happen(server, 1001, {
+  stepAt(server, 1001, {
     type: 'propose',
     proposals: [{ id: 1, payload: new Uint8Array(1) }],
     wallMs: 5 as never,
   });
   const durable = at(2, 3);
-  const effects = hear(server, 1002, fact('n1', { term: 2, sequence: 200, durable }));
+  const effects = receiveFacts(server, 1002, fact('n1', { term: 2, sequence: 200, durable }));
   t.deepEqual(committed(effects), [at(2, 2)], 'two disks hold the no-op, one the proposal');
   t.deepEqual(committed(persistAll(server, 1003)), [at(2, 3)]);
 });
@@ -44,7 +45,7 @@ test('the leader counts itself toward a commit only once the entry is durable', 
 test('a leader ignores an acknowledgement from another term', t => {
   const server = replica({ terms: [1, 1] });
   makeLeader(server, 1000);
-  const effects = hear(server, 1001, fact('n2', { term: 1, durable: at(2, 3) }));
+  const effects = receiveFacts(server, 1001, fact('n2', { term: 1, durable: at(2, 3) }));
   t.deepEqual(committed(effects), []);
 });
 
@@ -52,7 +53,7 @@ test('a leader does not commit an entry of an older term by counting replicas', 
   const server = replica({ terms: [1, 1] });
   makeLeader(server, 1000);
   const old = at(1, 2);
-  const effects = hear(
+  const effects = receiveFacts(
     server,
     1001,
     fact('n1', { term: 2, sequence: 200, durable: old }),
@@ -65,19 +66,19 @@ test('a leader ignores an acknowledgement from another data directory', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   const wiped = { ...fact('n2', { term: 2, durable: at(2, 2) }), directoryId: 'new' as never };
-  t.deepEqual(committed(hear(server, 1001, wiped)), []);
+  t.deepEqual(committed(receiveFacts(server, 1001, wiped)), []);
 });
 
 test('a leader uses a follower’s newest reported position, not its highest', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
-  happen(server, 1001, {
+  stepAt(server, 1001, {
     type: 'propose',
     proposals: [{ id: 1, payload: new Uint8Array(1) }],
     wallMs: 5 as never,
   });
-  hear(server, 1002, fact('n1', { term: 2, sequence: 300, durable: at(1, 1) }));
-  hear(server, 1003, fact('n1', { term: 2, sequence: 200, durable: at(2, 3) }));
+  receiveFacts(server, 1002, fact('n1', { term: 2, sequence: 300, durable: at(1, 1) }));
+  receiveFacts(server, 1003, fact('n1', { term: 2, sequence: 200, durable: at(2, 3) }));
   t.deepEqual(
     committed(persistAll(server, 1004)),
     [],
@@ -89,38 +90,40 @@ test('a leader ignores an acknowledgement beyond the end of its log', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   t.deepEqual(
-    committed(hear(server, 1001, fact('n1', { term: 2, sequence: 200, durable: at(2, 99) }))),
+    committed(
+      receiveFacts(server, 1001, fact('n1', { term: 2, sequence: 200, durable: at(2, 99) })),
+    ),
     [],
   );
 });
 
 test('a follower adopts a commit position within its log only if the term matches', t => {
   const server = replica({ terms: [1, 1, 2] });
-  hear(server, 1, fact('n1', { term: 3, commit: at(3, 2) }));
+  receiveFacts(server, 1, fact('n1', { term: 3, commit: at(3, 2) }));
   t.is(server.commit.index, 0 as never);
-  hear(server, 2, fact('n1', { term: 3, sequence: 2, commit: at(1, 2) }));
+  receiveFacts(server, 2, fact('n1', { term: 3, sequence: 2, commit: at(1, 2) }));
   t.deepEqual(server.commit, at(1, 2));
 });
 
 test('a follower commits its entire log if a later entry of its last term is committed', t => {
   const server = replica({ terms: [1, 2, 2] });
-  hear(server, 1, fact('n1', { term: 2, commit: at(2, 9) }));
+  receiveFacts(server, 1, fact('n1', { term: 2, commit: at(2, 9) }));
   t.deepEqual(server.commit, at(2, 3));
 });
 
 test('entries are applied only when committed and locally durable', t => {
   const server = replica({ terms: [1, 2, 2] });
   server.durableIndex = 2 as never;
-  const effects = hear(server, 1, fact('n1', { term: 2, commit: at(2, 3) }));
+  const effects = receiveFacts(server, 1, fact('n1', { term: 2, commit: at(2, 3) }));
   t.deepEqual(ofType(effects, 'apply'), [{ type: 'apply', upTo: 2 as never }]);
 });
 
 test('a linearizable read waits for a round that a majority saw after it began', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
-  hear(server, 1001, fact('n1', { term: 2, sequence: 200, durable: at(2, 2) }));
-  const begun = happen(server, 1002, { type: 'read', id: 7 });
-  t.deepEqual(answersIn(begun), []);
+  receiveFacts(server, 1001, fact('n1', { term: 2, sequence: 200, durable: at(2, 2) }));
+  const begun = stepAt(server, 1002, { type: 'read', id: 7 });
+  t.deepEqual(getResponses(begun), []);
 
   const seen = (round: number, sequence: number) =>
     fact('n1', {
@@ -131,10 +134,10 @@ test('a linearizable read waits for a round that a majority saw after it began',
       durable: at(2, 2),
     });
   const round = server.leadership?.round ?? 0;
-  const early = hear(server, 1003, seen(round - 1, 201));
-  t.deepEqual(answersIn(early), [], 'a round from before the read proves nothing');
-  happen(server, 1004, { type: 'tick' });
-  const confirmed = hear(server, 1005, seen(server.leadership?.round ?? 0, 202));
+  const early = receiveFacts(server, 1003, seen(round - 1, 201));
+  t.deepEqual(getResponses(early), [], 'a round from before the read proves nothing');
+  stepAt(server, 1004, { type: 'tick' });
+  const confirmed = receiveFacts(server, 1005, seen(server.leadership?.round ?? 0, 202));
   t.deepEqual(ofType(confirmed, 'answered'), [
     { type: 'answered', id: 7, answer: { type: 'readable', index: 2 as never } },
   ]);
@@ -143,8 +146,8 @@ test('a linearizable read waits for a round that a majority saw after it began',
 test('a deposed leader refuses its pending reads', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
-  happen(server, 1002, { type: 'read', id: 7 });
-  const effects = hear(server, 1003, fact('n2', { term: 9 }));
+  stepAt(server, 1002, { type: 'read', id: 7 });
+  const effects = receiveFacts(server, 1003, fact('n2', { term: 9 }));
   t.deepEqual(ofType(effects, 'answered'), [
     {
       type: 'answered',
@@ -158,13 +161,13 @@ test('a leader refuses proposals as overloaded above the uncommitted byte limit'
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   const propose = (id: number) =>
-    happen(server, 1001, {
+    stepAt(server, 1001, {
       type: 'propose',
       proposals: [{ id, payload: new Uint8Array(9000) }],
       wallMs: 5 as never,
     });
-  t.is(answersIn(propose(1))[0]?.type, 'appended');
-  t.deepEqual(answersIn(propose(2)), [
+  t.is(getResponses(propose(1))[0]?.type, 'appended');
+  t.deepEqual(getResponses(propose(2)), [
     { type: 'refused', reason: 'overloaded', leader: nodeId('n0') },
   ]);
 });

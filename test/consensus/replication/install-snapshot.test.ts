@@ -1,5 +1,5 @@
 import test from 'ava';
-import { holds, lastPosition, termAt } from '../../../src/consensus/state/log.ts';
+import { hasPosition, lastPosition, termAt } from '../../../src/consensus/state/log.ts';
 import type { Replica } from '../../../src/consensus/state/replica.ts';
 import type {
   Effect,
@@ -11,21 +11,25 @@ import type {
 import {
   at,
   fact,
-  happen,
-  hear,
   makeLeader,
   nodeId,
   ofType,
   persistAll,
   receive,
+  receiveFacts,
   replica,
-  sent,
+  sentMessages,
+  stepAt,
 } from '../fixtures.ts';
 
 /** Makes n0 pull from n1, the leader of term 5, and delivers a refusal. */
 function refusedBy(server: Replica, reason: PullRefused['reason']): Effect[] {
   const leader = fact('n1', { term: 5, role: 'leader', sequence: 9, durable: at(5, 900) });
-  hear(server, 10, { ...leader, leader: nodeId('n1'), seen: { term: leader.term, round: 3 } });
+  receiveFacts(server, 10, {
+    ...leader,
+    leader: nodeId('n1'),
+    seen: { term: leader.term, round: 3 },
+  });
   receive(
     server,
     11,
@@ -40,7 +44,7 @@ function refusedBy(server: Replica, reason: PullRefused['reason']): Effect[] {
   const refusal: PullRefused = {
     type: 'pullRefused',
     pullId: pull.pullId,
-    prev: pull.askedPrev,
+    prev: pull.requestedPrev,
     logGeneration: log.generation,
     reason,
     sourceLast: at(5, 900),
@@ -53,14 +57,14 @@ const isTooOld = (body: MessageBody): boolean =>
   body.type === 'pullRefused' && body.reason === 'tooOld';
 
 const fetched = (server: Replica, nowMs: number, position: Position | undefined): Effect[] =>
-  happen(server, nowMs, { type: 'snapshotFetched', position });
+  stepAt(server, nowMs, { type: 'snapshotFetched', position });
 
 test('a follower that needs compacted entries fetches a snapshot and pauses pulling', t => {
   const server = replica({ terms: [1, 1, 1] });
   const effects = refusedBy(server, 'tooOld');
   t.deepEqual(ofType(effects, 'fetchSnapshot'), [{ type: 'fetchSnapshot', source: nodeId('n1') }]);
   t.is(server.pulling.stream, undefined);
-  happen(server, 50, { type: 'tick' });
+  stepAt(server, 50, { type: 'tick' });
   t.is(server.pulling.stream, undefined);
 });
 
@@ -75,7 +79,11 @@ test('a snapshot ahead of the log resets it and starts a new log generation', t 
   t.is(server.durableIndex, 800 as LogIndex);
   t.is(server.log.generation, 1);
   t.is(termAt(server.log, 799), undefined, 'entries before the snapshot are gone');
-  t.deepEqual(server.pulling.stream?.askedPrev, at(4, 800), 'pulling resumes after the snapshot');
+  t.deepEqual(
+    server.pulling.stream?.requestedPrev,
+    at(4, 800),
+    'pulling resumes after the snapshot',
+  );
 });
 
 test('installing a snapshot keeps a log that durably holds the snapshot’s position', t => {
@@ -100,24 +108,24 @@ test('a sync source refuses pulls for compacted entries, on new and open streams
   const server = replica();
   makeLeader(server, 1000);
   const proposals = Array.from({ length: 9 }, (_, id) => ({ id, payload: new Uint8Array(900) }));
-  happen(server, 1010, { type: 'propose', proposals, wallMs: 1 as never });
+  stepAt(server, 1010, { type: 'propose', proposals, wallMs: 1 as never });
   persistAll(server, 1020);
   const { term } = server;
   const follower = fact('n1', { term, sequence: 300, durable: at(term, 10) });
   const pull = { type: 'pullEntries', logGeneration: 0, consumedBytes: 0 } as const;
   const slow = { ...pull, pullId: 1, prev: at(0, 0), windowBytes: 1 };
   receive(server, 1030, slow, fact('n2', { term, sequence: 300 }));
-  hear(server, 1040, follower);
+  receiveFacts(server, 1040, follower);
   t.is(server.commit.index, 10 as LogIndex);
-  happen(server, 1050, { type: 'applied', index: 10 as LogIndex, commandLevel: 1 });
-  const effects = happen(server, 1060, { type: 'compacted', baseIndex: 8 as LogIndex });
-  t.true(sent(effects).some(isTooOld));
+  stepAt(server, 1050, { type: 'applied', index: 10 as LogIndex, commandLevel: 1 });
+  const effects = stepAt(server, 1060, { type: 'compacted', baseIndex: 8 as LogIndex });
+  t.true(sentMessages(effects).some(isTooOld));
   t.is(server.pullers.size, 0);
-  t.true(holds(server.log, at(term, 8)), 'the base itself is known');
-  t.false(holds(server.log, at(term, 7)));
+  t.true(hasPosition(server.log, at(term, 8)), 'the base itself is known');
+  t.false(hasPosition(server.log, at(term, 7)));
   const late = receive(server, 1070, { ...slow, pullId: 2 }, fact('n2', { term, sequence: 301 }));
-  t.true(sent(late).some(isTooOld));
+  t.true(sentMessages(late).some(isTooOld));
   const near = { ...slow, pullId: 3, prev: at(term, 8) };
   const served = receive(server, 1080, near, fact('n2', { term, sequence: 302 }));
-  t.true(sent(served).some(body => body.type === 'pullBatch' && body.entries.length > 0));
+  t.true(sentMessages(served).some(body => body.type === 'pullBatch' && body.entries.length > 0));
 });

@@ -11,25 +11,25 @@ import type {
 } from '../../../src/consensus/state/types.ts';
 import {
   at,
-  entriesOf,
   fact,
-  happen,
-  hear,
-  moment,
+  makeEntries,
+  monotonicMs,
   nodeId,
   ofType,
   receive,
+  receiveFacts,
   replica,
-  sent,
+  sentMessages,
+  stepAt,
 } from '../fixtures.ts';
 
 const term = (value: number): Term => value as Term;
 
 /** Returns n0 with an open pull stream to n1, the leader of `leaderTerm`. */
-function following(terms: readonly number[], leaderTerm: number): Replica {
+function createFollower(terms: readonly number[], leaderTerm: number): Replica {
   const server = replica({ terms });
   const leader = leaderFact(leaderTerm, 1);
-  hear(server, 10, leader);
+  receiveFacts(server, 10, leader);
   const answer = {
     type: 'heartbeatReply',
     probeMs: 10,
@@ -77,7 +77,7 @@ const refuse = (server: Replica, body: Partial<PullRefused>): Effect[] =>
     {
       type: 'pullRefused',
       pullId: server.pulling.stream?.pullId ?? 0,
-      prev: server.pulling.stream?.askedPrev ?? at(0, 0),
+      prev: server.pulling.stream?.requestedPrev ?? at(0, 0),
       logGeneration: server.log.generation,
       reason: 'diverged',
       sourceLast: at(9, 99),
@@ -87,117 +87,119 @@ const refuse = (server: Replica, body: Partial<PullRefused>): Effect[] =>
     leaderFact(server.term, 2),
   );
 
-const termsOf = (server: Replica): number[] => server.log.tail.map(entry => entry.term);
+const logTerms = (server: Replica): number[] => server.log.tail.map(entry => entry.term);
 
 test('a follower appends a matching batch and acknowledges it once it is durable', t => {
-  const server = following([1, 1], 2);
+  const server = createFollower([1, 1], 2);
   const effects = deliver(server, {
     prev: at(1, 2),
-    entries: entriesOf([2, 2], 3),
+    entries: makeEntries([2, 2], 3),
     sourceLast: at(2, 4),
   });
-  t.deepEqual(termsOf(server), [1, 1, 2, 2]);
+  t.deepEqual(logTerms(server), [1, 1, 2, 2]);
   t.is(ofType(effects, 'append').length, 1);
   t.false(
-    sent(effects).some(({ type }) => type === 'updatePosition'),
+    sentMessages(effects).some(({ type }) => type === 'updatePosition'),
     'not before it is on disk',
   );
 
-  const after = happen(server, 21, { type: 'persisted', logGeneration: 0, index: 4 as never });
-  t.deepEqual(sent(after), [{ type: 'updatePosition', isOneWay: true, to: 'n1' }]);
+  const after = stepAt(server, 21, { type: 'persisted', logGeneration: 0, index: 4 as never });
+  t.deepEqual(sentMessages(after), [{ type: 'updatePosition', isOneWay: true, to: 'n1' }]);
 });
 
 test('a follower keeps only one UpdatePosition in flight on a high-latency link', t => {
-  const server = following([1, 1], 2);
+  const server = createFollower([1, 1], 2);
   const leader = server.peers.get(nodeId('n1'));
   if (leader !== undefined) leader.roundTripMs = 90;
-  deliver(server, { prev: at(1, 2), entries: entriesOf([2, 2], 3), sourceLast: at(2, 4) });
+  deliver(server, { prev: at(1, 2), entries: makeEntries([2, 2], 3), sourceLast: at(2, 4) });
   const persisted = (now: number, index: number): unknown[] =>
-    sent(happen(server, now, { type: 'persisted', logGeneration: 0, index: index as never }));
+    sentMessages(
+      stepAt(server, now, { type: 'persisted', logGeneration: 0, index: index as never }),
+    );
   const report = { type: 'updatePosition', isOneWay: false, to: 'n1' };
   t.deepEqual(persisted(21, 3), [report]);
   t.deepEqual(persisted(22, 4), []);
   const effects = receive(server, 111, { type: 'updatePositionReply' }, leaderFact(2, 3));
-  t.deepEqual(sent(effects), [report]);
+  t.deepEqual(sentMessages(effects), [report]);
 });
 
 test('a sync source announces a commit in an empty batch if no entries follow soon', t => {
-  const source = following([1, 1], 1);
+  const source = createFollower([1, 1], 1);
   const puller = fact('n2', { term: 1, durable: at(1, 2), last: at(1, 2) });
   const flow = { logGeneration: 0, consumedBytes: 0, windowBytes: 4000 };
-  happen(source, 25, { type: 'tick' });
+  stepAt(source, 25, { type: 'tick' });
   receive(source, 30, { type: 'pullEntries', pullId: 1, prev: at(1, 2), ...flow }, puller);
-  const effects = hear(source, 32, { ...leaderFact(1, 4), commit: at(1, 2) });
-  t.false(sent(effects).some(({ type }) => type === 'pullBatch'));
-  t.is(nextDeadline(source), moment(35));
-  const [news] = sent(happen(source, 35, { type: 'tick' }));
-  t.like(news, { type: 'pullBatch', to: 'n2', entries: [] });
+  const effects = receiveFacts(source, 32, { ...leaderFact(1, 4), commit: at(1, 2) });
+  t.false(sentMessages(effects).some(({ type }) => type === 'pullBatch'));
+  t.is(nextDeadline(source), monotonicMs(35));
+  const [commitUpdate] = sentMessages(stepAt(source, 35, { type: 'tick' }));
+  t.like(commitUpdate, { type: 'pullBatch', to: 'n2', entries: [] });
   t.true(nextDeadline(source) > 35);
 });
 
 test('a follower ignores a duplicate batch', t => {
-  const server = following([1, 1], 2);
-  const batch = { prev: at(1, 2), entries: entriesOf([2, 2], 3), sourceLast: at(2, 4) };
+  const server = createFollower([1, 1], 2);
+  const batch = { prev: at(1, 2), entries: makeEntries([2, 2], 3), sourceLast: at(2, 4) };
   deliver(server, batch);
   t.deepEqual(ofType(deliver(server, batch), 'append'), []);
-  t.deepEqual(termsOf(server), [1, 1, 2, 2]);
+  t.deepEqual(logTerms(server), [1, 1, 2, 2]);
 });
 
 test('after a gap the follower opens a new stream where its log ends', t => {
-  const server = following([1, 1], 2);
+  const server = createFollower([1, 1], 2);
   const before = server.pulling.stream?.pullId ?? 0;
-  const late = { prev: at(2, 5), entries: entriesOf([2], 6), sourceLast: at(2, 6) };
-  t.deepEqual(sent(deliver(server, late)), [], 'once per heartbeat at most');
-  t.deepEqual(termsOf(server), [1, 1]);
-  const effects = sent(happen(server, 400, { type: 'tick' }));
+  const late = { prev: at(2, 5), entries: makeEntries([2], 6), sourceLast: at(2, 6) };
+  t.deepEqual(sentMessages(deliver(server, late)), [], 'once per heartbeat at most');
+  t.deepEqual(logTerms(server), [1, 1]);
+  const effects = sentMessages(stepAt(server, 400, { type: 'tick' }));
   const request = effects.find(({ type }) => type === 'pullEntries');
   t.like(request, { type: 'pullEntries', prev: at(1, 2), pullId: before + 1 });
 });
 
 test('a follower drops a batch from an older stream', t => {
-  const server = following([1, 1], 2);
+  const server = createFollower([1, 1], 2);
   deliver(server, {
     pullId: (server.pulling.stream?.pullId ?? 0) - 1,
     prev: at(1, 2),
-    entries: entriesOf([2], 3),
+    entries: makeEntries([2], 3),
   });
-  t.deepEqual(termsOf(server), [1, 1]);
+  t.deepEqual(logTerms(server), [1, 1]);
 });
 
 test('a follower truncates only the conflicting suffix when the source has a later last term', t => {
-  const server = following([1, 2, 2], 3);
+  const server = createFollower([1, 2, 2], 3);
   const effects = deliver(server, {
     prev: at(1, 1),
-    entries: entriesOf([3], 2),
+    entries: makeEntries([3], 2),
     sourceLast: at(3, 2),
   });
-  t.deepEqual(termsOf(server), [1, 3]);
+  t.deepEqual(logTerms(server), [1, 3]);
   t.deepEqual(ofType(effects, 'truncate'), [
     { type: 'truncate', fromIndex: 2 as never, logGeneration: 1 },
   ]);
 });
 
 test('a follower does not truncate unless the source has a later last term', t => {
-  const server = following([1, 2, 2], 3);
-  deliver(server, { prev: at(1, 1), entries: entriesOf([1], 2), sourceLast: at(2, 9) });
-  t.deepEqual(termsOf(server), [1, 2, 2]);
+  const server = createFollower([1, 2, 2], 3);
+  deliver(server, { prev: at(1, 1), entries: makeEntries([1], 2), sourceLast: at(2, 9) });
+  t.deepEqual(logTerms(server), [1, 2, 2]);
   t.not(server.pulling.stream?.source, nodeId('n1'), 'the source is dropped');
 });
 
 test('a follower never truncates committed entries', t => {
-  const server = following([1, 2, 2], 3);
-  hear(server, 15, fact('n2', { term: 3, commit: at(2, 2) }));
+  const server = createFollower([1, 2, 2], 3);
+  receiveFacts(server, 15, fact('n2', { term: 3, commit: at(2, 2) }));
   const effects = deliver(server, {
     prev: at(1, 1),
-    entries: entriesOf([3], 2),
+    entries: makeEntries([3], 2),
     sourceLast: at(3, 2),
   });
-  t.deepEqual(termsOf(server), [1, 2, 2]);
+  t.deepEqual(logTerms(server), [1, 2, 2]);
   t.true(ofType(effects, 'tell').some(({ event }) => event.type === 'truncationRefused'));
 });
 
 test('entries of a later term raise the term before they are appended', t => {
-  const server = following([1], 1);
+  const server = createFollower([1], 1);
   const effects = receive(
     server,
     20,
@@ -205,7 +207,7 @@ test('entries of a later term raise the term before they are appended', t => {
       type: 'pullBatch',
       pullId: server.pulling.stream?.pullId ?? 0,
       prev: at(1, 1),
-      entries: entriesOf([4], 2),
+      entries: makeEntries([4], 2),
       sourceLast: at(4, 2),
       path: [nodeId('n1')],
     },
@@ -220,44 +222,44 @@ test('entries of a later term raise the term before they are appended', t => {
 
 test('a follower rejects a batch with an index gap or decreasing terms', t => {
   for (const entries of [
-    entriesOf([2, 1], 3),
-    entriesOf([2], 4),
-    entriesOf([1], 3).concat(entriesOf([2], 5)),
+    makeEntries([2, 1], 3),
+    makeEntries([2], 4),
+    makeEntries([1], 3).concat(makeEntries([2], 5)),
   ]) {
-    const server = following([1, 2], 2);
+    const server = createFollower([1, 2], 2);
     deliver(server, { prev: at(2, 2), entries });
-    t.deepEqual(termsOf(server), [1, 2]);
+    t.deepEqual(logTerms(server), [1, 2]);
   }
 });
 
 test('a diverged follower looks for the common entry before it removes anything', t => {
-  const server = following([1, 1, 2, 2], 3);
+  const server = createFollower([1, 1, 2, 2], 3);
   const effects = refuse(server, { hint: at(1, 3) });
-  t.deepEqual(termsOf(server), [1, 1, 2, 2]);
-  t.like(sent(effects)[0], { type: 'pullEntries', prev: at(1, 2) });
+  t.deepEqual(logTerms(server), [1, 1, 2, 2]);
+  t.like(sentMessages(effects)[0], { type: 'pullEntries', prev: at(1, 2) });
 });
 
 test('a follower drops a lagging sync source instead of backtracking', t => {
-  const server = following([1, 1, 2, 2], 3);
+  const server = createFollower([1, 1, 2, 2], 3);
   refuse(server, { sourceLast: at(2, 3) });
   t.not(server.pulling.stream?.source, nodeId('n1'));
 });
 
 test('a follower does not backtrack on a late refusal if its log has changed', t => {
-  const server = following([1, 1], 2);
-  const asked = { prev: at(1, 2), logGeneration: 0 };
-  deliver(server, { prev: at(1, 2), entries: entriesOf([2, 2], 3), sourceLast: at(2, 4) });
-  const effects = refuse(server, { ...asked, hint: at(0, 0) });
-  t.deepEqual(termsOf(server), [1, 1, 2, 2]);
+  const server = createFollower([1, 1], 2);
+  const request = { prev: at(1, 2), logGeneration: 0 };
+  deliver(server, { prev: at(1, 2), entries: makeEntries([2, 2], 3), sourceLast: at(2, 4) });
+  const effects = refuse(server, { ...request, hint: at(0, 0) });
+  t.deepEqual(logTerms(server), [1, 1, 2, 2]);
   t.like(
-    sent(effects)[0],
+    sentMessages(effects)[0],
     { type: 'pullEntries', prev: at(2, 4) },
     'the follower pulls again from its last entry',
   );
 });
 
 test('a follower drops a sync source that would form a cycle', t => {
-  const server = following([1, 1], 2);
+  const server = createFollower([1, 1], 2);
   deliver(server, {
     prev: at(1, 2),
     entries: [],
@@ -268,8 +270,8 @@ test('a follower drops a sync source that would form a cycle', t => {
 
 test('a sync source sends entries from the requested position, up to the flow-control window', t => {
   const server = replica({ terms: Array<number>(60).fill(1) });
-  const ask = (body: object, nowMs = 10) =>
-    sent(
+  const pull = (body: object, nowMs = 10) =>
+    sentMessages(
       receive(
         server,
         nowMs,
@@ -285,19 +287,19 @@ test('a sync source sends entries from the requested position, up to the flow-co
         fact('n1', { term: 1 }),
       ),
     );
-  const batches = ask({}).map(body =>
+  const batches = pull({}).map(body =>
     body.type === 'pullBatch' ? body.entries.map(({ index }) => index) : [],
   );
   t.is(batches.length, 2, 'two batches of 1,000 bytes fill the window');
   t.is(batches[0]?.[0], 11 as never);
   t.is(batches[1]?.[0], ((batches[0]?.at(-1) ?? 0) + 1) as never);
-  t.deepEqual(ask({ consumedBytes: 1000 }).length, 1, 'consumed bytes reopen the window');
-  t.deepEqual(ask({ consumedBytes: 1000 }).length, 0, 'a duplicate window update has no effect');
+  t.deepEqual(pull({ consumedBytes: 1000 }).length, 1, 'consumed bytes reopen the window');
+  t.deepEqual(pull({ consumedBytes: 1000 }).length, 0, 'a duplicate window update has no effect');
 });
 
 test('a sync source refuses a diverged pull with a hint where the logs may match', t => {
   const server = replica({ terms: [1, 1, 3] });
-  const [body] = sent(
+  const [body] = sentMessages(
     receive(
       server,
       10,

@@ -1,76 +1,85 @@
 import test from 'ava';
-import { createReplica, nothingRemembered } from '../../../src/consensus/create-replica.ts';
-import { givenClusterId } from '../../../src/consensus/state/cluster-identity.ts';
+import { createReplica, emptyMetadata } from '../../../src/consensus/create-replica.ts';
+import { deriveClusterId } from '../../../src/consensus/state/cluster-identity.ts';
 import type { Replica } from '../../../src/consensus/state/replica.ts';
 import type { ClusterId, Effect, Envelope, Fact } from '../../../src/consensus/state/types.ts';
 import {
   clusterId,
-  directoryOf,
+  directoryIdFor,
   fact,
-  happen,
-  hear,
   makeLeader,
-  messageOf,
+  makeMessage,
   ofType,
+  receiveFacts,
   replica,
-  sent,
+  sentMessages,
+  stepAt,
   threeServers,
 } from '../fixtures.ts';
 
-const another = 'another cluster' as ClusterId;
+const otherClusterId = 'another cluster' as ClusterId;
 
 /** Delivers a heartbeat from the owner of the first fact, overriding the given envelope fields. */
-function hearIn(
+function receiveEnvelope(
   server: Replica,
   nowMs: number,
   fields: Partial<Envelope>,
   ...facts: readonly Fact[]
 ): Effect[] {
-  const { envelope, body } = messageOf({ type: 'heartbeat', probeMs: 0 }, facts);
-  return happen(server, nowMs, {
+  const { envelope, body } = makeMessage({ type: 'heartbeat', probeMs: 0 }, facts);
+  return stepAt(server, nowMs, {
     type: 'message',
     message: { envelope: { ...envelope, ...fields }, body },
   });
 }
 
-const told = (effects: readonly Effect[], type: string): object[] =>
+const eventsOfType = (effects: readonly Effect[], type: string): object[] =>
   ofType(effects, 'tell').flatMap(({ event }) => (event.type === type ? [event] : []));
 
 test('a message with another cluster ID is dropped and reported once per minute', t => {
   const server = replica();
-  const before = structuredClone({ ...server, rarelyTold: undefined });
-  const config = { ...threeServers, clusterId: another, id: { term: 9, version: 9 } as never };
-  const fields = { clusterId: another, config, term: 9 as never };
-  const stranger = fact('n1', { term: 9, directoryId: 'elsewhere' as never });
-  const effects = hearIn(server, 10, fields, stranger);
-  t.deepEqual(sent(effects), []);
-  t.like(told(effects, 'foreignCluster')[0], { server: 'n1', clusterId: another });
-  t.deepEqual({ ...server, rarelyTold: undefined }, before, 'the replica is unchanged');
-  t.deepEqual(hearIn(server, 11, fields, stranger), []);
-  t.is(told(hearIn(server, 70_000, fields, stranger), 'foreignCluster').length, 1);
+  const before = structuredClone({ ...server, lastEmittedAt: undefined });
+  const config = {
+    ...threeServers,
+    clusterId: otherClusterId,
+    id: { term: 9, version: 9 } as never,
+  };
+  const fields = { clusterId: otherClusterId, config, term: 9 as never };
+  const foreignFact = fact('n1', { term: 9, directoryId: 'elsewhere' as never });
+  const effects = receiveEnvelope(server, 10, fields, foreignFact);
+  t.deepEqual(sentMessages(effects), []);
+  t.like(eventsOfType(effects, 'foreignCluster')[0], { server: 'n1', clusterId: otherClusterId });
+  t.deepEqual({ ...server, lastEmittedAt: undefined }, before, 'the replica is unchanged');
+  t.deepEqual(receiveEnvelope(server, 11, fields, foreignFact), []);
+  t.is(
+    eventsOfType(receiveEnvelope(server, 70_000, fields, foreignFact), 'foreignCluster').length,
+    1,
+  );
 });
 
 test('cluster names are compared only if one side has no cluster ID', t => {
   const server = replica();
-  t.true(sent(hearIn(server, 10, { clusterName: 'renamed' }, fact('n1'))).length > 0);
-  const nameless = { clusterId: undefined, clusterName: 'renamed' };
-  t.deepEqual(sent(hearIn(server, 20, nameless, fact('n2'))), []);
+  t.true(
+    sentMessages(receiveEnvelope(server, 10, { clusterName: 'renamed' }, fact('n1'))).length > 0,
+  );
+  const withoutId = { clusterId: undefined, clusterName: 'renamed' };
+  t.deepEqual(sentMessages(receiveEnvelope(server, 20, withoutId, fact('n2'))), []);
 });
 
 test('every leader derives the same ID for a cluster that has none', t => {
   const older = { ...threeServers, clusterId: undefined };
   const server = replica({ config: older });
   makeLeader(server, 1000);
-  t.is(server.config?.clusterId, givenClusterId(older));
-  t.is(server.config?.clusterId, `of-${directoryOf('n0')}` as ClusterId);
-  t.is(givenClusterId(threeServers), clusterId, 'an existing ID is kept');
+  t.is(server.config?.clusterId, deriveClusterId(older));
+  t.is(server.config?.clusterId, `of-${directoryIdFor('n0')}` as ClusterId);
+  t.is(deriveClusterId(threeServers), clusterId, 'an existing ID is kept');
   const other = createReplica({
-    identity: { ...server.identity, proposedClusterId: another },
+    identity: { ...server.identity, proposedClusterId: otherClusterId },
     persistent: {
       term: 0 as never,
       vote: undefined,
       config: older,
-      remembered: nothingRemembered,
+      remembered: emptyMetadata,
       applied: server.commit,
       log: { base: server.commit, runs: [], lastIndex: 0 as never, tail: [] },
     },
@@ -86,7 +95,7 @@ test('every leader derives the same ID for a cluster that has none', t => {
 test('a server keeps its cluster ID when it adopts a configuration without one', t => {
   const server = replica();
   const newer = { ...threeServers, clusterId: undefined, id: { term: 3, version: 1 } as never };
-  const effects = hearIn(server, 10, { clusterId: undefined, config: newer }, fact('n1'));
+  const effects = receiveEnvelope(server, 10, { clusterId: undefined, config: newer }, fact('n1'));
   t.like(ofType(effects, 'persistConfig')[0]?.config, { clusterId, id: newer.id });
-  t.true(sent(hear(server, 20, fact('n1', { sequence: 2 }))).length > 0);
+  t.true(sentMessages(receiveFacts(server, 20, fact('n1', { sequence: 2 }))).length > 0);
 });

@@ -1,10 +1,10 @@
 import test from 'ava';
-import { createLog, holds, newestWithin, termAt } from '../../../src/consensus/state/log.ts';
+import { createLog, findMatchHint, hasPosition, termAt } from '../../../src/consensus/state/log.ts';
 import type { LogIndex, Term } from '../../../src/consensus/state/types.ts';
-import { at, entriesOf } from '../fixtures.ts';
+import { at, makeEntries } from '../fixtures.ts';
 
 /** Entries 8 to 12 of terms 2 2 2 5 5; the base is the first of them, as after a restart. */
-const cutLog = () =>
+const compactedLog = () =>
   createLog({
     base: at(2, 8),
     runs: [
@@ -12,17 +12,17 @@ const cutLog = () =>
       { term: 5 as Term, firstIndex: 11 as LogIndex },
     ],
     lastIndex: 12 as LogIndex,
-    tail: entriesOf([2, 2, 2, 5, 5], 8),
+    tail: makeEntries([2, 2, 2, 5, 5], 8),
   });
 
 test('a compacted log knows only its base and the entries after it', t => {
-  const log = cutLog();
+  const log = compactedLog();
   t.deepEqual(
     [7, 8, 9, 11, 12, 13].map(index => termAt(log, index)),
     [undefined, 2, 2, 5, 5, undefined] as never,
   );
-  t.true(holds(log, at(2, 8)));
-  t.false(holds(log, at(0, 0)));
+  t.true(hasPosition(log, at(2, 8)));
+  t.false(hasPosition(log, at(0, 0)));
   t.deepEqual(
     log.tail.map(({ index }) => Number(index)),
     [9, 10, 11, 12],
@@ -30,13 +30,13 @@ test('a compacted log knows only its base and the entries after it', t => {
 });
 
 test('the match hint lies within a compacted log for any requested position', t => {
-  const log = cutLog();
+  const log = compactedLog();
   for (let term = 0; term <= 6; term += 1) {
     for (let index = 0; index <= 20; index += 1) {
-      const { index: found } = newestWithin(log, at(term, index));
+      const { index: found } = findMatchHint(log, at(term, index));
       t.true(found >= 8 && found <= 12, `${term}.${index}`);
     }
   }
-  t.deepEqual(newestWithin(log, at(4, 12)), at(2, 10));
-  t.deepEqual(newestWithin(log, at(1, 12)), at(2, 8));
+  t.deepEqual(findMatchHint(log, at(4, 12)), at(2, 10));
+  t.deepEqual(findMatchHint(log, at(1, 12)), at(2, 8));
 });

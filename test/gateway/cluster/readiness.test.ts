@@ -1,8 +1,8 @@
 import test from 'ava';
 import { assertReady } from '../../../src/gateway/cluster/readiness.ts';
-import { viewOf } from '../../client/cluster/health-cases.ts';
+import { buildView } from '../../client/cluster/health-cases.ts';
 
-const view = viewOf({
+const view = buildView({
   n0: {},
   n1: {},
   n2: { own: { role: 'fresh' } },

@@ -2,11 +2,11 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import test from 'ava';
-import { EventResponse } from '../../../src/gateway/http/sse-response.ts';
-import { checkEventResponses } from '../event-responses.ts';
+import { SseResponse } from '../../../src/gateway/http/sse-response.ts';
+import { checkSseResponse } from '../event-responses.ts';
 
 test('an event stream writes nothing after its end event', t => {
-  t.is(checkEventResponses(), undefined);
+  t.is(checkSseResponse(), undefined);
 });
 
 test('ping and end do not throw on an ended stream with a stalled client', async t => {
@@ -19,7 +19,7 @@ test('ping and end do not throw on an ended stream with a stalled client', async
   socket.write('GET / HTTP/1.1\r\nHost: a\r\n\r\n');
   socket.pause();
   const [, response] = await once(server, 'request');
-  const reader = new EventResponse(response, 0);
+  const reader = new SseResponse(response, 0);
   reader.write('x'.repeat(8 * 1024 * 1024));
   reader.end('lagging', 'too slow');
   t.notThrows(() => {

@@ -2,16 +2,16 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
-import { writtenDeployment } from '../../../src/gateway/services/parse-deployment.ts';
-import { DeploymentDoor } from '../../../src/gateway/services/tcp-listener.ts';
-import { isWholeDocument } from '../../../src/orchestrator/compose/read-deployment.ts';
+import { parseDeploymentRequest } from '../../../src/gateway/services/parse-deployment.ts';
+import { DeploymentListener } from '../../../src/gateway/services/tcp-listener.ts';
+import { isParsableDocument } from '../../../src/orchestrator/compose/read-deployment.ts';
 import { until } from '../../fixtures/until.ts';
 import { badDocuments } from '../../orchestrator/compose/bad-documents.ts';
 
 /* Tests the TCP listener for Compose files without a cluster. */
 
 const host = '127.0.0.1';
-const good = 'name: shop\nServiceType: Process\nservices:\n  web: {command: node}\n';
+const validFile = 'name: shop\nServiceType: Process\nservices:\n  web: {command: node}\n';
 const sender = {
   client: { servers: [] },
   workloads: undefined,
@@ -19,22 +19,22 @@ const sender = {
   by: 'test',
 };
 
-async function openDoor(t: ExecutionContext, arrivesWithinMs = 10_000, token?: string) {
+async function openListener(t: ExecutionContext, receiveTimeoutMs = 10_000, token?: string) {
   const received: string[] = [];
-  const door = await DeploymentDoor.open({
-    ...{ host, port: 19_093, arrivesWithinMs, token, isWhole: isWholeDocument },
-    answer: async document => {
+  const listener = await DeploymentListener.open({
+    ...{ host, port: 19_093, receiveTimeoutMs, token, isComplete: isParsableDocument },
+    handle: async document => {
       received.push(Buffer.from(document).toString());
       try {
-        return [`accepted ${writtenDeployment(document, sender).wanted.name}`];
+        return [`accepted ${parseDeploymentRequest(document, sender).desired.name}`];
       } catch (error) {
         return [`rejected: ${(error as Error).message}`];
       }
     },
   });
-  t.teardown(() => door.close());
+  t.teardown(() => listener.close());
   const dial = async (): Promise<Socket> => {
-    const socket = connect({ host, port: door.port, allowHalfOpen: true });
+    const socket = connect({ host, port: listener.port, allowHalfOpen: true });
     socket.on('error', () => undefined);
     await once(socket, 'connect');
     return socket;
@@ -44,29 +44,29 @@ async function openDoor(t: ExecutionContext, arrivesWithinMs = 10_000, token?: s
     socket.end(document);
     return text(socket);
   };
-  return { door, dial, send, received };
+  return { door: listener, dial, send, received };
 }
 
 test('a document ends at a half-close, a "..." line or an idle timeout', async t => {
-  const { dial, send, received } = await openDoor(t);
-  t.is(await send(good), 'accepted shop\n');
-  const lined = await dial();
-  for (const piece of `${good}...\nmore`) lined.write(piece);
-  t.is(await text(lined), 'accepted shop\n');
+  const { dial, send, received } = await openListener(t);
+  t.is(await send(validFile), 'accepted shop\n');
+  const withMarker = await dial();
+  for (const char of `${validFile}...\nmore`) withMarker.write(char);
+  t.is(await text(withMarker), 'accepted shop\n');
   const silent = await dial();
-  silent.write(good.slice(0, 30));
+  silent.write(validFile.slice(0, 30));
   await new Promise(resolve => setTimeout(resolve, 300));
-  silent.write(good.slice(30));
+  silent.write(validFile.slice(30));
   t.is(await text(silent), 'accepted shop\n');
   t.is(received.length, 3);
 });
 
 test('invalid, oversized and unterminated documents are rejected with a reason', async t => {
-  const { dial, send } = await openDoor(t, 1500);
-  for (const [document, problem] of badDocuments.filter((_, place) => place % 6 === 0)) {
-    const answer = await send(document);
-    t.regex(answer, /^rejected: [^\n]*\n$/, document.slice(0, 300));
-    t.regex(answer, problem, document.slice(0, 300));
+  const { dial, send } = await openListener(t, 1500);
+  for (const [document, problem] of badDocuments.filter((_, index) => index % 6 === 0)) {
+    const response = await send(document);
+    t.regex(response, /^rejected: [^\n]*\n$/, document.slice(0, 300));
+    t.regex(response, problem, document.slice(0, 300));
   }
   t.regex(await send(`a: "${'x'.repeat(2 * 1024 * 1024)}"`), /^rejected: .* longer than 1 MiB\n$/);
   const open = await dial();
@@ -75,30 +75,33 @@ test('invalid, oversized and unterminated documents are rejected with a reason',
 });
 
 test('a listener with a token rejects documents that do not start with it', async t => {
-  const { send, dial, received } = await openDoor(t, 3000, 'a-word-for-friends');
-  t.is(await send(`token a-word-for-friends\r\n${good}`), 'accepted shop\n');
+  const { send, dial, received } = await openListener(t, 3000, 'a-word-for-friends');
+  t.is(await send(`token a-word-for-friends\r\n${validFile}`), 'accepted shop\n');
   const silent = await dial();
-  silent.write(`token a-word-for-friends\n${good}`);
+  silent.write(`token a-word-for-friends\n${validFile}`);
   t.is(await text(silent), 'accepted shop\n');
   for (const other of ['', 'token another-word\n', 'token a-word-for-friends']) {
-    t.regex(await send(`${other}${good}`), /^rejected: the first line must be/);
+    t.regex(await send(`${other}${validFile}`), /^rejected: the first line must be/);
   }
   t.is(received.length, 2);
 });
 
 test('clients that disconnect or never read do not block other clients', async t => {
-  const { door, dial, send } = await openDoor(t);
-  const gone = await dial();
-  gone.write('services:');
-  gone.resetAndDestroy();
-  const deaf = await dial();
-  deaf.pause();
-  deaf.write(`${good}...\n`);
+  const { door: listener, dial, send } = await openListener(t);
+  const disconnected = await dial();
+  disconnected.write('services:');
+  disconnected.resetAndDestroy();
+  const stalled = await dial();
+  stalled.pause();
+  stalled.write(`${validFile}...\n`);
   const idle = await Promise.all(Array.from({ length: 99 }, dial));
-  t.regex(await send(good), /^(accepted shop|rejected: too many connections; try again)\n$/);
+  t.regex(await send(validFile), /^(accepted shop|rejected: too many connections; try again)\n$/);
   for (const socket of idle) socket.destroy();
-  await once(deaf.resume(), 'end');
-  await until('a new connection is accepted', async () => (await send(good)) === 'accepted shop\n');
-  const { door: second } = await openDoor(t);
-  t.not(second.port, door.port, 'a second listener picks another port');
+  await once(stalled.resume(), 'end');
+  await until(
+    'a new connection is accepted',
+    async () => (await send(validFile)) === 'accepted shop\n',
+  );
+  const { door: second } = await openListener(t);
+  t.not(second.port, listener.port, 'a second listener picks another port');
 });

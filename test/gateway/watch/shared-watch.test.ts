@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 import test from 'ava';
-import { type KeyChange, keyWords } from '../../../src/api/watch-events.ts';
-import { endOfPrefix, utf8BytesOf } from '../../../src/common/codec/byte-string.ts';
+import { createKeySerializer, type KeyChange } from '../../../src/api/watch-events.ts';
+import { encodeUtf8, endOfPrefix } from '../../../src/common/codec/byte-string.ts';
 import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import {
   type OpenWatch,
@@ -10,16 +10,16 @@ import {
   type WatchSubject,
 } from '../../../src/gateway/watch/shared-watch.ts';
 import { until } from '../../fixtures/until.ts';
-import { checkWords } from '../words-check.ts';
+import { checkWatchEvents } from '../words-check.ts';
 
 /* Tests SharedWatch with an in-memory history and fast, slow and stalled readers. */
 
-const changeOf = (revision: number, bytes: number): KeyChange => ({
-  key: utf8BytesOf(`k${revision}`),
+const createChange = (revision: number, bytes: number): KeyChange => ({
+  key: encodeUtf8(`k${revision}`),
   revision,
   item: {
-    key: utf8BytesOf(`k${revision}`),
-    value: utf8BytesOf('x'.repeat(bytes)),
+    key: encodeUtf8(`k${revision}`),
+    value: encodeUtf8('x'.repeat(bytes)),
     type: 'text/plain',
     bytes,
     version: 1,
@@ -32,7 +32,7 @@ const changeOf = (revision: number, bytes: number): KeyChange => ({
   previous: undefined,
 });
 
-const prefix = utf8BytesOf('k');
+const prefix = encodeUtf8('k');
 const subject: WatchSubject<'keys'> = {
   machine: 'keys',
   filter: {
@@ -42,11 +42,11 @@ const subject: WatchSubject<'keys'> = {
     deletes: true,
     withPrevious: false,
   },
-  serialize: keyWords({ withPrevious: false }),
+  serialize: createKeySerializer({ withPrevious: false }),
 };
 
 /** A fake cluster that sends each watch all changes after its starting revision. */
-class History {
+class FakeCluster {
   readonly #valueBytes: number;
   #newest = 0;
   readonly #watches = new Set<{ through: number; isPaused: boolean; push: () => void }>();
@@ -70,13 +70,15 @@ class History {
         watch.through = Math.min(this.#newest, watch.through + 3);
         const revisions = Array.from(
           { length: watch.through - first + 1 },
-          (_, place) => first + place,
+          (_, index) => first + index,
         );
         // Odd revisions have two changes, and every fifth revision has no matching change.
         const changes = revisions
           .filter(revision => revision % 5 !== 0)
           .flatMap(revision =>
-            Array.from({ length: 1 + (revision % 2) }, () => changeOf(revision, this.#valueBytes)),
+            Array.from({ length: 1 + (revision % 2) }, () =>
+              createChange(revision, this.#valueBytes),
+            ),
           );
         onChanges(changes, watch.through);
       }
@@ -95,7 +97,7 @@ class History {
     };
   };
 
-  moveOn(revisions: number): void {
+  advance(revisions: number): void {
     this.#newest += revisions;
     for (const watch of [...this.#watches]) watch.push();
   }
@@ -145,21 +147,21 @@ class Reader implements WatchReader {
 }
 
 /** Returns the event revisions that a reader starting after `start` must receive, in order. */
-const expectedOf = (start: number, through: number): number[] =>
-  Array.from({ length: through - start }, (_, place) => start + 1 + place)
+const expectedRevisions = (start: number, through: number): number[] =>
+  Array.from({ length: through - start }, (_, index) => start + 1 + index)
     .filter(revision => revision % 5 !== 0)
     .flatMap(revision => Array.from({ length: 1 + (revision % 2) }, () => revision));
 
-const shared = (
-  history: History,
+const createSharedWatch = (
+  history: FakeCluster,
   after: number,
-  onOver = (): void => undefined,
-): SharedWatch<'keys'> => new SharedWatch({ open: history.open, subject, after, onOver });
+  onClose = (): void => undefined,
+): SharedWatch<'keys'> => new SharedWatch({ open: history.open, subject, after, onClose });
 
 test('every reader gets each change after its start revision exactly once, in order', async t => {
-  const history = new History();
-  history.moveOn(20);
-  const watch = shared(history, 20);
+  const history = new FakeCluster();
+  history.advance(20);
+  const watch = createSharedWatch(history, 20);
   const readers: Reader[] = [];
   let newest = 20;
   for (let step = 0; step < 60; step += 1) {
@@ -168,15 +170,15 @@ test('every reader gets each change after its start revision exactly once, in or
     const reader = new Reader(start);
     readers.push(reader);
     watch.join(reader);
-    history.moveOn(1 + (step % 4));
+    history.advance(1 + (step % 4));
     newest += 1 + (step % 4);
     if (step % 3 === 0) await turn();
   }
-  history.moveOn(10);
+  history.advance(10);
   newest += 10;
   await until('all readers are up to date', () => readers.every(({ seen }) => seen >= newest));
   for (const reader of readers) {
-    t.deepEqual(reader.revisions, expectedOf(reader.start, newest), `from ${reader.start}`);
+    t.deepEqual(reader.revisions, expectedRevisions(reader.start, newest), `from ${reader.start}`);
     t.is(reader.ended, undefined);
   }
   t.is(history.watchCount, 1, 'all catch-up watches are closed');
@@ -184,11 +186,11 @@ test('every reader gets each change after its start revision exactly once, in or
 });
 
 test("an event's ID is the last fully delivered revision", async t => {
-  const history = new History();
-  const watch = shared(history, 0);
+  const history = new FakeCluster();
+  const watch = createSharedWatch(history, 0);
   const reader = new Reader(0);
   watch.join(reader);
-  history.moveOn(4);
+  history.advance(4);
   await until('the reader is up to date', () => reader.seen === 4);
   const ids = [...reader.text.matchAll(/^id:(\d+)$/gm)].map(([, id]) => Number(id));
   // Revisions 1 and 3 have two changes each, and the first carries the previous revision's ID.
@@ -196,38 +198,38 @@ test("an event's ID is the last fully delivered revision", async t => {
 });
 
 test('resuming partway through a batch delivers exactly the remaining events', t => {
-  t.is(checkWords(), undefined);
+  t.is(checkWatchEvents(), undefined);
 });
 
 test('the upstream watch closes when the last reader leaves', async t => {
-  const history = new History();
-  let isOver = false;
-  const watch = shared(history, 0, () => {
-    isOver = true;
+  const history = new FakeCluster();
+  let isClosed = false;
+  const watch = createSharedWatch(history, 0, () => {
+    isClosed = true;
   });
   const readers = [new Reader(0), new Reader(0)];
   for (const reader of readers) watch.join(reader);
   for (const reader of readers) {
-    t.false(isOver);
+    t.false(isClosed);
     watch.leave(reader);
   }
-  t.true(isOver);
+  t.true(isClosed);
   t.is(history.watchCount, 0);
 });
 
 test('readers share the encoded events, and the replay buffer is bounded', async t => {
-  const history = new History(100_000);
-  const watch = shared(history, 0);
+  const history = new FakeCluster(100_000);
+  const watch = createSharedWatch(history, 0);
   const readers = Array.from({ length: 200 }, () => new Reader(0));
   for (const reader of readers) watch.join(reader);
   for (let step = 0; step < 40; step += 1) {
-    history.moveOn(3);
+    history.advance(3);
     await turn();
   }
   await until('all readers are up to date', () => readers.every(({ seen }) => seen === 120));
   const [first, ...others] = readers;
   for (const other of others) {
-    t.true(other.chunks.every((chunk, place) => chunk.buffer === first?.chunks[place]?.buffer));
+    t.true(other.chunks.every((chunk, index) => chunk.buffer === first?.chunks[index]?.buffer));
   }
   // Only a reader that is behind the replay buffer needs its own upstream watch.
   const opened = history.openedCount;
@@ -242,27 +244,27 @@ test('readers share the encoded events, and the replay buffer is bounded', async
 });
 
 test('a stalled reader is disconnected without delaying other readers', async t => {
-  const history = new History(200_000);
-  const watch = shared(history, 0);
+  const history = new FakeCluster(200_000);
+  const watch = createSharedWatch(history, 0);
   const stuck = new Reader(0);
   stuck.isStuck = true;
-  const fine = new Reader(0);
+  const healthy = new Reader(0);
   watch.join(stuck);
-  watch.join(fine);
+  watch.join(healthy);
   for (let step = 0; step < 30; step += 1) {
-    history.moveOn(3);
+    history.advance(3);
     await turn();
   }
-  await until('the healthy reader is up to date', () => fine.seen === 90);
+  await until('the healthy reader is up to date', () => healthy.seen === 90);
   t.is(stuck.ended, 'lagging');
-  t.is(fine.ended, undefined);
+  t.is(healthy.ended, undefined);
   t.true(stuck.backlogBytes < 8 * 1024 * 1024, `${stuck.backlogBytes} bytes`);
 });
 
 test('a slow reader applies backpressure to its catch-up watch', async t => {
-  const history = new History(200_000);
-  history.moveOn(300);
-  const watch = shared(history, 300);
+  const history = new FakeCluster(200_000);
+  history.advance(300);
+  const watch = createSharedWatch(history, 300);
   const slow = new Reader(0);
   slow.isStuck = true;
   watch.join(slow);
@@ -273,49 +275,49 @@ test('a slow reader applies backpressure to its catch-up watch', async t => {
     t.true(drains < 1000);
   }
   t.is(slow.ended, undefined);
-  t.deepEqual(slow.revisions, expectedOf(0, 300));
+  t.deepEqual(slow.revisions, expectedRevisions(0, 300));
 });
 
 test('a reader that has caught up is not disconnected by the burst from the replay buffer', async t => {
-  const history = new History(200_000);
-  history.moveOn(300);
-  const watch = shared(history, 250);
+  const history = new FakeCluster(200_000);
+  history.advance(300);
+  const watch = createSharedWatch(history, 250);
   watch.join(new Reader(300));
   await turn();
   // This reader drains its whole backlog once per event-loop iteration.
-  const back = new Reader(0);
-  back.isStuck = true;
-  watch.join(back);
-  for (let drains = 0; back.seen < 300 && back.ended === undefined; drains += 1) {
+  const resumed = new Reader(0);
+  resumed.isStuck = true;
+  watch.join(resumed);
+  for (let drains = 0; resumed.seen < 300 && resumed.ended === undefined; drains += 1) {
     await turn();
-    back.drain();
+    resumed.drain();
     t.true(drains < 1000);
   }
-  t.is(back.ended, undefined);
-  t.deepEqual(back.revisions, expectedOf(0, 300));
+  t.is(resumed.ended, undefined);
+  t.deepEqual(resumed.revisions, expectedRevisions(0, 300));
 });
 
 test('an upstream error ends the stream of every reader', async t => {
   let end: ((error: ClusterError) => void) | undefined;
-  const nothing = (): void => undefined;
-  let isOver = false;
+  const noop = (): void => undefined;
+  let isClosed = false;
   const watch = new SharedWatch({
     open: ({ onEnd }) => {
       end ??= onEnd;
-      return { close: nothing, pause: nothing, resume: nothing };
+      return { close: noop, pause: noop, resume: noop };
     },
     subject,
     after: 10,
-    onOver: () => {
-      isOver = true;
+    onClose: () => {
+      isClosed = true;
     },
   });
-  const readers = [10, 10, 3].map(place => new Reader(place));
+  const readers = [10, 10, 3].map(index => new Reader(index));
   for (const reader of readers) watch.join(reader);
   end?.(new ClusterError('forgotten', 'no longer kept'));
   t.deepEqual(
     readers.map(({ ended }) => ended),
     ['forgotten', 'forgotten', 'forgotten'],
   );
-  t.true(isOver);
+  t.true(isClosed);
 });

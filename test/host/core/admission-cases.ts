@@ -1,22 +1,22 @@
 import assert from 'node:assert/strict';
 import { view } from '../../../src/consensus/index.ts';
 import type { MonotonicMs } from '../../../src/consensus/state/types.ts';
-import { idempotencyFigures, notAdmitted } from '../../../src/host/core/admission.ts';
+import { checkAdmission, getIdempotencyMetrics } from '../../../src/host/core/admission.ts';
 import type { HostContext } from '../../../src/host/core/host-context.ts';
 import { jobs } from '../../../src/machines/jobs/machine.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
-import { bytesPerUse } from '../../../src/machines/runtime/idempotency-table.ts';
+import { bytesPerRecord } from '../../../src/machines/runtime/idempotency-table.ts';
 import {
   applyEntry,
   createReplicatedState,
   stateLimits,
 } from '../../../src/machines/runtime/replicated-state.ts';
-import { happen, makeLeader, ofType, replica } from '../../consensus/fixtures.ts';
+import { makeLeader, ofType, replica, stepAt } from '../../consensus/fixtures.ts';
 import type { Case } from '../../fixtures/cases.ts';
 
 const minute = 60_000;
 /** Size of an idempotency record that holds the result of an empty transaction. */
-const useBytes = bytesPerUse + 3;
+const recordBytes = bytesPerRecord + 3;
 type Transact = Extract<Command, { type: 'transact' }>;
 
 const transaction = { compare: [], success: [], failure: [] };
@@ -29,9 +29,9 @@ const put = (sequence: number, key: string | undefined, session: number): Transa
 export const admissionCases: readonly Case[] = [
   {
     title: 'a full idempotency store rejects only new keys, and only until a record can be evicted',
-    play: () => {
+    run: () => {
       const server = replica();
-      const limits = { promisedMs: minute, lifetimeMs: 10 * minute, maxBytes: 2 * useBytes };
+      const limits = { retentionMinMs: minute, lifetimeMs: 10 * minute, maxBytes: 2 * recordBytes };
       const state = createReplicatedState({ ...stateLimits, idempotency: limits });
       let nowMs = 1000;
       const host = { view: () => view(server), now: () => nowMs as MonotonicMs };
@@ -39,7 +39,7 @@ export const admissionCases: readonly Case[] = [
       makeLeader(server, nowMs);
       const run = (command: Command): void => {
         const proposals = [{ id: 1, payload: encodeCommand(command) }];
-        const effects = happen(server, nowMs, {
+        const effects = stepAt(server, nowMs, {
           type: 'propose',
           proposals,
           wallMs: 1e12 as never,
@@ -51,34 +51,34 @@ export const admissionCases: readonly Case[] = [
       run({ type: 'openSession', nonce: 'n' });
       const session = state.appliedIndex;
       run(put(1, 'a', session));
-      const asked = ['a', 'new', undefined, 'newer'].map(name => put(9, name, session));
-      const refused = () => notAdmitted(context, asked)?.places;
-      assert.equal(refused(), undefined);
+      const commands = ['a', 'new', undefined, 'newer'].map(name => put(9, name, session));
+      const rejectedIndexes = () => checkAdmission(context, commands)?.indexes;
+      assert.equal(rejectedIndexes(), undefined);
       run(put(2, 'b', session));
-      assert.deepEqual(refused(), [1, 3]);
-      assert.deepEqual(idempotencyFigures(context), {
+      assert.deepEqual(rejectedIndexes(), [1, 3]);
+      assert.deepEqual(getIdempotencyMetrics(context), {
         idempotencyKeys: 2,
-        idempotencyBytes: 2 * useBytes,
+        idempotencyBytes: 2 * recordBytes,
         idempotencyWindowMs: 10 * minute,
       });
       // Log time advances even without writes.
       nowMs += minute - 1;
-      assert.deepEqual(refused(), [1, 3]);
+      assert.deepEqual(rejectedIndexes(), [1, 3]);
       nowMs += 1;
-      assert.equal(refused(), undefined);
+      assert.equal(rejectedIndexes(), undefined);
       run(put(3, 'c', session));
-      assert.equal(idempotencyFigures(context).idempotencyWindowMs, minute);
+      assert.equal(getIdempotencyMetrics(context).idempotencyWindowMs, minute);
     },
   },
   {
     title:
       'commands above the feature level are retryable during a raise, and rejected while a member is outdated',
-    play: () => {
+    run: () => {
       const state = createReplicatedState();
-      let old: readonly string[] = ['n2'];
+      let outdated: readonly string[] = ['n2'];
       const host = {
         now: () => 0,
-        view: () => ({ role: 'leader', membersBelow: () => old, stamp: () => undefined }),
+        view: () => ({ role: 'leader', membersBelow: () => outdated, stamp: () => undefined }),
       };
       const context = { host, applyLoop: { state } } as unknown as HostContext;
       const release = { type: 'release', id: 'j-1', token: 1 } as const;
@@ -87,15 +87,15 @@ export const admissionCases: readonly Case[] = [
         { sequence: 1, idempotency: undefined, transaction: { ...transaction, success } },
       ];
       const command: Transact = { type: 'transact', session: 1, ackedBelow: 1, items };
-      assert.equal(notAdmitted(context, [command])?.reason, 'level');
+      assert.equal(checkAdmission(context, [command])?.reason, 'level');
       assert.match(
-        notAdmitted(context, [command])?.detail ?? '',
+        checkAdmission(context, [command])?.detail ?? '',
         /members do not support feature level.*: n2$/,
       );
-      old = [];
-      assert.equal(notAdmitted(context, [command])?.reason, 'raising');
+      outdated = [];
+      assert.equal(checkAdmission(context, [command])?.reason, 'raising');
       state.level = jobs.since;
-      assert.equal(notAdmitted(context, [command]), undefined);
+      assert.equal(checkAdmission(context, [command]), undefined);
     },
   },
 ];

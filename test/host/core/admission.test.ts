@@ -1,5 +1,4 @@
 import test from 'ava';
 import { admissionCases } from './admission-cases.ts';
 
-for (const { title, play } of admissionCases)
-  test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of admissionCases) test(title, t => t.notThrowsAsync(async () => run()));

@@ -2,9 +2,9 @@ import test from 'ava';
 import type { LogIndex } from '../../../src/common/types.ts';
 import { ApplyLoop } from '../../../src/host/core/apply-loop.ts';
 import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
-import { processTimers } from '../../../src/server/lifecycle/environment.ts';
+import { systemTimers } from '../../../src/server/lifecycle/environment.ts';
 import { MemoryStore } from '../../../src/storage/log/memory-store.ts';
-import { entriesOf } from '../../consensus/fixtures.ts';
+import { makeEntries } from '../../consensus/fixtures.ts';
 import { until } from '../../fixtures/until.ts';
 
 /** Longer than one time slice of the apply loop. */
@@ -15,14 +15,14 @@ function spin(): void {
   while (performance.now() < endsAt);
 }
 
-const unexpected = (error: Error): void => {
+const rethrow = (error: Error): void => {
   throw error;
 };
 
-const logOf = (count: number): MemoryStore => {
+const createLog = (count: number): MemoryStore => {
   const ignored = { persisted: () => undefined, failed: () => undefined };
   const log = new MemoryStore(ignored);
-  const noops = entriesOf(Array.from({ length: count }, () => 1));
+  const noops = makeEntries(Array.from({ length: count }, () => 1));
   log.append(
     noops.map(entry => ({ ...entry, kind: 'noop' as const })),
     0,
@@ -39,9 +39,9 @@ test('the apply loop yields to the event loop between time slices', async t => {
       spin();
     },
     advanced: () => undefined,
-    failed: unexpected,
+    failed: rethrow,
   };
-  const loop = new ApplyLoop(createReplicatedState(), logOf(4), processTimers, listener);
+  const loop = new ApplyLoop(createReplicatedState(), createLog(4), systemTimers, listener);
   loop.applyUpTo(4 as LogIndex);
   await until('all entries are applied', () => order.filter(item => item === 'turn').length === 4);
   t.deepEqual(order, ['1', 'turn', '2', 'turn', '3', 'turn', '4', 'turn']);
@@ -49,8 +49,8 @@ test('the apply loop yields to the event loop between time slices', async t => {
 
 test('the apply loop skips entries covered by a snapshot installed between two slices', async t => {
   const applied: number[] = [];
-  const loop: ApplyLoop = new ApplyLoop(createReplicatedState(), logOf(6), processTimers, {
-    failed: unexpected,
+  const loop: ApplyLoop = new ApplyLoop(createReplicatedState(), createLog(6), systemTimers, {
+    failed: rethrow,
     applied: ({ index }) => {
       applied.push(index);
       spin();
@@ -68,8 +68,8 @@ test('the apply loop skips entries covered by a snapshot installed between two s
 test('the apply loop applies no entries after stop', async t => {
   const applied: number[] = [];
   let stopped: Promise<void> | undefined;
-  const loop: ApplyLoop = new ApplyLoop(createReplicatedState(), logOf(6), processTimers, {
-    failed: unexpected,
+  const loop: ApplyLoop = new ApplyLoop(createReplicatedState(), createLog(6), systemTimers, {
+    failed: rethrow,
     applied: ({ index }) => {
       applied.push(index);
       spin();
@@ -85,8 +85,8 @@ test('the apply loop applies no entries after stop', async t => {
 });
 
 test('an entry committed just as the apply loop exits is still applied', async t => {
-  const loop: ApplyLoop = new ApplyLoop(createReplicatedState(), logOf(2), processTimers, {
-    failed: unexpected,
+  const loop: ApplyLoop = new ApplyLoop(createReplicatedState(), createLog(2), systemTimers, {
+    failed: rethrow,
     applied: () => undefined,
     advanced: index => {
       if (index === 1) queueMicrotask(() => loop.applyUpTo(2 as LogIndex));
@@ -98,16 +98,16 @@ test('an entry committed just as the apply loop exits is still applied', async t
 });
 
 test('the apply loop retries a log read that returned nothing', async t => {
-  const log = logOf(3);
-  let vainCount = 2;
+  const log = createLog(3);
+  let emptyReadsLeft = 2;
   const read = log.read.bind(log);
   log.read = range => {
-    vainCount -= 1;
-    return vainCount >= 0 ? Promise.resolve([]) : read(range);
+    emptyReadsLeft -= 1;
+    return emptyReadsLeft >= 0 ? Promise.resolve([]) : read(range);
   };
-  const listener = { failed: unexpected, applied: () => undefined, advanced: () => undefined };
-  const loop = new ApplyLoop(createReplicatedState(), log, processTimers, listener);
+  const listener = { failed: rethrow, applied: () => undefined, advanced: () => undefined };
+  const loop = new ApplyLoop(createReplicatedState(), log, systemTimers, listener);
   loop.applyUpTo(3 as LogIndex);
   await until('all entries are applied', () => loop.state.appliedIndex === 3);
-  t.true(vainCount < 0);
+  t.true(emptyReadsLeft < 0);
 });

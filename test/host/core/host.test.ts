@@ -4,7 +4,7 @@ import { Host } from '../../../src/host/core/host.ts';
 import { makeLeader, replica } from '../../consensus/fixtures.ts';
 
 /** Creates a host with manual clocks and timers. */
-function hosted(server = replica({ terms: [1] })) {
+function createTestHost(server = replica({ terms: [1] })) {
   const times = { nowMs: 1000, wallMs: 5_000_000 };
   const timers: (() => void)[] = [];
   const host = new Host(server, {
@@ -17,7 +17,7 @@ function hosted(server = replica({ terms: [1] })) {
         timers.push(run);
         return () => undefined;
       },
-      turnOfTheOthers: () => Promise.resolve(),
+      yieldToEventLoop: () => Promise.resolve(),
       slice: () => () => false,
     },
   });
@@ -27,7 +27,7 @@ function hosted(server = replica({ terms: [1] })) {
 test('the host queues events until it is started', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 900);
-  const { host } = hosted(server);
+  const { host } = createTestHost(server);
   const payload = new Uint8Array(1);
   host.dispatch({ type: 'propose', proposals: [{ id: 7, payload }], wallMs: 1 as WallMs });
   host.dispatch({ type: 'read', id: 8 });
@@ -39,23 +39,23 @@ test('the host queues events until it is started', t => {
 });
 
 test('the host stops after a step throws, and rethrows the error from a timer', t => {
-  const { host, timers } = hosted();
-  let turns = 0;
+  const { host, timers } = createTestHost();
+  let steps = 0;
   host.start(() => {
-    turns += 1;
+    steps += 1;
   });
   // Compacting unapplied entries fails an assertion in the core.
-  const impossible: Event = { type: 'compacted', baseIndex: 99 as never };
-  t.throws(() => host.dispatch(impossible), { message: /only applied entries may be compacted/ });
-  const before = turns;
+  const invalidEvent: Event = { type: 'compacted', baseIndex: 99 as never };
+  t.throws(() => host.dispatch(invalidEvent), { message: /only applied entries may be compacted/ });
+  const before = steps;
   host.dispatch({ type: 'tick' });
-  t.is(turns, before);
+  t.is(steps, before);
   t.true(host.isStopped);
   t.throws(() => timers.at(-1)?.(), { message: /only applied entries may be compacted/ });
 });
 
 test('wallNow follows the wall clock after a suspend', t => {
-  const { host, times } = hosted();
+  const { host, times } = createTestHost();
   host.start(() => undefined);
   times.wallMs += 48 * 60 * 60 * 1000;
   t.is(host.wallNow(), times.wallMs as WallMs);

@@ -1,28 +1,28 @@
 import test from 'ava';
-import { batchesFrom, UnreadableObjects } from '../../../src/host/core/journal-reader.ts';
+import { readBatches, UnreadableJournalError } from '../../../src/host/core/journal-reader.ts';
 import { checkGap } from '../gap-check.ts';
-import { checkJournalReading, PostedObjects, readDuring } from '../journal-runs.ts';
+import { checkJournalReading, JournalFixture, readDuring } from '../journal-runs.ts';
 
 test('journal reads never skip or renumber entries under random compaction, restarts and corruption', async t => {
   t.is(await checkJournalReading(60), undefined);
 });
 
 test('a journal read continues in the archive when the log is compacted during it', async t => {
-  const server = await PostedObjects.create();
+  const server = await JournalFixture.create();
   for (let count = 0; count < 200; count += 1) server.post(2);
   const before = [...server.posted];
   let steps = 0;
-  const found = await readDuring(server, 1, async () => {
+  const actual = await readDuring(server, 1, async () => {
     steps += 1;
-    server.repeat();
+    server.appendDuplicate();
     if (steps % 10 === 0) await server.save();
   });
-  t.deepEqual(found, before);
+  t.deepEqual(actual, before);
   t.true(server.log.firstIndex > 200);
 });
 
 test('a server that lost its archive fails reads of old entries and does not reuse their numbers', async t => {
-  const server = await PostedObjects.create();
+  const server = await JournalFixture.create();
   for (let round = 0; round < 3; round += 1) {
     for (let count = 0; count < 100; count += 1) server.post(1);
     await server.save();
@@ -30,7 +30,7 @@ test('a server that lost its archive fails reads of old entries and does not reu
   for (const path of server.archiveFiles) server.disk.remove(path);
   await server.restart();
   await t.throwsAsync(server.page(1, 10), {
-    instanceOf: UnreadableObjects,
+    instanceOf: UnreadableJournalError,
     message:
       /^journal entry 1 cannot be read on this server: the file with journal entry 1 is missing$/,
   });
@@ -40,7 +40,7 @@ test('a server that lost its archive fails reads of old entries and does not reu
 });
 
 test('a missing archive file affects only its own entries, and the error names the first', async t => {
-  const server = await PostedObjects.create();
+  const server = await JournalFixture.create();
   for (let round = 0; round < 4; round += 1) {
     for (let count = 0; count < 10; count += 1) server.post(1);
     await server.save();
@@ -50,30 +50,30 @@ test('a missing archive file affects only its own entries, and the error names t
   t.is((await server.page(1, 10)).length, 10);
   t.is((await server.page(21, 20)).length, 20);
   const error = await t.throwsAsync(server.page(1, 11), {
-    instanceOf: UnreadableObjects,
+    instanceOf: UnreadableJournalError,
   });
   t.is(error?.seq, 11);
 });
 
 test('retention drops no archive files while a read is in progress', async t => {
-  const server = await PostedObjects.create();
+  const server = await JournalFixture.create();
   for (let round = 0; round < 3; round += 1) {
     for (let count = 0; count < 10; count += 1) server.post(1);
     await server.save();
   }
-  const rule = { maxBytes: 1, maxAgeMs: undefined };
+  const retention = { maxBytes: 1, maxAgeMs: undefined };
   let last = 0;
-  for await (const batch of batchesFrom(server.sources, 1)) {
-    await server.archive.drop(rule, 0);
+  for await (const batch of readBatches(server.sources, 1)) {
+    await server.archive.drop(retention, 0);
     last = batch.firstSeq;
   }
   t.is(last, 30);
-  await server.archive.drop(rule, 0);
+  await server.archive.drop(retention, 0);
   t.is(server.archive.firstSeq, 21);
 });
 
 test('lost journal entries are recorded as missing and do not block log compaction', async t => {
-  const server = await PostedObjects.create();
+  const server = await JournalFixture.create();
   for (let count = 0; count < 10; count += 1) server.post(1);
   await server.loseUnarchived();
   for (let round = 0; round < 3; round += 1) {

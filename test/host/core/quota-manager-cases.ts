@@ -3,11 +3,11 @@ import type { HostContext } from '../../../src/host/core/host-context.ts';
 import { QuotaManager } from '../../../src/host/core/quota-manager.ts';
 import { quotaLevel } from '../../../src/machines/contract/memory-estimate.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { LogOn } from '../../machines/runtime/log-on.ts';
+import { LogHarness } from '../../machines/runtime/log-on.ts';
 
 /** Starts leader n0 of three members, with a budget of 500. Its proposals commit immediately. */
 function startLeader() {
-  const log = new LogOn();
+  const log = new LogHarness();
   log.state.level = quotaLevel;
   const world = { appliedTerm: 2, budgets: [] as readonly number[] };
   const timers: (() => void)[] = [];
@@ -46,7 +46,7 @@ function startLeader() {
 export const quotaManagerCases: readonly Case[] = [
   {
     title: 'the quota follows the smallest budget, with one entry per change',
-    play: () => {
+    run: () => {
       const { state, quotaWith } = startLeader();
       assert.equal(quotaWith(900, 300), 300);
       assert.equal(quotaWith(800, 300), 300);
@@ -56,7 +56,7 @@ export const quotaManagerCases: readonly Case[] = [
   },
   {
     title: 'the quota can fall but not rise while the budget of a member is unknown',
-    play: () => {
+    run: () => {
       const { quotaWith } = startLeader();
       assert.equal(quotaWith(900, 300), 300);
       assert.equal(quotaWith(900), 300);
@@ -65,7 +65,7 @@ export const quotaManagerCases: readonly Case[] = [
   },
   {
     title: 'no quota is proposed below its feature level or during log replay',
-    play: () => {
+    run: () => {
       const { state, world, quotaWith } = startLeader();
       state.level = quotaLevel - 1;
       assert.equal(quotaWith(900, 900), undefined);

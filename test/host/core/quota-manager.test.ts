@@ -1,5 +1,5 @@
 import test from 'ava';
 import { quotaManagerCases } from './quota-manager-cases.ts';
 
-for (const { title, play } of quotaManagerCases)
-  test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of quotaManagerCases)
+  test(title, t => t.notThrowsAsync(async () => run()));

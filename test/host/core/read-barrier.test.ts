@@ -2,9 +2,9 @@ import test from 'ava';
 import { view } from '../../../src/consensus/index.ts';
 import type { Timers } from '../../../src/host/core/environment.ts';
 import type { HostContext } from '../../../src/host/core/host-context.ts';
-import { Requests } from '../../../src/host/core/pending-requests.ts';
-import { ReadGate } from '../../../src/host/core/read-barrier.ts';
-import type { HostRefusal } from '../../../src/host/core/rejection.ts';
+import { PendingRequests } from '../../../src/host/core/pending-requests.ts';
+import { ReadBarrier } from '../../../src/host/core/read-barrier.ts';
+import type { ReadRejection } from '../../../src/host/core/rejection.ts';
 import { leaseReadCases } from '../lease-read-cases.ts';
 
 /** A follower that receives heartbeats but applies nothing, as if its disk were full. */
@@ -32,64 +32,69 @@ function stuckFollower() {
     checkClock: () => true,
     dispatch: () => undefined,
   };
-  const requests = new Requests(host as never, { after });
+  const requests = new PendingRequests(host as never, { after });
   const counters = { refusedReads: 0, boundedReads: 0 };
   const applyLoop = { state: { appliedIndex: 50 } };
-  const gate = new ReadGate({ host, requests, counters, applyLoop } as unknown as HostContext);
-  const pass = (ms: number): void => {
+  const barrier = new ReadBarrier({
+    host,
+    requests,
+    counters,
+    applyLoop,
+  } as unknown as HostContext);
+  const advanceTime = (ms: number): void => {
     nowMs += ms;
     for (const timer of [...timers]) if (timer.atMs <= nowMs) timer.run();
     // Heartbeats keep arriving although no entries are applied.
     replica.freshness.horizon = { ...replica.freshness.horizon, asOf: nowMs };
   };
-  const read = (maxStalenessMs: number, tell: (answer: string | HostRefusal) => void): void =>
-    gate.read(
+  const read = (maxStalenessMs: number, callback: (result: string | ReadRejection) => void): void =>
+    barrier.read(
       { consistency: 'bounded', maxStalenessMs },
       () => 'value',
-      answer => tell('refused' in answer ? answer.refused : answer.value),
+      result => callback('refused' in result ? result.refused : result.value),
     );
-  return { read, pass, requests, timers };
+  return { read, pass: advanceTime, requests, timers };
 }
 
 test('a bounded read is rejected within its staleness bound if the entry is never applied', t => {
-  const { read, pass, timers } = stuckFollower();
-  const answers: (string | HostRefusal)[] = [];
+  const { read, pass: advanceTime, timers } = stuckFollower();
+  const results: (string | ReadRejection)[] = [];
   for (let count = 0; count < 100; count += 1) {
-    read(500, answer => answers.push(answer));
-    pass(10);
+    read(500, result => results.push(result));
+    advanceTime(10);
   }
-  t.true(answers.length >= 50, `only ${answers.length} of 100 reads finished within 1 s`);
-  pass(500);
-  t.is(answers.length, 100);
-  t.true(answers.every(answer => typeof answer !== 'string' && answer.reason === 'tooStale'));
+  t.true(results.length >= 50, `only ${results.length} of 100 reads finished within 1 s`);
+  advanceTime(500);
+  t.is(results.length, 100);
+  t.true(results.every(result => typeof result !== 'string' && result.reason === 'tooStale'));
   t.is(timers.length, 0, 'no timers remain');
 });
 
 test('a bounded read waits at most ten seconds, and a NaN bound is rejected immediately', t => {
-  const { read, pass } = stuckFollower();
-  const answers: (string | HostRefusal)[] = [];
-  read(1e9, answer => answers.push(answer));
-  pass(9999);
-  t.is(answers.length, 0);
-  pass(1);
-  t.like(answers, [{ reason: 'tooStale', detail: 'entry 100 is not applied on this server yet' }]);
-  read(Number.NaN, answer => answers.push(answer));
-  t.like(answers[1], { reason: 'tooStale' });
+  const { read, pass: advanceTime } = stuckFollower();
+  const results: (string | ReadRejection)[] = [];
+  read(1e9, result => results.push(result));
+  advanceTime(9999);
+  t.is(results.length, 0);
+  advanceTime(1);
+  t.like(results, [{ reason: 'tooStale', detail: 'entry 100 is not applied on this server yet' }]);
+  read(Number.NaN, result => results.push(result));
+  t.like(results[1], { reason: 'tooStale' });
 });
 
 test('at most 10,000 reads wait for an entry to be applied', t => {
   const { read, requests, timers } = stuckFollower();
-  let answered = 0;
-  let refused = 0;
+  let served = 0;
+  let rejected = 0;
   for (let count = 0; count < 10_001; count += 1) {
-    read(500, answer => {
-      if (answer === 'value') answered += 1;
-      else refused += 1;
+    read(500, result => {
+      if (result === 'value') served += 1;
+      else rejected += 1;
     });
   }
-  t.deepEqual([answered, refused], [0, 1]);
+  t.deepEqual([served, rejected], [0, 1]);
   requests.advanced(100);
-  t.deepEqual([answered, refused, timers.length], [10_000, 1, 0]);
+  t.deepEqual([served, rejected, timers.length], [10_000, 1, 0]);
 });
 
-for (const { title, play } of leaseReadCases) test(title, t => t.notThrows(play));
+for (const { title, run } of leaseReadCases) test(title, t => t.notThrows(run));

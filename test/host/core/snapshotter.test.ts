@@ -7,7 +7,7 @@ import { entry } from '../../storage/crash-points.ts';
 const entryBytes = 100;
 
 /** Applies 60 entries and returns the indexes at which snapshots of `sizeBytes` were taken. */
-async function snapshotsOf(lastSizeBytes: number, sizeBytes: number): Promise<number[]> {
+async function collectSnapshotIndexes(lastSizeBytes: number, sizeBytes: number): Promise<number[]> {
   const saved: number[] = [];
   const snapshotter = new Snapshotter({
     store: {
@@ -28,7 +28,7 @@ async function snapshotsOf(lastSizeBytes: number, sizeBytes: number): Promise<nu
   const state = createReplicatedState();
   for (let index = 1; index <= 60; index += 1) {
     const payload = new Uint8Array(entryBytes);
-    snapshotter.noteApplied(state, { ...entry(index, 1), kind: 'command', payload } as Entry);
+    snapshotter.onApplied(state, { ...entry(index, 1), kind: 'command', payload } as Entry);
     await new Promise(resolve => setImmediate(resolve));
   }
   await snapshotter.stop();
@@ -36,7 +36,10 @@ async function snapshotsOf(lastSizeBytes: number, sizeBytes: number): Promise<nu
 }
 
 test('the snapshot interval is at least the size of the last snapshot, even across a restart', async t => {
-  t.deepEqual(await snapshotsOf(0, 100), [5, 10, 15, 20, 25, 30, 35, 40, 45, 50, 55, 60]);
-  t.deepEqual(await snapshotsOf(0, 20 * entryBytes), [5, 25, 45]);
-  t.deepEqual(await snapshotsOf(30 * entryBytes, 10 * entryBytes), [30, 40, 50, 60]);
+  t.deepEqual(
+    await collectSnapshotIndexes(0, 100),
+    [5, 10, 15, 20, 25, 30, 35, 40, 45, 50, 55, 60],
+  );
+  t.deepEqual(await collectSnapshotIndexes(0, 20 * entryBytes), [5, 25, 45]);
+  t.deepEqual(await collectSnapshotIndexes(30 * entryBytes, 10 * entryBytes), [30, 40, 50, 60]);
 });

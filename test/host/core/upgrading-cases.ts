@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
-import { notAdmitted } from '../../../src/host/core/admission.ts';
-import { findOldPlaces, isOfBefore } from '../../../src/host/core/upgrading.ts';
-import { Expiry } from '../../../src/host/expiry.ts';
-import { Queries } from '../../../src/host/queries.ts';
-import { usualBytesMax } from '../../../src/machines/jobs/state.ts';
+import { checkAdmission } from '../../../src/host/core/admission.ts';
+import { hasLegacyData, indexLegacyJournal } from '../../../src/host/core/upgrading.ts';
+import { ExpiryTicker } from '../../../src/host/expiry.ts';
+import { QueryExecutor } from '../../../src/host/queries.ts';
+import { defaultBytesMax } from '../../../src/machines/jobs/state.ts';
 import { keyRange } from '../../../src/machines/kv/key-range.ts';
-import { usualLimits } from '../../../src/machines/kv/state.ts';
+import { defaultHistoryLimits } from '../../../src/machines/kv/state.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import {
   applyEntry,
@@ -15,38 +15,41 @@ import {
 } from '../../../src/machines/runtime/replicated-state.ts';
 import { StateBuilder } from '../../../src/machines/runtime/snapshot-records.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { alone, only } from '../../fixtures/commands.ts';
-import { type OldLog, oldLogs } from '../../fixtures/old-logs.ts';
+import { transactCommand, txn } from '../../fixtures/commands.ts';
+import { loadOldLogs, type OldLog } from '../../fixtures/old-logs.ts';
 
 type Entries = OldLog['entries'];
 
-const timers = { turnOfTheOthers: () => Promise.resolve() } as never;
-const opened = encodeCommand({ type: 'openSession', nonce: 'n' });
-const entryOf = (index: number, payload: Uint8Array | undefined): Entries[number] => ({
+const timers = { yieldToEventLoop: () => Promise.resolve() } as never;
+const openSession = encodeCommand({ type: 'openSession', nonce: 'n' });
+const createEntry = (index: number, payload: Uint8Array | undefined): Entries[number] => ({
   ...{ index, term: 1, wallMs: index },
   kind: payload === undefined ? 'noop' : 'command',
   payload: payload ?? Buffer.of(),
 });
 
 /** Creates a fake log that is compacted up to the first of `entries`. */
-const logOf = (entries: Entries) => ({
+const createLog = (entries: Entries) => ({
   firstIndex: entries[0]?.index ?? 1,
   lastIndex: entries.at(-1)?.index ?? 0,
   read: ({ fromIndex, throughIndex }: { fromIndex: number; throughIndex: number }) =>
     entries.filter(({ index }) => index >= fromIndex && index <= throughIndex).slice(0, 2),
 });
 
-const isOld = (state: ReplicatedState, entries: Entries): Promise<boolean> =>
-  isOfBefore({ state, log: logOf(entries) as never, timers });
+const isLegacy = (state: ReplicatedState, entries: Entries): Promise<boolean> =>
+  hasLegacyData({ state, log: createLog(entries) as never, timers });
 
-function someLog(): OldLog {
-  const [log] = oldLogs();
+function firstLegacyLog(): OldLog {
+  const [log] = loadOldLogs();
   assert.ok(log);
   return log;
 }
 
 /** Loads a snapshot written by version 0.1, and returns the state and the remaining entries. */
-function ofBefore({ entries, snapshots }: OldLog, from = [...snapshots.keys()].at(-1) ?? 0) {
+function loadLegacySnapshot(
+  { entries, snapshots }: OldLog,
+  from = [...snapshots.keys()].at(-1) ?? 0,
+) {
   const builder = new StateBuilder();
   for (const record of snapshots.get(from) ?? []) builder.add(record);
   const state = builder.finish();
@@ -54,7 +57,7 @@ function ofBefore({ entries, snapshots }: OldLog, from = [...snapshots.keys()].a
 }
 
 /** Creates a fake leader that records its proposals. `outdated` lists the members still on 0.1. */
-function leaderOf(state: ReplicatedState, tooOld: readonly string[]) {
+function createLeader(state: ReplicatedState, outdated: readonly string[]) {
   const proposed: Uint8Array[] = [];
   let advance = (): void => undefined;
   const context = {
@@ -63,12 +66,13 @@ function leaderOf(state: ReplicatedState, tooOld: readonly string[]) {
       now: () => 1000,
       view: () => ({
         ...{ role: 'leader', term: 99, identity: { commandLevel: 1 } },
-        ...{ membersBelow: () => tooOld, stamp: () => undefined },
+        ...{ membersBelow: () => outdated, stamp: () => undefined },
       }),
     },
     counters: { localReads: 0 },
     requests: {
-      whenApplied: (_: number, __: number, tell: (isApplied: boolean) => void) => tell(true),
+      whenApplied: (_: number, __: number, callback: (isApplied: boolean) => void) =>
+        callback(true),
       onAdvance: (run: () => void) => {
         advance = run;
         return () => undefined;
@@ -85,49 +89,52 @@ const local = { consistency: 'local', maxStalenessMs: 0, minIndex: 0 } as const;
 export const upgradingCases: readonly Case[] = [
   {
     title: 'a 0.1 data directory is detected from its snapshot or from the first command after it',
-    play: async () => {
-      const log = someLog();
-      assert.equal(await isOld(ofBefore(log).state, []), true);
-      assert.equal(await isOld(createReplicatedState(), log.entries), true);
-      const noops = [1, 2, 3, 4, 5].map(index => entryOf(index, undefined));
+    run: async () => {
+      const log = firstLegacyLog();
+      assert.equal(await isLegacy(loadLegacySnapshot(log).state, []), true);
+      assert.equal(await isLegacy(createReplicatedState(), log.entries), true);
+      const noops = [1, 2, 3, 4, 5].map(index => createEntry(index, undefined));
       const old = log.entries.find(({ kind }) => kind === 'command')?.payload;
-      assert.equal(await isOld(createReplicatedState(), [...noops, entryOf(6, old)]), true);
-      assert.equal(await isOld(createReplicatedState(), noops), false);
-      assert.equal(await isOld(createReplicatedState(), [...noops, entryOf(6, opened)]), false);
+      assert.equal(await isLegacy(createReplicatedState(), [...noops, createEntry(6, old)]), true);
+      assert.equal(await isLegacy(createReplicatedState(), noops), false);
+      assert.equal(
+        await isLegacy(createReplicatedState(), [...noops, createEntry(6, openSession)]),
+        false,
+      );
       const state = createReplicatedState();
-      applyEntry(state, entryOf(1, opened));
-      assert.equal(await isOld(state, [entryOf(2, undefined)]), false);
+      applyEntry(state, createEntry(1, openSession));
+      assert.equal(await isLegacy(state, [createEntry(2, undefined)]), false);
     },
   },
   {
     title: 'reads and writes are rejected until all members are upgraded, naming the outdated ones',
-    play: async () => {
-      const { state } = ofBefore(someLog());
-      const { context } = leaderOf(state, ['n1', 'n2']);
-      const command = alone({ session: 1, sequence: 1 }, only());
-      const refused = notAdmitted(context, [command] as never);
-      assert.deepEqual(refused?.places, [0]);
+    run: async () => {
+      const { state } = loadLegacySnapshot(firstLegacyLog());
+      const { context } = createLeader(state, ['n1', 'n2']);
+      const command = transactCommand({ session: 1, sequence: 1 }, txn());
+      const refused = checkAdmission(context, [command] as never);
+      assert.deepEqual(refused?.indexes, [0]);
       assert.match(refused?.detail ?? '', /n1, n2/);
       const query = keyRange({ limit: 1 });
-      const { answer } = await new Queries(context as never).ask('keys.range', query, local);
+      const { answer } = await new QueryExecutor(context as never).run('keys.range', query, local);
       assert.equal(answer, undefined);
       upgrade(state);
-      assert.equal(notAdmitted(context, [command] as never), undefined);
-      const after = await new Queries(context as never).ask('keys.range', query, local);
+      assert.equal(checkAdmission(context, [command] as never), undefined);
+      const after = await new QueryExecutor(context as never).run('keys.range', query, local);
       assert.ok(after.answer);
     },
   },
   {
     title: 'the leader proposes no expiry ticks until a 0.1 state is upgraded',
-    play: () => {
-      const { state } = ofBefore(someLog());
-      const { context, proposed, advance } = leaderOf(state, []);
+    run: () => {
+      const { state } = loadLegacySnapshot(firstLegacyLog());
+      const { context, proposed, advance } = createLeader(state, []);
       const settings = {
         idempotencyMaxBytes: 1,
-        history: usualLimits,
-        jobsMaxBytes: usualBytesMax,
+        history: defaultHistoryLimits,
+        jobsMaxBytes: defaultBytesMax,
       };
-      new Expiry(context, settings).start();
+      new ExpiryTicker(context, settings).start();
       advance();
       assert.equal(proposed.length, 0);
       upgrade(state);
@@ -137,18 +144,18 @@ export const upgradingCases: readonly Case[] = [
   },
   {
     title: 'unarchived journal entries of a 0.1 snapshot are located in the log',
-    play: async () => {
-      const { entries, snapshots } = someLog();
+    run: async () => {
+      const { entries, snapshots } = firstLegacyLog();
       for (const from of snapshots.keys()) {
-        const { state } = ofBefore({ entries, snapshots }, from);
-        const whole = createReplicatedState();
-        for (const entry of entries.slice(0, from)) applyEntry(whole, entry);
+        const { state } = loadLegacySnapshot({ entries, snapshots }, from);
+        const replayed = createReplicatedState();
+        for (const entry of entries.slice(0, from)) applyEntry(replayed, entry);
         const archive = { lastSeq: 0, throughIndex: 0 };
-        await findOldPlaces({ state, log: logOf(entries) as never, archive, timers });
-        const [found, all] = [state, whole].map(one => [
-          ...(one.old?.journal.places.capture() ?? []),
+        await indexLegacyJournal({ state, log: createLog(entries) as never, archive, timers });
+        const [actual, expected] = [state, replayed].map(each => [
+          ...(each.legacy?.journal.places.capture() ?? []),
         ]);
-        assert.deepEqual(found, all);
+        assert.deepEqual(actual, expected);
       }
     },
   },

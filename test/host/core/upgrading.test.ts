@@ -1,5 +1,4 @@
 import test from 'ava';
 import { upgradingCases } from './upgrading-cases.ts';
 
-for (const { title, play } of upgradingCases)
-  test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of upgradingCases) test(title, t => t.notThrowsAsync(async () => run()));

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type Desk, JobDispatcher } from '../../../src/host/jobs/dispatcher.ts';
+import { type DispatcherConnection, JobDispatcher } from '../../../src/host/jobs/dispatcher.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import {
   type Command,
@@ -12,17 +12,17 @@ import {
   createReplicatedState,
 } from '../../../src/machines/runtime/replicated-state.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { addingJob, alone, only } from '../../fixtures/commands.ts';
+import { addJobOperation, transactCommand, txn } from '../../fixtures/commands.ts';
 
 type Entry = { readonly term: number; readonly payload: Uint8Array };
 
 /** Creates a fake leader that commits on demand and records the responses sent to workers. */
-function leader() {
+function createLeader() {
   const state = createReplicatedState();
   const world = { term: 1, role: 'leader', isBusy: false };
   const log: Entry[] = [];
   const awaited = new Map<number, (isApplied: boolean) => void>();
-  const told: string[] = [];
+  const responses: string[] = [];
   let timers: { readonly afterMs: number; readonly run: () => void }[] = [];
   let advanced = (): void => undefined;
   let deposed = (): void => undefined;
@@ -38,15 +38,15 @@ function leader() {
       onDeposed: (run: () => void) => {
         deposed = run;
       },
-      propose: (payloads: readonly Uint8Array[], tell: (answer: object) => void) => {
+      propose: (payloads: readonly Uint8Array[], callback: (answer: object) => void) => {
         for (const payload of payloads) {
           if (!world.isBusy) log.push({ term: world.term, payload });
           const type = world.isBusy ? 'refused' : 'appended';
-          tell({ type, position: position(log.length) });
+          callback({ type, position: position(log.length) });
         }
       },
-      appliedAt: ({ index }: { index: number }, tell: (isApplied: boolean) => void) =>
-        awaited.set(index, tell),
+      appliedAt: ({ index }: { index: number }, callback: (isApplied: boolean) => void) =>
+        awaited.set(index, callback),
     },
     timers: {
       after: (afterMs: number, run: () => void) => {
@@ -74,23 +74,23 @@ function leader() {
   commit();
   const transaction = (...operations: Operation[]): Command => {
     sequence += 1;
-    return alone({ session: 1, sequence }, only(...operations));
+    return transactCommand({ session: 1, sequence }, txn(...operations));
   };
   return {
-    ...{ world, log, told, append, commit },
+    ...{ world, log, responses, append, commit },
     /** Opens a dispatcher connection. Its responses are recorded with `name` as a prefix. */
-    open: (name = ''): Desk =>
+    open: (name = ''): DispatcherConnection =>
       dispatcher.open({
-        handed: id => {
+        claimed: id => {
           const jobs = (state.states['jobs'] as JobsState).table.claimed(id);
-          told.push(`${name}${id}: ${jobs.map(({ payload }) => payload).join()}`);
+          responses.push(`${name}${id}: ${jobs.map(({ payload }) => payload).join()}`);
         },
-        empty: id => told.push(`${name}${id}: nothing`),
-        ended: () => told.push(`${name}ended`),
+        empty: id => responses.push(`${name}${id}: nothing`),
+        ended: () => responses.push(`${name}ended`),
       }),
     /** Proposes one add command per payload. */
     add(...payloads: string[]): void {
-      const commands = payloads.map(payload => transaction(addingJob(payload)));
+      const commands = payloads.map(payload => transaction(addJobOperation(payload)));
       dispatcher.propose(commands.map(encodeCommand), commands, () => undefined);
     },
     claims: (): number =>
@@ -105,57 +105,57 @@ function leader() {
       for (const { run } of due) run();
     },
     /** Simulates losing leadership and being re-elected in a later term. */
-    loseLead(): void {
+    reelect(): void {
       deposed();
       world.term += 1;
     },
   };
 }
 
-const taker = (id: string, max = 1) => ({
+const claimRequest = (id: string, max = 1) => ({
   ...{ id, worker: `worker ${id}`, queues: ['q'], max, leaseMs: undefined },
 });
 
 export const jobDispatcherCases: readonly Case[] = [
   {
     title: 'waiting workers add no log entries, and a job is claimed in the batch that adds it',
-    play: () => {
-      const { open, add, commit, log, told } = leader();
-      const desk = open();
-      for (const id of ['a', 'b', 'c']) desk.want(taker(id));
+    run: () => {
+      const { open, add, commit, log, responses } = createLeader();
+      const connection = open();
+      for (const id of ['a', 'b', 'c']) connection.claim(claimRequest(id));
       assert.equal(log.length, 2);
       add('1');
       assert.equal(log.length, 4);
       commit();
-      assert.deepEqual(told, ['a: 1']);
+      assert.deepEqual(responses, ['a: 1']);
       assert.equal(log.length, 4);
     },
   },
   {
     title: 'jobs are assigned in arrival order, with several claims per entry',
-    play: () => {
-      const { open, add, commit, claims, told } = leader();
+    run: () => {
+      const { open, add, commit, claims, responses } = createLeader();
       add('1', '2', '3');
-      const desk = open();
-      desk.want(taker('a'));
-      desk.want(taker('b'));
-      desk.want(taker('c'));
-      desk.want(taker('d'));
+      const connection = open();
+      connection.claim(claimRequest('a'));
+      connection.claim(claimRequest('b'));
+      connection.claim(claimRequest('c'));
+      connection.claim(claimRequest('d'));
       commit();
-      assert.deepEqual(told, ['a: 1', 'b: 2', 'c: 3']);
+      assert.deepEqual(responses, ['a: 1', 'b: 2', 'c: 3']);
       assert.equal(claims(), 2, 'requests that arrive during the first claim share the second');
     },
   },
   {
     title: 'no second claim is proposed for jobs whose claim is in flight',
-    play: () => {
-      const { open, add, commit, claims, append, log } = leader();
+    run: () => {
+      const { open, add, commit, claims, append, log } = createLeader();
       add('1');
       commit();
-      const desk = open();
-      desk.want(taker('a'));
-      desk.want(taker('b'));
-      desk.want(taker('c'));
+      const connection = open();
+      connection.claim(claimRequest('a'));
+      connection.claim(claimRequest('b'));
+      connection.claim(claimRequest('c'));
       assert.equal(claims(), 1);
       append({ type: 'openSession', nonce: '' });
       commit();
@@ -165,142 +165,142 @@ export const jobDispatcherCases: readonly Case[] = [
   },
   {
     title: 'a request resent over another connection keeps its position and its jobs',
-    play: () => {
-      const { open, add, commit, told } = leader();
+    run: () => {
+      const { open, add, commit, responses } = createLeader();
       const first = open('1');
-      first.want(taker('a'));
-      first.want(taker('b'));
+      first.claim(claimRequest('a'));
+      first.claim(claimRequest('b'));
       const second = open('2');
-      second.want(taker('a'));
+      second.claim(claimRequest('a'));
       add('x');
       commit();
       const third = open('3');
-      third.want(taker('a'));
+      third.claim(claimRequest('a'));
       commit();
-      assert.deepEqual(told, ['2a: x', '3a: x']);
+      assert.deepEqual(responses, ['2a: x', '3a: x']);
     },
   },
   {
     title:
       'a request that stops waiting gets its response only after its claim in flight is applied',
-    play: () => {
-      const { open, add, commit, told } = leader();
-      const desk = open();
-      desk.want(taker('a'));
-      desk.want(taker('b'));
+    run: () => {
+      const { open, add, commit, responses } = createLeader();
+      const connection = open();
+      connection.claim(claimRequest('a'));
+      connection.claim(claimRequest('b'));
       add('1');
-      desk.settle('a');
-      desk.settle('b');
-      assert.deepEqual(told, ['b: nothing']);
+      connection.stopWaiting('a');
+      connection.stopWaiting('b');
+      assert.deepEqual(responses, ['b: nothing']);
       commit();
-      assert.deepEqual(told, ['b: nothing', 'a: 1']);
+      assert.deepEqual(responses, ['b: nothing', 'a: 1']);
     },
   },
   {
     title: 'a new leader sends no empty response before it has applied earlier claims',
-    play: () => {
-      const { open, add, commit, told, loseLead, append } = leader();
-      open().want(taker('a'));
+    run: () => {
+      const { open, add, commit, responses, reelect, append } = createLeader();
+      open().claim(claimRequest('a'));
       add('1');
-      loseLead();
-      const desk = open();
-      desk.want(taker('a'));
-      desk.want(taker('b'));
-      desk.settle('a');
-      desk.settle('b');
-      assert.deepEqual(told, ['ended']);
+      reelect();
+      const connection = open();
+      connection.claim(claimRequest('a'));
+      connection.claim(claimRequest('b'));
+      connection.stopWaiting('a');
+      connection.stopWaiting('b');
+      assert.deepEqual(responses, ['ended']);
       append({ type: 'openSession', nonce: '' });
       commit();
-      assert.deepEqual(told, ['ended', 'a: 1', 'b: nothing']);
+      assert.deepEqual(responses, ['ended', 'a: 1', 'b: nothing']);
     },
   },
   {
     title: 'requests keep their order and are retried after the leader rejects the proposal',
-    play: () => {
-      const { open, add, commit, told, wait, world } = leader();
+    run: () => {
+      const { open, add, commit, responses, wait, world } = createLeader();
       add('1', '2');
       commit();
       world.isBusy = true;
-      const desk = open();
-      desk.want(taker('a'));
-      desk.want(taker('b'));
-      assert.deepEqual(told, []);
+      const connection = open();
+      connection.claim(claimRequest('a'));
+      connection.claim(claimRequest('b'));
+      assert.deepEqual(responses, []);
       world.isBusy = false;
       wait(100);
       commit();
-      assert.deepEqual(told, ['a: 1', 'b: 2']);
+      assert.deepEqual(responses, ['a: 1', 'b: 2']);
     },
   },
   {
     title: 'jobs that were sent stay with their worker when its connection breaks',
-    play: () => {
-      const { open, add, commit, told, wait } = leader();
-      const desk = open();
-      desk.want(taker('a'));
+    run: () => {
+      const { open, add, commit, responses, wait } = createLeader();
+      const connection = open();
+      connection.claim(claimRequest('a'));
       add('1');
       commit();
-      desk.close();
-      open().want(taker('b'));
+      connection.close();
+      open().claim(claimRequest('b'));
       wait(20_000);
       commit();
-      open('again ').want(taker('a'));
-      assert.deepEqual(told, ['a: 1', 'again a: 1']);
+      open('again ').claim(claimRequest('a'));
+      assert.deepEqual(responses, ['a: 1', 'again a: 1']);
     },
   },
   {
     title:
       'a request sent to a deposed leader does not release jobs claimed through the next leader',
-    play: () => {
-      const { open, add, commit, told, loseLead, append, claims } = leader();
-      const desk = open();
-      loseLead();
-      desk.want(taker('a'));
+    run: () => {
+      const { open, add, commit, responses, reelect, append, claims } = createLeader();
+      const connection = open();
+      reelect();
+      connection.claim(claimRequest('a'));
       append({
         ...{ type: 'tick', idempotencyMaxBytes: undefined },
-        operations: [addingJob('1'), { op: 'jobs.claim', takers: [taker('a')] }],
+        operations: [addJobOperation('1'), { op: 'jobs.claim', takers: [claimRequest('a')] }],
       });
       commit();
       add('2');
       commit();
       const other = open();
-      other.want(taker('b', 2));
+      other.claim(claimRequest('b', 2));
       commit();
-      assert.deepEqual(told, ['ended', 'b: 2']);
+      assert.deepEqual(responses, ['ended', 'b: 2']);
       assert.equal(claims(), 1);
     },
   },
   {
     title: 'a request that reconnects while its jobs are being released does not receive them',
-    play: () => {
-      const { open, add, commit, told } = leader();
-      const desk = open();
-      desk.want(taker('a'));
+    run: () => {
+      const { open, add, commit, responses } = createLeader();
+      const connection = open();
+      connection.claim(claimRequest('a'));
       add('1');
-      desk.close();
+      connection.close();
       // Commit the add and the claim. The release stays in flight.
       commit(2);
-      const again = open('again ');
-      again.want(taker('b'));
-      again.want(taker('a'));
-      assert.deepEqual(told, []);
+      const reconnected = open('again ');
+      reconnected.claim(claimRequest('b'));
+      reconnected.claim(claimRequest('a'));
+      assert.deepEqual(responses, []);
       commit();
-      assert.deepEqual(told, ['again b: 1']);
+      assert.deepEqual(responses, ['again b: 1']);
     },
   },
   {
     title: 'jobs claimed for a closed connection are released immediately and keep their order',
-    play: () => {
-      const { open, add, commit, told } = leader();
-      const desk = open();
-      desk.want(taker('a'));
+    run: () => {
+      const { open, add, commit, responses } = createLeader();
+      const connection = open();
+      connection.claim(claimRequest('a'));
       add('1');
       add('2');
-      desk.close();
+      connection.close();
       commit();
       const other = open();
-      other.want(taker('b', 2));
+      other.claim(claimRequest('b', 2));
       commit();
-      assert.deepEqual(told, ['b: 1,2']);
+      assert.deepEqual(responses, ['b: 1,2']);
     },
   },
 ];

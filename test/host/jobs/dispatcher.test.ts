@@ -1,5 +1,5 @@
 import test from 'ava';
 import { jobDispatcherCases } from './dispatcher-cases.ts';
 
-for (const { title, play } of jobDispatcherCases)
-  test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of jobDispatcherCases)
+  test(title, t => t.notThrowsAsync(async () => run()));

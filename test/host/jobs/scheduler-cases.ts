@@ -1,17 +1,17 @@
 import assert from 'node:assert/strict';
-import { utf8BytesOf } from '../../../src/common/codec/byte-string.ts';
+import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { Scheduler } from '../../../src/host/jobs/scheduler.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { SchedulesState } from '../../../src/machines/schedules/machine.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { LogOn } from '../../machines/runtime/log-on.ts';
+import { LogHarness } from '../../machines/runtime/log-on.ts';
 
 const secondMs = 1000;
 
 /** Creates a fake leader with a manual clock. Its proposals commit immediately. */
-function leader() {
-  const log = new LogOn();
+function createLeader() {
+  const log = new LogHarness();
   const world = { nowMs: 1_000_000, role: 'leader' };
   let timers: { readonly atMs: number; readonly run: () => void }[] = [];
   let advanced = (): void => undefined;
@@ -22,18 +22,18 @@ function leader() {
       onAdvance: (run: () => void) => {
         advanced = run;
       },
-      propose: ([payload]: readonly Uint8Array[], tell: (answer: object) => void) => {
+      propose: ([payload]: readonly Uint8Array[], callback: (answer: object) => void) => {
         if (payload !== undefined) log.apply(payload);
-        tell({ type: 'appended', position: {} });
+        callback({ type: 'appended', position: {} });
       },
-      appliedAt: (_: unknown, tell: () => void) => tell(),
+      appliedAt: (_: unknown, callback: () => void) => callback(),
     },
     timers: {
       after: (delayMs: number, run: () => void) => {
         const timer = { atMs: world.nowMs + delayMs, run };
         timers.push(timer);
         return () => {
-          timers = timers.filter(one => one !== timer);
+          timers = timers.filter(other => other !== timer);
         };
       },
     },
@@ -53,7 +53,7 @@ function leader() {
       advanced();
     }
   };
-  const stateOf = <State>(name: string) => log.state.states[name] as State;
+  const getState = <State>(name: string) => log.state.states[name] as State;
   return {
     world,
     do(...operations: Operation[]): void {
@@ -73,9 +73,9 @@ function leader() {
       }
     },
     advance,
-    jobs: (): number => stateOf<JobsState>('jobs').table.size,
+    jobs: (): number => getState<JobsState>('jobs').table.size,
     slots: (): readonly number[] =>
-      [...stateOf<SchedulesState>('schedules').schedules.entries()].flatMap(([, { fires }]) =>
+      [...getState<SchedulesState>('schedules').schedules.entries()].flatMap(([, { fires }]) =>
         fires.map(({ slotMs }) => slotMs),
       ),
   };
@@ -86,15 +86,15 @@ const schedule = (
   { queue = 'q', everyMs = secondMs } = {},
 ): Operation => ({
   ...{ op: 'schedules.put', id: 's', timing: { type: 'every', everyMs } },
-  ...{ queue, type: 't', group: '', payload: utf8BytesOf('1'), priority: undefined },
+  ...{ queue, type: 't', group: '', payload: encodeUtf8('1'), priority: undefined },
   ...{ ttlMs: undefined, rules: undefined, missed, overlap: 'allow' },
 });
 
 export const schedulerCases: readonly Case[] = [
   {
     title: 'a schedule creates exactly one job per slot, and never early',
-    play: () => {
-      const { do: run, wait, jobs, slots, advance, world } = leader();
+    run: () => {
+      const { do: run, wait, jobs, slots, advance, world } = createLeader();
       run(schedule('one'));
       wait(secondMs - 1);
       assert.equal(jobs(), 0);
@@ -117,9 +117,9 @@ export const schedulerCases: readonly Case[] = [
   },
   {
     title: 'slots missed without a leader follow the policy of the schedule: skip, one or all',
-    play: () => {
+    run: () => {
       const counts = (['skip', 'one', 'all'] as const).map(missed => {
-        const { do: run, wait, advance, jobs, world } = leader();
+        const { do: run, wait, advance, jobs, world } = createLeader();
         run(schedule(missed, { everyMs: 20 * secondMs }));
         world.role = 'follower';
         advance();
@@ -134,8 +134,8 @@ export const schedulerCases: readonly Case[] = [
   },
   {
     title: 'a schedule with a full queue is retried and does not block other schedules',
-    play: () => {
-      const { do: run, wait, jobs } = leader();
+    run: () => {
+      const { do: run, wait, jobs } = createLeader();
       const none = Object.fromEntries(
         ['isPaused', 'concurrency', 'groupConcurrency', 'rate', 'keep', 'keepMs', 'priority'].map(
           name => [name, undefined],

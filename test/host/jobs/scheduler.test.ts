@@ -1,5 +1,4 @@
 import test from 'ava';
 import { schedulerCases } from './scheduler-cases.ts';
 
-for (const { title, play } of schedulerCases)
-  test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of schedulerCases) test(title, t => t.notThrowsAsync(async () => run()));

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { DeadlineHeap } from '../../../src/common/collections/deadline-heap.ts';
-import { LeaseKeeper } from '../../../src/host/leases/lease-manager.ts';
+import { LeaseManager } from '../../../src/host/leases/lease-manager.ts';
 import type { KeysState } from '../../../src/machines/kv/state.ts';
 import { decodeCommand, encodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
@@ -10,22 +10,22 @@ import {
   type ReplicatedState,
 } from '../../../src/machines/runtime/replicated-state.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { alone, only } from '../../fixtures/commands.ts';
+import { transactCommand, txn } from '../../fixtures/commands.ts';
 
 /** Creates a fake leader that applies its proposals immediately, unless `defersApply` is set. */
-function leader(startAtMs = 1000) {
+function createLeader(startAtMs = 1000) {
   const state = createReplicatedState();
   const world = {
     nowMs: startAtMs,
     term: 1,
     role: 'leader',
-    holdsBack: false,
+    defersApply: false,
     hasSlept: false,
     isBusy: false,
   };
   const timers = new Set<{ atMs: number; run: () => void }>();
   const ended: number[] = [];
-  const heldBack: (() => void)[] = [];
+  const deferred: (() => void)[] = [];
   const terms: number[] = [];
   let advanced = (): void => undefined;
   let index = 0;
@@ -37,7 +37,7 @@ function leader(startAtMs = 1000) {
     applyEntry(state, { ...entry, index, payload });
     const command = decodeCommand(payload);
     const [operation] = command.type === 'tick' ? command.operations : [];
-    if (operation?.op === 'leases.expire') ended.push(...operation.leases.map(one => one.lease));
+    if (operation?.op === 'leases.expire') ended.push(...operation.leases.map(item => item.lease));
     advanced();
   };
   const context = {
@@ -56,15 +56,15 @@ function leader(startAtMs = 1000) {
         advanced = run;
         return () => undefined;
       },
-      propose: ([payload]: Uint8Array[], tell: (answer: object) => void) => {
-        if (world.isBusy) return tell({ type: 'refused' });
+      propose: ([payload]: Uint8Array[], callback: (answer: object) => void) => {
+        if (world.isBusy) return callback({ type: 'refused' });
         const takeEffect = (): void => payload && apply(payload);
-        if (world.holdsBack) heldBack.push(takeEffect);
-        tell({ type: 'appended', position: { term: world.term, index: index + 1 } });
-        if (!world.holdsBack) takeEffect();
+        if (world.defersApply) deferred.push(takeEffect);
+        callback({ type: 'appended', position: { term: world.term, index: index + 1 } });
+        if (!world.defersApply) takeEffect();
       },
-      appliedAt: (_: unknown, tell: (isApplied: boolean) => void) =>
-        heldBack.push(() => tell(true)),
+      appliedAt: (_: unknown, callback: (isApplied: boolean) => void) =>
+        deferred.push(() => callback(true)),
     },
     timers: {
       after: (delayMs: number, run: () => void) => {
@@ -74,21 +74,21 @@ function leader(startAtMs = 1000) {
       },
     },
   };
-  const keeper = new LeaseKeeper(context as never);
-  keeper.start();
+  const manager = new LeaseManager(context as never);
+  manager.start();
   apply(encodeCommand({ type: 'openSession', nonce: 'n' }));
   return {
     world,
     state,
-    keeper,
+    manager,
     ended,
-    heldBack,
+    deferred,
     write(...operations: Operation[]): void {
       sequence += 1;
-      apply(encodeCommand(alone({ session: 1, sequence }, only(...operations))));
+      apply(encodeCommand(transactCommand({ session: 1, sequence }, txn(...operations))));
     },
     /** Advances the clock, running each timer on time. */
-    passTo(nowMs: number): void {
+    advanceTo(nowMs: number): void {
       for (;;) {
         const due = [...timers].filter(({ atMs }) => atMs <= nowMs);
         const [next] = due.sort((a, b) => a.atMs - b.atMs);
@@ -100,7 +100,7 @@ function leader(startAtMs = 1000) {
       world.nowMs = Math.max(world.nowMs, nowMs);
     },
     /** Simulates an event-loop stall: advances the clock first, then runs the overdue timers. */
-    standStillTo(nowMs: number): void {
+    stallUntil(nowMs: number): void {
       world.nowMs = nowMs;
       for (const timer of [...timers]) {
         if (timer.atMs > nowMs) continue;
@@ -114,225 +114,225 @@ function leader(startAtMs = 1000) {
   };
 }
 
-const keysOf = ({ states }: ReplicatedState): number => (states['keys'] as KeysState).keys.size;
+const countKeys = ({ states }: ReplicatedState): number => (states['keys'] as KeysState).keys.size;
 
 const byNumber = (a: number, b: number): number => a - b;
 
 const grant = (ttlMs: number): Operation => ({ op: 'leases.grant', ttlMs });
 
 /** Returns the peak size of any deadline heap while `run` executes. */
-function mostDeadlines(run: () => void): number {
+function peakHeapSize(run: () => void): number {
   const { add } = DeadlineHeap.prototype;
-  let most = 0;
+  let peak = 0;
   DeadlineHeap.prototype.add = function counted(deadline) {
     add.call(this, deadline);
-    most = Math.max(most, this.size);
+    peak = Math.max(peak, this.size);
   };
   try {
     run();
   } finally {
     DeadlineHeap.prototype.add = add;
   }
-  return most;
+  return peak;
 }
 
-export const leaseKeeperCases: readonly Case[] = [
+export const leaseManagerCases: readonly Case[] = [
   {
     title: 'a lease expires exactly at its deadline',
-    play: () => {
-      const { write, passTo, ended } = leader();
+    run: () => {
+      const { write, advanceTo, ended } = createLeader();
       write(grant(500));
-      passTo(1499);
+      advanceTo(1499);
       assert.deepEqual(ended, []);
-      passTo(1500);
+      advanceTo(1500);
       assert.deepEqual(ended, [1]);
     },
   },
   {
     title: 'a keep-alive extends a lease by its full TTL from the arrival of the request',
-    play: () => {
-      const { write, passTo, ended, keeper } = leader();
+    run: () => {
+      const { write, advanceTo, ended, manager } = createLeader();
       write(grant(500));
-      passTo(1400);
-      assert.deepEqual(keeper.keepAlive([1, 7], 1390), [
+      advanceTo(1400);
+      assert.deepEqual(manager.keepAlive([1, 7], 1390), [
         { lease: 1, ttlMs: 500 },
         { lease: 7, ttlMs: 0 },
       ]);
-      passTo(1889);
+      advanceTo(1889);
       assert.deepEqual(ended, []);
-      passTo(1890);
+      advanceTo(1890);
       assert.deepEqual(ended, [1]);
-      assert.deepEqual(keeper.keepAlive([1], 1890), [{ lease: 1, ttlMs: 0 }]);
+      assert.deepEqual(manager.keepAlive([1], 1890), [{ lease: 1, ttlMs: 0 }]);
     },
   },
   {
     title: 'a renewal through the log restarts the TTL',
-    play: () => {
-      const { write, passTo, ended } = leader();
+    run: () => {
+      const { write, advanceTo, ended } = createLeader();
       const put = { op: 'keys.put', value: 'v', type: 't', lease: undefined, wantsPrevious: false };
       write({ ...put, key: 'k', ttlMs: 500 } as never);
-      passTo(1400);
+      advanceTo(1400);
       write({ ...put, key: 'k', ttlMs: 300 } as never);
-      passTo(1699);
+      advanceTo(1699);
       assert.deepEqual(ended, []);
-      passTo(1700);
+      advanceTo(1700);
       assert.deepEqual(ended, [1]);
     },
   },
   {
     title: 'without checkpoints, a new leader restarts the TTL of every lease',
-    play: () => {
-      const { write, passTo, world, ended, advance, keeper } = leader();
+    run: () => {
+      const { write, advanceTo, world, ended, advance, manager } = createLeader();
       write(grant(500));
-      passTo(1400);
+      advanceTo(1400);
       world.role = 'follower';
       advance();
-      assert.equal(keeper.remainingMs(1), undefined);
-      assert.deepEqual(keeper.keepAlive([1], 1400), [{ lease: 1, ttlMs: 0 }]);
-      passTo(5000);
+      assert.equal(manager.remainingMs(1), undefined);
+      assert.deepEqual(manager.keepAlive([1], 1400), [{ lease: 1, ttlMs: 0 }]);
+      advanceTo(5000);
       assert.deepEqual(ended, [], 'a follower expires no leases');
       world.role = 'leader';
       world.term = 2;
       assert.equal(
-        keeper.remainingMs(1),
+        manager.remainingMs(1),
         undefined,
         'tracking starts only after an entry of the current term is applied',
       );
       advance();
-      assert.equal(keeper.remainingMs(1), 500);
-      passTo(5499);
+      assert.equal(manager.remainingMs(1), 500);
+      advanceTo(5499);
       assert.deepEqual(ended, []);
-      passTo(5500);
+      advanceTo(5500);
       assert.deepEqual(ended, [1]);
     },
   },
   {
     title: 'lease TTLs restart when the term changes even if no step-down was observed',
-    play: () => {
-      const { write, passTo, world, ended, advance } = leader();
+    run: () => {
+      const { write, advanceTo, world, ended, advance } = createLeader();
       write(grant(500));
-      passTo(1400);
+      advanceTo(1400);
       world.term = 3;
       advance();
-      passTo(1899);
+      advanceTo(1899);
       assert.deepEqual(ended, []);
-      passTo(1900);
+      advanceTo(1900);
       assert.deepEqual(ended, [1]);
     },
   },
   {
     title: 'a rejected expiry proposal is retried until the lease ends',
-    play: () => {
-      const { write, passTo, world, ended } = leader();
+    run: () => {
+      const { write, advanceTo, world, ended } = createLeader();
       write(grant(500));
       world.isBusy = true;
-      passTo(1950);
+      advanceTo(1950);
       assert.deepEqual(ended, []);
       world.isBusy = false;
-      passTo(2100);
+      advanceTo(2100);
       assert.deepEqual(ended, [1]);
     },
   },
   {
     title: 'a lease renewed while its expiry is in flight survives until its new deadline',
-    play: () => {
-      const { write, passTo, world, heldBack, state } = leader();
+    run: () => {
+      const { write, advanceTo, world, deferred, state } = createLeader();
       const put = { op: 'keys.put', value: 'v', type: 't', lease: undefined, wantsPrevious: false };
       write({ ...put, key: 'k', ttlMs: 500 } as never);
-      world.holdsBack = true;
-      passTo(1500);
+      world.defersApply = true;
+      advanceTo(1500);
       write({ ...put, key: 'k', ttlMs: 500 } as never);
-      world.holdsBack = false;
-      for (const run of heldBack.splice(0)) run();
-      assert.equal(keysOf(state), 1);
-      passTo(1999);
-      assert.equal(keysOf(state), 1);
-      passTo(2500);
-      for (const run of heldBack.splice(0)) run();
-      assert.equal(keysOf(state), 0);
+      world.defersApply = false;
+      for (const run of deferred.splice(0)) run();
+      assert.equal(countKeys(state), 1);
+      advanceTo(1999);
+      assert.equal(countKeys(state), 1);
+      advanceTo(2500);
+      for (const run of deferred.splice(0)) run();
+      assert.equal(countKeys(state), 0);
     },
   },
   {
     title: 'deadlines of revoked leases are removed from the heap, and live ones remain',
-    play: () => {
-      const { write, passTo, ended } = leader();
-      const most = mostDeadlines(() => {
+    run: () => {
+      const { write, advanceTo, ended } = createLeader();
+      const peak = peakHeapSize(() => {
         write(grant(500));
         for (let lease = 2; lease < 3000; lease += 1) {
           write(grant(100_000));
           write({ op: 'leases.revoke', leases: [lease] });
         }
       });
-      assert.ok(most < 2000);
-      passTo(1500);
+      assert.ok(peak < 2000);
+      advanceTo(1500);
       assert.deepEqual(ended, [1]);
     },
   },
   {
     title: 'lease TTLs restart after an event-loop stall',
-    play: () => {
-      const { write, passTo, standStillTo, ended } = leader();
+    run: () => {
+      const { write, advanceTo, stallUntil, ended } = createLeader();
       write(grant(500));
-      standStillTo(1700);
+      stallUntil(1700);
       assert.deepEqual(ended, []);
-      passTo(2199);
+      advanceTo(2199);
       assert.deepEqual(ended, []);
-      passTo(2200);
+      advanceTo(2200);
       assert.deepEqual(ended, [1]);
     },
   },
   {
     title: 'lease TTLs restart after a suspend that the monotonic clock did not count',
-    play: () => {
-      const { write, passTo, world, ended } = leader();
+    run: () => {
+      const { write, advanceTo, world, ended } = createLeader();
       write(grant(500));
       world.hasSlept = true;
-      passTo(1500);
+      advanceTo(1500);
       assert.deepEqual(ended, []);
       world.hasSlept = false;
-      passTo(2000);
+      advanceTo(2000);
       assert.deepEqual(ended, [1]);
     },
   },
   {
     title: 'a keep-alive returns a TTL of 0 once the expiry has been proposed',
-    play: () => {
-      const { write, passTo, world, ended, keeper, heldBack, state } = leader();
+    run: () => {
+      const { write, advanceTo, world, ended, manager, deferred, state } = createLeader();
       write(grant(500));
-      world.holdsBack = true;
-      passTo(1500);
-      assert.deepEqual(keeper.keepAlive([1], 1500), [{ lease: 1, ttlMs: 0 }]);
+      world.defersApply = true;
+      advanceTo(1500);
+      assert.deepEqual(manager.keepAlive([1], 1500), [{ lease: 1, ttlMs: 0 }]);
       assert.deepEqual(ended, []);
-      assert.equal(keeper.endingAt(1), state.appliedIndex + 1, 'the expiry is the next entry');
-      assert.equal(keeper.isOver(1), false);
-      world.holdsBack = false;
-      for (const run of heldBack.splice(0)) run();
+      assert.equal(manager.expiryIndex(1), state.appliedIndex + 1, 'the expiry is the next entry');
+      assert.equal(manager.hasEnded(1), false);
+      world.defersApply = false;
+      for (const run of deferred.splice(0)) run();
       assert.deepEqual(ended, [1]);
-      assert.equal(keeper.endingAt(1), undefined);
-      assert.equal(keeper.isOver(1), true);
+      assert.equal(manager.expiryIndex(1), undefined);
+      assert.equal(manager.hasEnded(1), true);
     },
   },
   {
     title: 'leases with different TTLs each expire at their own deadline',
-    play: () => {
-      const { write, passTo, ended } = leader();
-      const ttlsMs = Array.from({ length: 60 }, (_, place) => 10 * (1 + ((37 * place) % 61)));
+    run: () => {
+      const { write, advanceTo, ended } = createLeader();
+      const ttlsMs = Array.from({ length: 60 }, (_, index) => 10 * (1 + ((37 * index) % 61)));
       for (const ttlMs of ttlsMs) write(grant(ttlMs));
       for (let ageMs = 5; ageMs < 700; ageMs += 10) {
-        passTo(1000 + ageMs);
-        const over = ttlsMs.flatMap((ttlMs, place) => (ttlMs <= ageMs ? [place + 1] : []));
-        assert.deepEqual([...ended].sort(byNumber), over);
+        advanceTo(1000 + ageMs);
+        const expired = ttlsMs.flatMap((ttlMs, index) => (ttlMs <= ageMs ? [index + 1] : []));
+        assert.deepEqual([...ended].sort(byNumber), expired);
       }
     },
   },
   {
     title: '2,500 leases with the same deadline each expire exactly once',
-    play: () => {
-      const { write, passTo, ended } = leader();
+    run: () => {
+      const { write, advanceTo, ended } = createLeader();
       for (let count = 0; count < 25; count += 1) {
         write(...Array.from({ length: 100 }, () => grant(500)));
       }
-      passTo(1500);
+      advanceTo(1500);
       assert.equal(new Set(ended).size, 2500);
       assert.equal(ended.length, 2500);
     },

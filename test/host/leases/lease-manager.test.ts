@@ -1,5 +1,5 @@
 import test from 'ava';
-import { leaseKeeperCases } from './lease-manager-cases.ts';
+import { leaseManagerCases } from './lease-manager-cases.ts';
 
-for (const { title, play } of leaseKeeperCases)
-  test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of leaseManagerCases)
+  test(title, t => t.notThrowsAsync(async () => run()));

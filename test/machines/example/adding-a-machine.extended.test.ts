@@ -5,52 +5,52 @@ import type { GatewayContext } from '../../../src/gateway/http/context.ts';
 import type * as Queries from '../../../src/machines/runtime/query.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import type * as RunSeed from '../../../src/simulation/run-seed.ts';
-import { askApp } from '../../fixtures/without-socket.ts';
-import { openTurnstile } from '../../gateway/jobs-app.ts';
-import type * as OnLog from '../runtime/log-on.ts';
-import { CopiedHouse, filesOfPage } from './copied-house.ts';
+import { injectRequest } from '../../fixtures/without-socket.ts';
+import { permissiveLimiter } from '../../gateway/jobs-app.ts';
+import type * as Harness from '../runtime/log-on.ts';
+import { ProjectCopy, readGuideFiles } from './copied-house.ts';
 
 /* Builds and tests the example of docs/guides/custom-state-machines.md in a copy of the project. */
 
-const house = new CopiedHouse();
+const project = new ProjectCopy();
 test.before('the project compiles with the example machine', t => {
-  t.is(house.run('typescript/bin/tsc', '-p', 'copy.json'), undefined);
+  t.is(project.run('typescript/bin/tsc', '-p', 'copy.json'), undefined);
 });
-test.after.always(() => house.remove());
+test.after.always(() => project.remove());
 
 /** Rewrites imports as the guide shows them, for a machine that lives in src/machines. */
-const asShown = (source: string): string =>
+const toGuideSource = (source: string): string =>
   source
     .replaceAll('../../../src/machines/', '../')
     .replaceAll('../../../src/', '../../')
-    .replace(/import \{\n([^}]*),\n\}/, (_, names: string) => `import {${inLine(names)} }`);
-const inLine = (names: string): string => names.replaceAll(/\n? +/g, ' ');
+    .replace(/import \{\n([^}]*),\n\}/, (_, names: string) => `import {${joinLines(names)} }`);
+const joinLines = (names: string): string => names.replaceAll(/\n? +/g, ' ');
 
 test('the code in the guide matches the tested counters.ts', t => {
-  const source = asShown(readFileSync('test/machines/example/counters.ts', 'utf8'));
-  t.is(filesOfPage().get('src/machines/counters/counters.ts'), source);
+  const source = toGuideSource(readFileSync('test/machines/example/counters.ts', 'utf8'));
+  t.is(readGuideFiles().get('src/machines/counters/counters.ts'), source);
 });
 
 test('adding a machine takes three new files and three registration lines', t => {
-  t.deepEqual(house.added, [
+  t.deepEqual(project.added, [
     'src/machines/counters/counters.ts',
     'src/gateway/routes/counters.ts',
     'src/simulation/models/counters-model.ts',
   ]);
-  t.is(house.lines.length, 3);
-  const lines = house.added.reduce((sum, path) => sum + linesOf(path), 0);
+  t.is(project.lines.length, 3);
+  const lines = project.added.reduce((sum, path) => sum + countLines(path), 0);
   t.true(lines < 300, `${lines} lines`);
 });
-const linesOf = (path: string): number => filesOfPage().get(path)?.split('\n').length ?? 0;
+const countLines = (path: string): number => readGuideFiles().get(path)?.split('\n').length ?? 0;
 
 test('the example machine passes the lint, import and codec checks', t => {
-  const written = house.added.map(path => `${house.folder}/${path}`);
+  const written = project.added.map(path => `${project.folder}/${path}`);
   t.is(
-    house.run('@biomejs/biome/bin/biome', 'check', '--error-on-warnings', ...written),
+    project.run('@biomejs/biome/bin/biome', 'check', '--error-on-warnings', ...written),
     undefined,
   );
   const tests = ['test/architecture/imports.test.ts', 'test/machines/runtime/*.property.test.ts'];
-  t.is(house.run('ava/entrypoints/cli.mjs', ...tests), undefined);
+  t.is(project.run('ava/entrypoints/cli.mjs', ...tests), undefined);
 });
 
 /** Seeds whose servers reach the latest feature level and restart from snapshots. */
@@ -62,69 +62,69 @@ const shortLived = [rules, model].map(path => [path, '60_000', '700'] as const);
 
 /** Returns the number of counter queries, or the first violation. */
 async function runSeeds(folder: string): Promise<number | string> {
-  const { runSeed } = await house.load<typeof RunSeed>('src/simulation/run-seed.js', folder);
-  let asked = 0;
+  const { runSeed } = await project.load<typeof RunSeed>('src/simulation/run-seed.js', folder);
+  let queryCount = 0;
   for (const seed of seeds) {
     const outcome = await runSeed(seed);
     if (outcome.type === 'failed') return outcome.violation;
-    asked += outcome.report.marks.count('query counters.get');
+    queryCount += outcome.report.coverage.count('query counters.get');
   }
-  return asked;
+  return queryCount;
 }
 
 test('the simulator exercises the example machine and detects bugs injected into it', async t => {
-  const asked = await runSeeds(house.changed(shortLived));
-  t.true(Number(asked) > 30, String(asked));
+  const queryCount = await runSeeds(project.createVariant(shortLived));
+  t.true(Number(queryCount) > 30, String(queryCount));
   const neverDue = [rules, 'endsAtMs > draft.at.nowMs', 'true'] as const;
-  t.regex(String(await runSeeds(house.changed([...shortLived, neverDue]))), /counters/);
+  t.regex(String(await runSeeds(project.createVariant([...shortLived, neverDue]))), /counters/);
   const notCaptured = [rules, 'capture: (table) => table.capture()', 'capture: () => []'] as const;
-  t.regex(String(await runSeeds(house.changed([...shortLived, notCaptured]))), /counters/);
+  t.regex(String(await runSeeds(project.createVariant([...shortLived, notCaptured]))), /counters/);
 });
 
-type Log = InstanceType<typeof OnLog.LogOn>;
+type Log = InstanceType<typeof Harness.LogHarness>;
 const openLog = async (): Promise<Log> => {
-  const { LogOn } = await house.load<typeof OnLog>('test/machines/runtime/log-on.js');
-  const log = new LogOn();
+  const { LogHarness } = await project.load<typeof Harness>('test/machines/runtime/log-on.js');
+  const log = new LogHarness();
   log.open();
-  log.run({ type: 'raiseLevel', level: log.state.limits.knownLevel });
+  log.run({ type: 'raiseLevel', level: log.state.limits.supportedLevel });
   return log;
 };
 /** Builds an operation whose type exists only in the project copy. */
-const count = (name: string, by: number) => ({ op: 'counters.add', name, by }) as never;
+const increment = (name: string, by: number) => ({ op: 'counters.add', name, by }) as never;
 
 test('simultaneous expiries are spread over several entries in order, without blocking writes', async t => {
   const log = await openLog();
   const due = 2500;
   const { duePerEntryMax } = log.state.limits;
-  const name = (place: number): string => String(place).padStart(5, '0');
-  for (let place = 0; place < due; place += 500) {
-    log.do(...Array.from({ length: 500 }, (_, next) => count(name(place + next), 1)));
+  const name = (index: number): string => String(index).padStart(5, '0');
+  for (let index = 0; index < due; index += 500) {
+    log.do(...Array.from({ length: 500 }, (_, next) => increment(name(index + next), 1)));
   }
-  const left = (): readonly string[] => {
+  const remainingNames = (): readonly string[] => {
     const { table } = log.state.states['counters'] as { table: { values(): Iterable<Named> } };
     return [...table.values()].map(counter => counter.name);
   };
   log.wallMs += 60_000;
-  t.is(log.do(count('new', 1)).length, 1);
-  t.deepEqual(left(), [...namesFrom(duePerEntryMax), 'new']);
+  t.is(log.do(increment('new', 1)).length, 1);
+  t.deepEqual(remainingNames(), [...namesFrom(duePerEntryMax), 'new']);
   log.restart();
   log.tick();
-  t.deepEqual(left(), [...namesFrom(2 * duePerEntryMax), 'new']);
+  t.deepEqual(remainingNames(), [...namesFrom(2 * duePerEntryMax), 'new']);
   // The remaining counters expire before this write, so the counter restarts from zero.
-  t.like(log.do(count(name(due - 1), 5)), [{ value: 5 }]);
-  t.deepEqual(left(), ['new', name(due - 1)]);
+  t.like(log.do(increment(name(due - 1), 5)), [{ value: 5 }]);
+  t.deepEqual(remainingNames(), ['new', name(due - 1)]);
 
   function namesFrom(first: number): readonly string[] {
-    return Array.from({ length: due - first }, (_, place) => name(first + place));
+    return Array.from({ length: due - first }, (_, index) => name(first + index));
   }
 });
 type Named = { readonly name: string };
 
 test('the example HTTP routes increment and read counters', async t => {
   const log = await openLog();
-  const { answerQuery } = await house.load<typeof Queries>('src/machines/runtime/query.js');
-  const { createApp } = await house.load<typeof App>('src/gateway/app.js');
-  const seen = { server: 'n0', term: 1, appliedIndex: 1, consistency: 'lease' };
+  const { executeQuery } = await project.load<typeof Queries>('src/machines/runtime/query.js');
+  const { createApp } = await project.load<typeof App>('src/gateway/app.js');
+  const serverView = { server: 'n0', term: 1, appliedIndex: 1, consistency: 'lease' };
   const client = {
     transact: async (transaction: Transaction) => {
       const result = log.transact(transaction);
@@ -132,24 +132,24 @@ test('the example HTTP routes increment and read counters', async t => {
     },
     query: async (name: never, query: never) => {
       const view = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined };
-      return { answer: answerQuery(log.state.states, name, query, view), view: seen };
+      return { answer: executeQuery(log.state.states, name, query, view), view: serverView };
     },
   };
   const app = createApp({
     client,
     metrics: { begin: () => () => undefined },
-    turnstile: openTurnstile,
+    limiter: permissiveLimiter,
     bodyMaxBytes: 1024,
     allowedHosts: [],
     onError: (_: string, error: Error) => t.fail(error.stack),
   } as unknown as GatewayContext);
   const path = '/v1/counters/visits';
-  const add = (by: unknown) => askApp(app, { method: 'POST', path, body: { by } });
+  const add = (by: unknown) => injectRequest(app, { method: 'POST', path, body: { by } });
   t.like(await add(3), { status: 200, body: { name: 'visits', value: 3, leader: 'n0' } });
   t.like(await add(-1), { status: 200, body: { value: 2 } });
   t.like(await add(-3), { status: 409, body: { code: 'aborted' } });
   t.like(await add('much'), { status: 422, body: { code: 'wrongShape' } });
-  t.like(await askApp(app, { method: 'GET', path }), { status: 200, body: { value: 2 } });
-  const other = await askApp(app, { method: 'GET', path: '/v1/counters/nobody' });
+  t.like(await injectRequest(app, { method: 'GET', path }), { status: 200, body: { value: 2 } });
+  const other = await injectRequest(app, { method: 'GET', path: '/v1/counters/nobody' });
   t.like(other, { status: 200, body: { value: 0 } });
 });

@@ -15,49 +15,49 @@ import { dirname, join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 
 /** Extracts the files in the guide by concatenating the code blocks labelled with each path. */
-export function filesOfPage(): ReadonlyMap<string, string> {
+export function readGuideFiles(): ReadonlyMap<string, string> {
   const page = readFileSync('docs/guides/custom-state-machines.md', 'utf8');
-  const pieces = new Map<string, string[]>();
+  const blocks = new Map<string, string[]>();
   for (const [, path = '', code = ''] of page.matchAll(/^```ts (\S+)\n(.*?)^```$/gms)) {
-    pieces.set(path, [...(pieces.get(path) ?? []), code]);
+    blocks.set(path, [...(blocks.get(path) ?? []), code]);
   }
-  return new Map([...pieces].map(([path, codes]) => [path, codes.join('\n')]));
+  return new Map([...blocks].map(([path, codes]) => [path, codes.join('\n')]));
 }
 
 /** Compiles only the tests that are needed. Compiling all would take three times as long. */
-const compiledThere = {
+const copyTsconfig = {
   extends: './tsconfig.json',
   include: ['src', 'test/architecture', 'test/machines/runtime'],
 };
 
 /** A temporary copy of the project with the guide's example machine added. */
-export class CopiedHouse {
+export class ProjectCopy {
   readonly folder = mkdtempSync(join(tmpdir(), 'gossip-raft-house-'));
   /** The files that the guide creates. `lines` holds the lines it appends to existing files. */
   readonly added: string[] = [];
   readonly lines: string[] = [];
-  #planted = 0;
+  #variantCount = 0;
 
   constructor() {
-    const papers = ['docs', 'README.md', 'CONTRIBUTING.md', 'package.json', '.biome.json'];
-    for (const part of ['src', 'test', 'proto', ...papers, 'tsconfig.json']) {
+    const supportFiles = ['docs', 'README.md', 'CONTRIBUTING.md', 'package.json', '.biome.json'];
+    for (const part of ['src', 'test', 'proto', ...supportFiles, 'tsconfig.json']) {
       cpSync(part, join(this.folder, part), { recursive: true });
     }
     symlinkSync(resolve('node_modules'), join(this.folder, 'node_modules'));
-    writeFileSync(join(this.folder, 'copy.json'), JSON.stringify(compiledThere));
-    for (const [path, text] of filesOfPage()) this.#put(path, text);
+    writeFileSync(join(this.folder, 'copy.json'), JSON.stringify(copyTsconfig));
+    for (const [path, text] of readGuideFiles()) this.#put(path, text);
   }
 
   #put(path: string, text: string): void {
-    const place = join(this.folder, path);
-    if (existsSync(place)) {
+    const target = join(this.folder, path);
+    if (existsSync(target)) {
       this.lines.push(...text.trimEnd().split('\n'));
-      appendFileSync(place, text);
+      appendFileSync(target, text);
       return;
     }
     this.added.push(path);
-    mkdirSync(dirname(place), { recursive: true });
-    writeFileSync(place, text);
+    mkdirSync(dirname(target), { recursive: true });
+    writeFileSync(target, text);
   }
 
   /** Runs a tool from node_modules in the copy. Returns its output only if it fails. */
@@ -79,16 +79,16 @@ export class CopiedHouse {
   }
 
   /** Copies the compiled output, applies text replacements, and returns the new directory. */
-  changed(changes: readonly (readonly [path: string, from: string, to: string])[]): string {
-    this.#planted += 1;
-    const folder = join(this.folder, `planted-${this.#planted}`);
+  createVariant(changes: readonly (readonly [path: string, from: string, to: string])[]): string {
+    this.#variantCount += 1;
+    const folder = join(this.folder, `planted-${this.#variantCount}`);
     cpSync(join(this.folder, 'dist/src'), join(folder, 'dist/src'), { recursive: true });
     cpSync(join(this.folder, 'package.json'), join(folder, 'package.json'));
     for (const [path, from, to] of changes) {
-      const place = join(folder, 'dist', path);
-      const text = readFileSync(place, 'utf8');
+      const target = join(folder, 'dist', path);
+      const text = readFileSync(target, 'utf8');
       if (!text.includes(from)) throw new Error(`${path} does not contain: ${from}`);
-      writeFileSync(place, text.replace(from, to));
+      writeFileSync(target, text.replace(from, to));
     }
     return folder;
   }

@@ -1,120 +1,125 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { Aborted, type Draft } from '../../../src/machines/contract/draft.ts';
-import { blindView, Stage } from '../stage.ts';
+import { followerContext, MachineHarness } from '../stage.ts';
 import { type Counter, type CountersState, CounterTable, counters } from './counters.ts';
 
 const { operations, conditions, queries, due } = counters;
-const tableOf = (stage: Stage): CounterTable => (stage.states['counters'] as CountersState).table;
-const stageOf = (): Stage => new Stage([counters]);
+const getTable = (harness: MachineHarness): CounterTable =>
+  (harness.states['counters'] as CountersState).table;
+const createHarness = (): MachineHarness => new MachineHarness([counters]);
 
 const change = fc.record({
   name: fc.constantFrom('a', 'b', 'c', 'd'),
   by: fc.integer({ min: -3, max: 5 }),
 });
-const turn = fc.record({
+const stepArbitrary = fc.record({
   changes: fc.array(change, { maxLength: 4 }),
   isAborted: fc.constantFrom(false, false, true),
   passedMs: fc.constantFrom(0, 10, 30_000, 60_000),
 });
-type Turn = typeof turn extends fc.Arbitrary<infer T> ? T : never;
+type Step = typeof stepArbitrary extends fc.Arbitrary<infer T> ? T : never;
 
 /** Fires due timers and then runs the transaction, as the runtime does. */
-function play(stage: Stage, { changes, isAborted, passedMs }: Turn): unknown {
-  stage.nowMs += passedMs;
-  const nextMs = due.nextMs(stage.states['counters'] as CountersState);
-  if (nextMs !== undefined && nextMs <= stage.nowMs) {
-    stage.run(draft => ({ ended: due.end(draft, 1000) }));
+function runStep(harness: MachineHarness, { changes, isAborted, passedMs }: Step): unknown {
+  harness.nowMs += passedMs;
+  const nextMs = due.nextMs(harness.states['counters'] as CountersState);
+  if (nextMs !== undefined && nextMs <= harness.nowMs) {
+    harness.run(draft => ({ ended: due.fire(draft, 1000) }));
   }
-  return stage.run(draft => {
-    const values = changes.map(one => operations.add.apply(draft, one).value);
+  return harness.run(draft => {
+    const values = changes.map(input => operations.add.apply(draft, input).value);
     if (isAborted) throw new Aborted('last');
     return values;
   });
 }
 
-type Naive = ReadonlyMap<string, { readonly value: number; readonly atMs: number }>;
+type Model = ReadonlyMap<string, { readonly value: number; readonly atMs: number }>;
 
 /** The reference model: returns the next counters and the expected result. */
-function played(naive: Naive, nowMs: number, { changes, isAborted }: Turn): [Naive, unknown] {
-  const living = new Map([...naive].filter(([, { atMs }]) => nowMs - atMs < 60_000));
-  const next = new Map(living);
+function runModelStep(model: Model, nowMs: number, { changes, isAborted }: Step): [Model, unknown] {
+  const unexpired = new Map([...model].filter(([, { atMs }]) => nowMs - atMs < 60_000));
+  const next = new Map(unexpired);
   const values: number[] = [];
   for (const { name, by } of changes) {
     const value = (next.get(name)?.value ?? 0) + by;
-    if (value < 0) return [living, 'notACount'];
+    if (value < 0) return [unexpired, 'notACount'];
     next.set(name, { value, atMs: nowMs });
     values.push(value);
   }
-  return isAborted ? [living, 'last'] : [next, values];
+  return isAborted ? [unexpired, 'last'] : [next, values];
 }
 
 test('counters match a reference model and expire a minute after their last update', t => {
-  const property = fc.property(fc.array(turn, { maxLength: 30 }), turns => {
-    const stage = stageOf();
-    let naive: Naive = new Map();
-    for (const one of turns) {
-      const told = play(stage, one);
-      const [next, expected] = played(naive, stage.nowMs, one);
-      naive = next;
-      t.deepEqual(told, expected);
-      const table = tableOf(stage);
-      t.is(table.size, naive.size);
-      for (const [name, { value }] of naive) t.is(table.get(name)?.value, value);
+  const property = fc.property(fc.array(stepArbitrary, { maxLength: 30 }), steps => {
+    const harness = createHarness();
+    let model: Model = new Map();
+    for (const step of steps) {
+      const actual = runStep(harness, step);
+      const [next, expected] = runModelStep(model, harness.nowMs, step);
+      model = next;
+      t.deepEqual(actual, expected);
+      const table = getTable(harness);
+      t.is(table.size, model.size);
+      for (const [name, { value }] of model) t.is(table.get(name)?.value, value);
     }
   });
   fc.assert(property, { numRuns: 200, includeErrorInReport: true });
 });
 
 test('an aborted transaction changes nothing in the table', t => {
-  const property = fc.property(fc.array(turn, { maxLength: 10 }), turn, (turns, last) => {
-    const stage = stageOf();
-    for (const one of turns) play(stage, one);
-    const before = stage.capture();
-    play(stage, { ...last, isAborted: true, passedMs: 0 });
-    t.deepEqual(stage.capture(), before);
-  });
+  const property = fc.property(
+    fc.array(stepArbitrary, { maxLength: 10 }),
+    stepArbitrary,
+    (steps, last) => {
+      const harness = createHarness();
+      for (const step of steps) runStep(harness, step);
+      const before = harness.capture();
+      runStep(harness, { ...last, isAborted: true, passedMs: 0 });
+      t.deepEqual(harness.capture(), before);
+    },
+  );
   fc.assert(property, { includeErrorInReport: true });
 });
 
 test('a capture of the counter table is unaffected by later changes', t => {
-  const turns = fc.array(turn, { maxLength: 10 });
-  const property = fc.property(turns, turns, (first, second) => {
-    const stage = stageOf();
-    for (const one of first) play(stage, one);
-    const before = [...tableOf(stage).values()];
-    const held = tableOf(stage).capture();
-    for (const one of second) play(stage, one);
-    t.deepEqual([...held], before);
+  const steps = fc.array(stepArbitrary, { maxLength: 10 });
+  const property = fc.property(steps, steps, (first, second) => {
+    const harness = createHarness();
+    for (const step of first) runStep(harness, step);
+    const before = [...getTable(harness).values()];
+    const captured = getTable(harness).capture();
+    for (const step of second) runStep(harness, step);
+    t.deepEqual([...captured], before);
   });
   fc.assert(property, { includeErrorInReport: true });
 });
 
 test('counters restored from a snapshot behave like the originals', t => {
-  const turns = fc.array(turn, { maxLength: 15 });
-  const property = fc.property(turns, turns, (first, second) => {
-    const stage = stageOf();
-    for (const one of first) play(stage, one);
-    const copy = Stage.restored(stage.capture(), stage, [counters]);
-    for (const one of second) t.deepEqual(play(copy, one), play(stage, one));
-    t.deepEqual(copy.capture(), stage.capture());
+  const steps = fc.array(stepArbitrary, { maxLength: 15 });
+  const property = fc.property(steps, steps, (first, second) => {
+    const harness = createHarness();
+    for (const step of first) runStep(harness, step);
+    const copy = MachineHarness.restore(harness.capture(), harness, [counters]);
+    for (const step of second) t.deepEqual(runStep(copy, step), runStep(harness, step));
+    t.deepEqual(copy.capture(), harness.capture());
   });
   fc.assert(property, { includeErrorInReport: true });
 });
 
 test('the atLeast condition and the get query see the current counter value', t => {
-  const stage = stageOf();
+  const harness = createHarness();
   const add = (draft: Draft) => operations.add.apply(draft, { name: 'a', by: 2 });
-  stage.do(draft => {
+  harness.do(draft => {
     t.false(conditions.atLeast.holds(draft, { name: 'a', value: 1 }));
     add(draft);
     t.true(conditions.atLeast.holds(draft, { name: 'a', value: 2 }));
     return {};
   });
-  const state = stage.states['counters'] as CountersState;
-  t.deepEqual(queries.get.answer?.(state, { name: 'a' }, blindView), { value: 2 });
-  t.deepEqual(queries.get.answer?.(state, { name: 'b' }, blindView), { value: undefined });
-  t.deepEqual(counters.figures(state), { counters: 1 });
+  const state = harness.states['counters'] as CountersState;
+  t.deepEqual(queries.get.execute?.(state, { name: 'a' }, followerContext), { value: 2 });
+  t.deepEqual(queries.get.execute?.(state, { name: 'b' }, followerContext), { value: undefined });
+  t.deepEqual(counters.metrics(state), { counters: 1 });
   t.is(operations.add.text({ name: 'a b', by: 2 }), 'COUNT "a b" 2');
 });
 

@@ -1,12 +1,12 @@
 import { count, fields, integer, optional, text } from '../../../src/common/codec/codecs.ts';
-import { quoted } from '../../../src/common/tokenize.ts';
+import { quoteToken } from '../../../src/common/tokenize.ts';
 import type { Draft, Slot } from '../../../src/machines/contract/draft.ts';
 import {
   condition,
-  kept,
   machine,
   noLeases,
   operation,
+  persisted,
   query,
 } from '../../../src/machines/contract/machine.ts';
 
@@ -22,7 +22,7 @@ export type Counter = {
 export class CounterTable {
   /** All counters have the same lifetime, so insertion order is also expiry order. */
   #counters = new Map<string, Counter>();
-  #isHeld = false;
+  #isCaptured = false;
 
   get size(): number {
     return this.#counters.size;
@@ -43,14 +43,14 @@ export class CounterTable {
 
   remove(name: string): void {
     // Copy on write: a capture may still be reading the current map.
-    if (this.#isHeld) this.#counters = new Map(this.#counters);
-    this.#isHeld = false;
+    if (this.#isCaptured) this.#counters = new Map(this.#counters);
+    this.#isCaptured = false;
     this.#counters.delete(name);
   }
 
   /** Returns a point-in-time view of the counters in O(1). */
   capture(): Iterable<Counter> {
-    this.#isHeld = true;
+    this.#isCaptured = true;
     return this.#counters.values();
   }
 }
@@ -66,54 +66,54 @@ const lifetimeMs = 60_000;
 const name = text({ min: 1, max: 1024 });
 
 /** Returns the transaction's pending writes, which reach the table at commit. */
-const written = (draft: Draft): Map<string, Counter> =>
-  draft.notes(countersSlot, () => {
+const pendingWrites = (draft: Draft): Map<string, Counter> =>
+  draft.scratch(countersSlot, () => {
     const counters = new Map<string, Counter>();
-    draft.finally(() => {
+    draft.onCommit(() => {
       for (const counter of counters.values()) draft.get(countersSlot).table.put(counter);
     });
     return counters;
   });
 
-const valueIn = (draft: Draft, name: string): number =>
-  (written(draft).get(name) ?? draft.get(countersSlot).table.get(name))?.value ?? 0;
+const readValue = (draft: Draft, name: string): number =>
+  (pendingWrites(draft).get(name) ?? draft.get(countersSlot).table.get(name))?.value ?? 0;
 
 const add = operation({
   code: 1,
-  takes: { name, by: integer },
-  gives: { value: count() },
+  input: { name, by: integer },
+  output: { value: count() },
   apply: (draft, { name, by }) => {
-    const value = valueIn(draft, name) + by;
-    draft.demand(value >= 0 && Number.isSafeInteger(value), 'notACount');
-    written(draft).set(name, { name, value, endsAtMs: draft.at.nowMs + lifetimeMs });
+    const value = readValue(draft, name) + by;
+    draft.require(value >= 0 && Number.isSafeInteger(value), 'notACount');
+    pendingWrites(draft).set(name, { name, value, endsAtMs: draft.at.nowMs + lifetimeMs });
     return { value };
   },
-  text: ({ name, by }) => `COUNT ${quoted(name)} ${by}`,
+  text: ({ name, by }) => `COUNT ${quoteToken(name)} ${by}`,
 });
 
 const atLeast = condition({
   code: 1,
-  takes: { name, value: count() },
-  holds: (draft, { name, value }) => valueIn(draft, name) >= value,
+  input: { name, value: count() },
+  holds: (draft, { name, value }) => readValue(draft, name) >= value,
 });
 
 const get = query({
-  takes: { name },
-  gives: { value: optional(count()) },
-  answer: ({ table }: CountersState, { name }) => ({ value: table.get(name)?.value }),
+  input: { name },
+  output: { value: optional(count()) },
+  execute: ({ table }: CountersState, { name }) => ({ value: table.get(name)?.value }),
 });
 
-function end(draft: Draft, limit: number): number {
+function expireCounters(draft: Draft, limit: number): number {
   const { table } = draft.get(countersSlot);
-  const over: string[] = [];
+  const expired: string[] = [];
   for (const { name, endsAtMs } of table.values()) {
-    if (endsAtMs > draft.at.nowMs || over.length === limit) break;
-    over.push(name);
+    if (endsAtMs > draft.at.nowMs || expired.length === limit) break;
+    expired.push(name);
   }
-  draft.finally(() => {
-    for (const name of over) table.remove(name);
+  draft.onCommit(() => {
+    for (const name of expired) table.remove(name);
   });
-  return over.length;
+  return expired.length;
 }
 
 /** Named counters that expire one minute after their last update. */
@@ -125,11 +125,11 @@ export const counters = machine(countersSlot, {
   queries: { get },
   due: {
     nextMs: ({ table }: CountersState) => table.values().next().value?.endsAtMs,
-    end,
+    fire: expireCounters,
   },
   leaseEnded: noLeases,
   parts: {
-    table: kept({
+    table: persisted({
       row: fields({ name, value: count(), endsAtMs: count() }),
       capture: (table: CounterTable) => table.capture(),
       restore: rows => {
@@ -140,7 +140,7 @@ export const counters = machine(countersSlot, {
     }),
   },
   changes: undefined,
-  raised: state => state,
+  afterRestore: state => state,
   memoryBytes: ({ table }) => table.size * 300,
-  figures: ({ table }) => ({ counters: table.size }),
+  metrics: ({ table }) => ({ counters: table.size }),
 });

@@ -5,13 +5,13 @@ import { jobs } from '../../../src/machines/jobs/machine.ts';
 import { table as rows } from '../../../src/machines/jobs/snapshot.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { Stage } from '../stage.ts';
+import { MachineHarness } from '../stage.ts';
 
 const { add, steer } = jobs.operations;
 
 /** Creates a harness with `count` jobs in one queue. */
-function queueOf(count: number, delayMs = 0) {
-  const stage = new Stage([jobs]);
+function createQueue(count: number, delayMs = 0) {
+  const harness = new MachineHarness([jobs]);
   const job = {
     ...{
       name: undefined,
@@ -22,28 +22,28 @@ function queueOf(count: number, delayMs = 0) {
     },
     ...{ delayMs, startsAtMs: 0, ttlMs: undefined, rules: undefined, group: '', after: undefined },
   };
-  stage.do(draft => add.apply(draft, { jobs: Array.from({ length: count }, () => job) }));
+  harness.do(draft => add.apply(draft, { jobs: Array.from({ length: count }, () => job) }));
   return {
-    stage,
-    table: (stage.states['jobs'] as JobsState).table,
-    do: <Result extends object>(body: (draft: Draft) => Result): Result => stage.do(body),
+    stage: harness,
+    table: (harness.states['jobs'] as JobsState).table,
+    do: <Result extends object>(body: (draft: Draft) => Result): Result => harness.do(body),
   };
 }
 
 const idsFrom = (first: number, count: number): string[] =>
-  Array.from({ length: count }, (_, place) => `j-${first + place}`);
+  Array.from({ length: count }, (_, index) => `j-${first + index}`);
 
 /** Scenarios that the random logs are too short to reach. */
 export const jobsCases: readonly Case[] = [
   {
     title: 'job timers beyond the per-entry limit fire with the next entry',
-    play: () => {
-      const { stage, table } = queueOf(5, 10);
-      stage.nowMs = 10;
+    run: () => {
+      const { stage: harness, table } = createQueue(5, 10);
+      harness.nowMs = 10;
       const counts = [3, 3, 3].map(limit => {
         let count = 0;
-        stage.run(draft => {
-          count = jobs.due.end(draft, limit);
+        harness.run(draft => {
+          count = jobs.due.fire(draft, limit);
           return {};
         });
         return count;
@@ -54,8 +54,8 @@ export const jobsCases: readonly Case[] = [
   },
   {
     title: 'a snapshot contains the jobs as they were at capture time',
-    play: () => {
-      const { do: run, table } = queueOf(200);
+    run: () => {
+      const { do: run, table } = createQueue(200);
       const captured = rows.capture(table);
       run(draft => steer.apply(draft, { action: 'cancel', ids: idsFrom(1, 200) }));
       const states = [...captured].map(row => (row as { readonly job: JobRecord }).job.state);
@@ -64,19 +64,19 @@ export const jobsCases: readonly Case[] = [
   },
   {
     title: 'the oldest terminal jobs are evicted when the retention count is exceeded',
-    play: () => {
-      const { do: run, table, stage } = queueOf(1002);
+    run: () => {
+      const { do: run, table, stage: harness } = createQueue(1002);
       for (const first of [1, 1001]) {
         const ids = idsFrom(first, first === 1 ? 1000 : 2);
         run(draft => steer.apply(draft, { action: 'cancel', ids }));
       }
       // Eviction waits for a grace period, so that clients can still read the results.
       assert.equal(table.size, 1002);
-      stage.nowMs += 10_000;
-      run(draft => ({ ended: jobs.due.end(draft, 1000) }));
+      harness.nowMs += 10_000;
+      run(draft => ({ ended: jobs.due.fire(draft, 1000) }));
       assert.equal(table.size, 1000);
       assert.deepEqual([...table.entries(0)][0]?.[0], 3);
-      assert.equal((stage.states['jobs'] as JobsState).table.deadlines.firstMs, 7 * 86_400_000);
+      assert.equal((harness.states['jobs'] as JobsState).table.deadlines.firstMs, 7 * 86_400_000);
     },
   },
 ];

@@ -1,30 +1,30 @@
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import { knownLevel, type Transaction } from '../../../src/machines/runtime/transaction.ts';
-import { wrongTable } from '../../../src/simulation/checkers/job-table-checker.ts';
+import { supportedLevel, type Transaction } from '../../../src/machines/runtime/transaction.ts';
+import { findJobTableMismatch } from '../../../src/simulation/checkers/job-table-checker.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import { jobsModel } from '../../../src/simulation/models/jobs-model.ts';
-import type { Known, Question } from '../../../src/simulation/models/model.ts';
+import type { GeneratorContext, NamedQuery } from '../../../src/simulation/models/model.ts';
 import { schedulesModel } from '../../../src/simulation/models/schedules-model.ts';
-import { LogBesideModel, wrongAnswer } from '../log-beside-model.ts';
+import { DifferentialLog, findQueryMismatch } from '../log-beside-model.ts';
 
 const entriesMax = 60;
 const ttlMs = 100;
 
 /** Generates a random transaction of job and schedule operations. Some of them abort. */
-function anyTransaction(random: Random, known: Known): Transaction {
+function randomTransaction(random: Random, context: GeneratorContext): Transaction {
   const operations = (count: number): Operation[] =>
-    Array.from({ length: count }, (_, place) => {
+    Array.from({ length: count }, (_, index) => {
       const model = random.chance(0.1) ? schedulesModel : jobsModel;
-      return model.operation(random, { ...known, value: `${known.value}.${place}` });
+      return model.operation(random, { ...context, value: `${context.value}.${index}` });
     });
-  const compare = random.chance(0.2) ? [jobsModel.condition(random, known)] : [];
+  const compare = random.chance(0.2) ? [jobsModel.condition(random, context)] : [];
   const success = operations(1 + random.below(3));
   // A guard on an unheld lock aborts the transaction after the other operations have run.
   const guard: Operation = { op: 'keys.guard', lock: 'nobody’s', token: 1 };
   return {
-    compare: compare.flatMap(one => one ?? []),
+    compare: compare.flatMap(condition => condition ?? []),
     success: random.chance(0.2) ? [...success, guard] : success,
     failure: operations(1),
   };
@@ -33,36 +33,44 @@ function anyTransaction(random: Random, known: Known): Transaction {
 /** Checks `count` random logs against the reference model and returns the first mismatch. */
 export function checkJobs(count: number): string | undefined {
   for (let seed = 1; seed <= count; seed += 1) {
-    const wrong = wrongOfJobs(seed);
-    if (wrong !== undefined) return wrong;
+    const failure = checkSeed(seed);
+    if (failure !== undefined) return failure;
   }
   return undefined;
 }
 
 /** Checks one random log against the reference model. */
-function wrongOfJobs(seed: number): string | undefined {
+function checkSeed(seed: number): string | undefined {
   const random = new Random(seed);
-  const beside = new LogBesideModel();
-  beside.apply(encodeCommand({ type: 'openSession', nonce: '' }));
-  beside.apply(encodeCommand({ type: 'raiseLevel', level: knownLevel }));
-  for (let turn = 1; turn <= entriesMax; turn += 1) {
-    beside.log.wallMs += random.pick([0, 1, 10, ttlMs, 3 * ttlMs] as const);
-    if (random.chance(0.05)) beside.log.term += 1;
-    const known = { ...beside.known, holder: `w${random.below(3)}`, value: `${turn}`, ttlMs };
-    const transactions = Array.from({ length: 1 + random.below(3) }, (_, place) =>
-      anyTransaction(random, { ...known, value: `${turn}/${place}` }),
+  const differential = new DifferentialLog();
+  differential.apply(encodeCommand({ type: 'openSession', nonce: '' }));
+  differential.apply(encodeCommand({ type: 'raiseLevel', level: supportedLevel }));
+  for (let step = 1; step <= entriesMax; step += 1) {
+    differential.log.wallMs += random.pick([0, 1, 10, ttlMs, 3 * ttlMs] as const);
+    if (random.chance(0.05)) differential.log.term += 1;
+    const context = {
+      ...differential.known,
+      holder: `w${random.below(3)}`,
+      value: `${step}`,
+      ttlMs,
+    };
+    const transactions = Array.from({ length: 1 + random.below(3) }, (_, index) =>
+      randomTransaction(random, { ...context, value: `${step}/${index}` }),
     );
-    const wrong =
-      beside.run(transactions, 10 * turn) ??
-      wrongAnswer(beside, anyQuestion(random, beside)) ??
-      wrongTable((beside.states['jobs'] as JobsState).table, beside.known.draft);
-    if (wrong !== undefined) return `seed ${seed}, entry ${turn}: ${wrong}`;
-    if (random.chance(0.1)) beside.log.restart();
+    const failure =
+      differential.run(transactions, 10 * step) ??
+      findQueryMismatch(differential, randomQuery(random, differential)) ??
+      findJobTableMismatch(
+        (differential.states['jobs'] as JobsState).table,
+        differential.known.draft,
+      );
+    if (failure !== undefined) return `seed ${seed}, entry ${step}: ${failure}`;
+    if (random.chance(0.1)) differential.log.restart();
   }
   return undefined;
 }
 
-function anyQuestion(random: Random, beside: LogBesideModel): Question {
+function randomQuery(random: Random, differential: DifferentialLog): NamedQuery {
   const model = random.chance(0.2) ? schedulesModel : jobsModel;
-  return model.question(random, { ...beside.known, holder: '', value: '', ttlMs });
+  return model.question(random, { ...differential.known, holder: '', value: '', ttlMs });
 }

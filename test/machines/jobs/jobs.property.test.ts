@@ -6,4 +6,4 @@ test('the jobs machine matches the reference model across snapshots and aborted 
   t.is(checkJobs(100), undefined);
 });
 
-for (const { title, play } of jobsCases) test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of jobsCases) test(title, t => t.notThrowsAsync(async () => run()));

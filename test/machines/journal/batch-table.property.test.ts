@@ -1,6 +1,6 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { BatchTable, type PostedBatch } from '../../../src/machines/journal/batch-table.ts';
+import { BatchTable, type JournalBatch } from '../../../src/machines/journal/batch-table.ts';
 
 const step = fc.record({
   count: fc.integer({ min: 1, max: 60 }),
@@ -13,9 +13,9 @@ test('BatchTable finds recent batches by ID and evicts old ones, across snapshot
   const plans = fc.array(step, { maxLength: 30, size: 'max' });
   const property = fc.property(plans, fc.constantFrom(1, 50, 3000), (steps, rowsMax) => {
     let table = new BatchTable(rowsMax);
-    const all: { readonly id: string; readonly batch: PostedBatch }[] = [];
+    const all: { readonly id: string; readonly batch: JournalBatch }[] = [];
     for (const { count, ids, isCapture } of steps) {
-      for (let turn = 0; turn < count; turn += 1) {
+      for (let n = 0; n < count; n += 1) {
         const first = all.length + 1;
         const id = `batch ${(first * 7919) % ids}`;
         const batch = { first, last: first, term: 1, index: first };
@@ -23,14 +23,14 @@ test('BatchTable finds recent batches by ID and evicts old ones, across snapshot
         all.push({ id, batch });
       }
       if (!isCapture) continue;
-      const held = table.capture();
+      const captured = table.capture();
       table.set('later', { first: 1, last: 1, term: 1, index: 1 });
       table = new BatchTable(rowsMax);
-      for (const { id, batch } of held) table.add(id, batch);
+      for (const { id, batch } of captured) table.add(id, batch);
     }
-    const kept = new Map(all.slice(-rowsMax).map(({ id, batch }) => [id, batch]));
+    const retained = new Map(all.slice(-rowsMax).map(({ id, batch }) => [id, batch]));
     t.is(table.size, Math.min(all.length, rowsMax));
-    for (const { id } of all) t.deepEqual(table.get(id), kept.get(id));
+    for (const { id } of all) t.deepEqual(table.get(id), retained.get(id));
     t.is(table.get('later'), undefined);
   });
   fc.assert(property, { numRuns: 100, includeErrorInReport: true });

@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
-import type { Shape } from '../../../src/common/codec/codec.ts';
+import type { Codec } from '../../../src/common/codec/codec.ts';
 import {
   type Command,
   decodeCommand,
@@ -10,40 +10,40 @@ import {
   encodeTransact,
   itemsMax,
 } from '../../../src/machines/runtime/command.ts';
-import { decodeResult, encodeResult, resultShape } from '../../../src/machines/runtime/result.ts';
+import { decodeResult, encodeResult, resultCodec } from '../../../src/machines/runtime/result.ts';
 import { operationsMax } from '../../../src/machines/runtime/transaction.ts';
-import { wrongOfBytes, wrongOfValue } from '../../common/codec/codec-check.ts';
+import { checkCanonical, checkRoundTrip } from '../../common/codec/codec-check.ts';
 import {
-  answers,
-  anyCommand,
-  anyOperations,
-  anyResult,
   changes,
   conditions,
-  type Declared,
+  generateCommand,
+  generateOperations,
+  generateResult,
+  type NamedCodec,
+  operationResults,
   operations,
   queries,
-  queryAnswers,
+  queryResults,
   rows,
 } from './any-values.ts';
 
 const seeds = fc.nat({ max: 1e6 });
-const all: Readonly<Record<string, readonly Declared[]>> = {
+const all: Readonly<Record<string, readonly NamedCodec[]>> = {
   operation: operations,
-  answer: answers,
+  answer: operationResults,
   condition: conditions,
   query: queries,
-  'query result': queryAnswers,
+  'query result': queryResults,
   'watch filter and event': changes,
   'snapshot row': rows,
 };
 
-for (const [what, list] of Object.entries(all)) {
-  test(`every ${what} codec accepts only the canonical encoding`, t => {
+for (const [kind, list] of Object.entries(all)) {
+  test(`every ${kind} codec accepts only the canonical encoding`, t => {
     t.true(list.length >= 2);
     for (const { name, shape } of list) {
       const property = fc.property(seeds, seed => {
-        t.is(wrongOfValue(shape, seed), undefined, name);
+        t.is(checkRoundTrip(shape, seed), undefined, name);
       });
       fc.assert(property, { numRuns: 12 });
     }
@@ -51,33 +51,36 @@ for (const [what, list] of Object.entries(all)) {
 }
 
 /** Wraps the command encoding as a codec, so that the same checks apply. */
-const commandShape: Shape<unknown> = {
+const commandCodec: Codec<unknown> = {
   write: (writer, command) => writer.raw(encodeCommand(command as Command)),
   read: reader => decodeCommand(reader.raw(reader.remainingBytes)),
 };
 
-const flipped = (bytes: Buffer, place: number, mask: number): Buffer => {
+const flipBits = (bytes: Buffer, offset: number, mask: number): Buffer => {
   const copy = Buffer.from(bytes);
-  copy[place] = (copy[place] ?? 0) ^ mask;
+  copy[offset] = (copy[offset] ?? 0) ^ mask;
   return copy;
 };
 
 test('the command and result codecs accept only the canonical encoding', t => {
   const kinds = [
-    { shape: commandShape, of: (seed: number) => encodeCommand(anyCommand(seed)) },
-    { shape: resultShape as Shape<unknown>, of: (seed: number) => encodeResult(anyResult(seed)) },
+    { shape: commandCodec, of: (seed: number) => encodeCommand(generateCommand(seed)) },
+    {
+      shape: resultCodec as Codec<unknown>,
+      of: (seed: number) => encodeResult(generateResult(seed)),
+    },
   ];
   for (const { shape, of } of kinds) {
     const property = fc.property(
       seeds,
       fc.nat(),
       fc.integer({ min: 1, max: 255 }),
-      (seed, at, by) => {
+      (seed, at, mask) => {
         const bytes = of(seed);
-        t.is(wrongOfBytes(shape, bytes), undefined);
-        const place = at % bytes.length;
-        t.is(wrongOfBytes(shape, flipped(bytes, place, by)), undefined);
-        t.is(wrongOfBytes(shape, bytes.subarray(0, place)), undefined);
+        t.is(checkCanonical(shape, bytes), undefined);
+        const offset = at % bytes.length;
+        t.is(checkCanonical(shape, flipBits(bytes, offset, mask)), undefined);
+        t.is(checkCanonical(shape, bytes.subarray(0, offset)), undefined);
       },
     );
     fc.assert(property, { numRuns: 1500 });
@@ -86,10 +89,10 @@ test('the command and result codecs accept only the canonical encoding', t => {
 
 test('commands and results round-trip through their codecs', t => {
   const property = fc.property(seeds, seed => {
-    const command = anyCommand(seed);
+    const command = generateCommand(seed);
     t.deepEqual(encodeCommand(decodeCommand(encodeCommand(command))), encodeCommand(command));
     t.is(decodeCommand(encodeCommand(command)).type, command.type);
-    const result = anyResult(seed);
+    const result = generateResult(seed);
     t.is(decodeResult(encodeResult(result)).type, result.type);
     t.deepEqual(encodeResult(decodeResult(encodeResult(result))), encodeResult(result));
   });
@@ -98,7 +101,7 @@ test('commands and results round-trip through their codecs', t => {
 
 test('decodeCommand rejects a truncated command', t => {
   const property = fc.property(seeds, seed => {
-    const bytes = encodeCommand(anyCommand(seed));
+    const bytes = encodeCommand(generateCommand(seed));
     for (let length = 0; length < Math.min(bytes.length, 400); length += 1) {
       t.throws(() => decodeCommand(bytes.subarray(0, length)), { instanceOf: MalformedBytes });
     }
@@ -110,15 +113,15 @@ test('arbitrary bytes either decode or are rejected as malformed', t => {
   const head = fc.constantFrom([], [1], [2], [3], [4], [4, 1, 1, 1], [4, 1, 1, 1, 1, 0]);
   const property = fc.property(head, fc.uint8Array({ maxLength: 80 }), (begin, rest) => {
     const bytes = Buffer.from([...begin, ...rest]);
-    t.is(wrongOfBytes(commandShape, bytes), undefined);
-    t.is(wrongOfBytes(resultShape as Shape<unknown>, bytes), undefined);
+    t.is(checkCanonical(commandCodec, bytes), undefined);
+    t.is(checkCanonical(resultCodec as Codec<unknown>, bytes), undefined);
   });
   fc.assert(property, { numRuns: 3000 });
 });
 
 test('encodeTransact with pre-encoded requests produces the same bytes as encodeCommand', t => {
   const property = fc.property(seeds, seed => {
-    const command = anyCommand(8 * seed + 5);
+    const command = generateCommand(8 * seed + 5);
     if (command.type !== 'transact') return t.fail();
     const items = command.items.map(({ sequence, ...request }) => ({
       sequence,
@@ -130,7 +133,7 @@ test('encodeTransact with pre-encoded requests produces the same bytes as encode
 });
 
 test('encoding enforces the limits on operations per transaction and transactions per entry', t => {
-  const operation = anyOperations(1, 1)[0];
+  const operation = generateOperations(1, 1)[0];
   if (operation === undefined) return t.fail();
   const transact = (count: number, items = 1) =>
     encodeCommand({

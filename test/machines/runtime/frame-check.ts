@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { encode } from '../../../src/common/codec/codec.ts';
 import type { JournalState } from '../../../src/machines/journal/machine.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
-import { bytesPerUse } from '../../../src/machines/runtime/idempotency-table.ts';
+import { bytesPerRecord } from '../../../src/machines/runtime/idempotency-table.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import {
   type AppliedItem,
@@ -12,19 +12,22 @@ import {
   type ReplicatedState,
   stateLimits,
 } from '../../../src/machines/runtime/replicated-state.ts';
-import { floorBeyond, raisedState } from '../../../src/machines/runtime/restored-state.ts';
-import { type Result, transactionResultShape } from '../../../src/machines/runtime/result.ts';
+import {
+  createRestoredState,
+  restoreBaseIndex,
+} from '../../../src/machines/runtime/restored-state.ts';
+import { type Result, transactionResultCodec } from '../../../src/machines/runtime/result.ts';
 import { captureState, StateBuilder } from '../../../src/machines/runtime/snapshot-records.ts';
-import { addTo } from '../../fixtures/commands.ts';
+import { incrementKey } from '../../fixtures/commands.ts';
 import { append } from './log-on.ts';
-import { NaiveFrame } from './naive-frame.ts';
+import { RuntimeModel } from './naive-frame.ts';
 
 /*
  * Compares the runtime with a reference model over random entries and leader changes. Results and
  * state must match, also after a snapshot, and a restore from backup must never reissue an ID.
  */
 
-const idempotency = { promisedMs: 300, lifetimeMs: 3000, maxBytes: 4 * (bytesPerUse + 20) };
+const idempotency = { retentionMinMs: 300, lifetimeMs: 3000, maxBytes: 4 * (bytesPerRecord + 20) };
 const limits = { ...stateLimits, idempotency };
 
 const operation: fc.Arbitrary<Operation> = fc.oneof(
@@ -32,7 +35,7 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
     weight: 4,
     arbitrary: fc
       .tuple(fc.constantFrom('a', 'b'), fc.integer({ min: -2, max: 2 }))
-      .map(([key, by]) => addTo(key, by)),
+      .map(([key, by]) => incrementKey(key, by)),
   },
   {
     weight: 2,
@@ -70,15 +73,15 @@ const step = fc.record({
 });
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
-function restored(state: ReplicatedState): ReplicatedState {
+function roundTripSnapshot(state: ReplicatedState): ReplicatedState {
   const builder = new StateBuilder(limits);
   for (const record of captureState(state)) builder.add(Uint8Array.from(record));
   return builder.finish();
 }
 
-class Twins {
+class RuntimeWithModel {
   #state = createReplicatedState(limits);
-  readonly #naive = new NaiveFrame({ ...idempotency, bytesPerUse });
+  readonly #model = new RuntimeModel({ ...idempotency, bytesPerUse: bytesPerRecord });
   #at = { index: 0, term: 1, wallMs: 2_000_000_000 };
   #session = 0;
   /** The session from before the last restore, or an ID that was never opened. */
@@ -102,25 +105,28 @@ class Twins {
     this.#at = isNewLeader
       ? { index, term: term + 1, wallMs: wallMs + jumpMs }
       : { index, term, wallMs: wallMs + passedMs };
-    if (file !== null) this.#state = restored(this.#state);
+    if (file !== null) this.#state = roundTripSnapshot(this.#state);
     if (file === 'backup') this.#restore();
     const session = isLost ? this.#lostSession : this.#session;
     const outcomes = this.#apply({ type: 'transact', session, ackedBelow, items });
-    const right = this.#naive.transact(this.#at, session, items, ackedBelow, place =>
-      answerBytes(outcomes[place]?.result),
+    const expected = this.#model.transact(this.#at, session, items, ackedBelow, index =>
+      encodedResultBytes(outcomes[index]?.result),
     );
-    const told = outcomes.map(({ result, hadEffect }) => ({ result: compared(result), hadEffect }));
-    if (!isDeepStrictEqual(told, right)) {
-      return `${JSON.stringify(items)}: got ${JSON.stringify(told)}, expected ${JSON.stringify(right)}`;
+    const actual = outcomes.map(({ result, hadEffect }) => ({
+      result: normalize(result),
+      hadEffect,
+    }));
+    if (!isDeepStrictEqual(actual, expected)) {
+      return `${JSON.stringify(items)}: got ${JSON.stringify(actual)}, expected ${JSON.stringify(expected)}`;
     }
-    return this.#differenceOfContents();
+    return this.#compareStates();
   }
 
   /** Simulates restoring a new cluster from a backup. */
   #restore(): void {
-    const floor = floorBeyond(this.#at.index);
-    this.#state = raisedState(this.#state, floor);
-    this.#naive.raise(floor);
+    const floor = restoreBaseIndex(this.#at.index);
+    this.#state = createRestoredState(this.#state, floor);
+    this.#model.restore(floor);
     this.#at = { ...this.#at, index: floor };
     this.#lostSession = this.#session;
     this.#open();
@@ -129,38 +135,38 @@ class Twins {
   #open(): void {
     this.#apply({ type: 'openSession', nonce: 'n' });
     this.#session = this.#at.index;
-    this.#naive.open(this.#session);
+    this.#model.open(this.#session);
   }
 
   #apply(command: Command): readonly AppliedItem[] {
     this.#at = { ...this.#at, index: this.#at.index + 1 };
-    this.#naive.pass(this.#at);
+    this.#model.advanceTime(this.#at);
     const entry = { ...this.#at, kind: 'command' as const, payload: encodeCommand(command) };
     return applyEntry(this.#state, entry);
   }
 
-  #differenceOfContents(): string | undefined {
-    const { store, nowMs } = this.#naive;
+  #compareStates(): string | undefined {
+    const { store, nowMs } = this.#model;
     const { lastSeq, byBatchId } = this.#state.states['journal'] as JournalState;
-    const holds = {
+    const actual = {
       nowMs: this.#state.clock.nowMs,
       token: this.#state.token,
       lastSeq,
       batches: [...store.batches.keys()].map(id => byBatchId.get(id)),
     };
     const batches = [...store.batches.values()];
-    const right = { nowMs, token: store.token, lastSeq: store.lastSeq, batches };
-    if (isDeepStrictEqual(holds, right)) return undefined;
-    return `the state is ${JSON.stringify(holds)}, expected ${JSON.stringify(right)}`;
+    const expected = { nowMs, token: store.token, lastSeq: store.lastSeq, batches };
+    if (isDeepStrictEqual(actual, expected)) return undefined;
+    return `the state is ${JSON.stringify(actual)}, expected ${JSON.stringify(expected)}`;
   }
 }
 
-function answerBytes(result: Result | undefined): number {
-  return result?.type === 'remembered' ? encode(transactionResultShape, result.result).length : 0;
+function encodedResultBytes(result: Result | undefined): number {
+  return result?.type === 'remembered' ? encode(transactionResultCodec, result.result).length : 0;
 }
 
 /** Reduces key results to their value and revision. The key-value tests cover the other fields. */
-function compared(result: unknown): object {
+function normalize(result: unknown): object {
   const text = JSON.stringify(result, (_, value) =>
     value?.op === 'keys.add'
       ? { op: value.op, value: value.item.value, revision: value.revision }
@@ -170,19 +176,19 @@ function compared(result: unknown): object {
 }
 
 /** Returns the first mismatch between the runtime and its model, if any. */
-export function checkFrame(runs: number): string | undefined {
-  let wrong: string | undefined;
+export function checkRuntime(runs: number): string | undefined {
+  let failure: string | undefined;
   const steps = fc.array(step, { minLength: 1, maxLength: 50, size: 'max' });
   const property = fc.property(steps, plan => {
-    const twins = new Twins();
-    for (const one of plan) {
-      const found = twins.run(one);
+    const pair = new RuntimeWithModel();
+    for (const action of plan) {
+      const found = pair.run(action);
       if (found === undefined) continue;
-      wrong = found;
+      failure = found;
       return false;
     }
     return true;
   });
   const { failed, errorInstance } = fc.check(property, { numRuns: runs });
-  return failed ? (wrong ?? String(errorInstance)) : undefined;
+  return failed ? (failure ?? String(errorInstance)) : undefined;
 }

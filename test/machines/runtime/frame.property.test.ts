@@ -1,6 +1,6 @@
 import test from 'ava';
-import { checkFrame } from './frame-check.ts';
+import { checkRuntime } from './frame-check.ts';
 
 test('the runtime returns the same results as its reference model, across snapshots and restores', t => {
-  t.is(checkFrame(200), undefined);
+  t.is(checkRuntime(200), undefined);
 });

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
-import { UseTable } from '../../../src/machines/runtime/idempotency-table.ts';
+import { IdempotencyTable } from '../../../src/machines/runtime/idempotency-table.ts';
 
-type Use = {
+type ExpectedRecord = {
   readonly fingerprint: string;
   readonly term: number;
   readonly index: number;
@@ -10,30 +10,33 @@ type Use = {
 };
 
 /** Lists the differences between a table and its expected records. */
-function differences(table: UseTable, expected: ReadonlyMap<string, Use>): string[] {
-  const wrong: string[] = [];
+function differences(
+  table: IdempotencyTable,
+  expected: ReadonlyMap<string, ExpectedRecord>,
+): string[] {
+  const mismatches: string[] = [];
   if (table.size !== expected.size)
-    wrong.push(`found ${table.size} keys, expected ${expected.size}`);
+    mismatches.push(`found ${table.size} keys, expected ${expected.size}`);
   const [oldest] = expected.values();
   if (table.oldestAtMs !== oldest?.atMs)
-    wrong.push(`unexpected time of the oldest record: ${table.oldestAtMs}`);
-  for (const [key, { fingerprint, ...use }] of expected) {
+    mismatches.push(`unexpected time of the oldest record: ${table.oldestAtMs}`);
+  for (const [key, { fingerprint, ...record }] of expected) {
     const { answer, ...found } = table.find(key, fingerprint) ?? {};
     const text = JSON.stringify({ ...found, answer: Buffer.from(answer ?? []).toString() });
-    const { answer: said, ...place } = use;
-    const right = JSON.stringify({ ...place, isSame: true, answer: said });
-    if (text !== right) wrong.push(`${key}: got ${text}, expected ${right}`);
+    const { answer: expectedResult, ...position } = record;
+    const expectedText = JSON.stringify({ ...position, isSame: true, answer: expectedResult });
+    if (text !== expectedText) mismatches.push(`${key}: got ${text}, expected ${expectedText}`);
     if (table.find(key, `${fingerprint}!`)?.isSame !== false)
-      wrong.push(`${key}: a different fingerprint matched`);
+      mismatches.push(`${key}: a different fingerprint matched`);
   }
-  return wrong;
+  return mismatches;
 }
 
 const step = fc.record({
   isDrop: fc.boolean(),
   isCapture: fc.constantFrom(false, false, false, true),
   count: fc.integer({ min: 1, max: 200 }),
-  answerBytes: fc.constantFrom(0, 10, 10, 40, 5000),
+  resultBytes: fc.constantFrom(0, 10, 10, 40, 5000),
   isNewTerm: fc.boolean(),
   passedMs: fc.constantFrom(0, 7, 2 ** 33),
   skipped: fc.constantFrom(0, 1, 2 ** 34),
@@ -42,27 +45,27 @@ const step = fc.record({
 type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 
 /** An idempotency table paired with a Map of its expected contents. */
-class Twins {
-  #table = new UseTable();
-  readonly #expected = new Map<string, Use>();
+class TableWithModel {
+  #table = new IdempotencyTable();
+  readonly #expected = new Map<string, ExpectedRecord>();
   #added = 0;
   #at = { term: 1, index: 0, atMs: 1000 };
 
-  run({ isDrop, count, answerBytes, isNewTerm, passedMs, skipped }: Step): void {
+  run({ isDrop, count, resultBytes, isNewTerm, passedMs, skipped }: Step): void {
     const { term, index, atMs } = this.#at;
     const isLater = isNewTerm ? 1 : 0;
     this.#at = { term: term + isLater, index: index + skipped, atMs: atMs + passedMs };
-    for (let turn = 0; turn < count; turn += 1) {
+    for (let n = 0; n < count; n += 1) {
       if (isDrop) this.#drop();
-      else this.#add(answerBytes);
+      else this.#add(resultBytes);
     }
   }
 
   /** Restores the table from a capture, which must not include a record added afterwards. */
-  goThroughCapture(): void {
+  roundTripSnapshot(): void {
     const pages = this.#table.capture();
     this.#table.add('later', 'use', { ...this.#at, answer: Buffer.from('later') });
-    this.#table = new UseTable();
+    this.#table = new IdempotencyTable();
     for (const page of pages) this.#table.restore(structuredClone(page));
   }
 
@@ -70,14 +73,14 @@ class Twins {
     return differences(this.#table, this.#expected);
   }
 
-  #add(answerBytes: number): void {
+  #add(resultBytes: number): void {
     this.#added += 1;
     const number = this.#added;
     this.#at = { ...this.#at, index: this.#at.index + 1 };
-    const answer = String(number).padEnd(answerBytes, '.');
-    const use = { ...this.#at, answer: Buffer.from(answer) };
-    this.#table.add(`key ${number}`, `use ${number}`, use);
-    this.#expected.set(`key ${number}`, { fingerprint: `use ${number}`, ...use, answer });
+    const answer = String(number).padEnd(resultBytes, '.');
+    const record = { ...this.#at, answer: Buffer.from(answer) };
+    this.#table.add(`key ${number}`, `use ${number}`, record);
+    this.#expected.set(`key ${number}`, { fingerprint: `use ${number}`, ...record, answer });
   }
 
   #drop(): void {
@@ -88,18 +91,18 @@ class Twins {
 }
 
 /** Returns the first mismatch between the table and its model, if any. */
-export function checkUseTable(runs: number): string | undefined {
-  let wrong: string | undefined;
+export function checkIdempotencyTable(runs: number): string | undefined {
+  let failure: string | undefined;
   const property = fc.property(fc.array(step, { maxLength: 40, size: 'max' }), steps => {
-    const twins = new Twins();
-    for (const one of steps) {
-      twins.run(one);
-      if (one.isCapture) twins.goThroughCapture();
+    const pair = new TableWithModel();
+    for (const action of steps) {
+      pair.run(action);
+      if (action.isCapture) pair.roundTripSnapshot();
     }
-    const [difference] = twins.differences();
-    wrong = difference ?? wrong;
+    const [difference] = pair.differences();
+    failure = difference ?? failure;
     return difference === undefined;
   });
   const { failed, errorInstance } = fc.check(property, { numRuns: runs });
-  return failed ? (wrong ?? String(errorInstance)) : undefined;
+  return failed ? (failure ?? String(errorInstance)) : undefined;
 }

@@ -1,10 +1,13 @@
 import test from 'ava';
-import { hashOf } from '../../../src/common/codec/murmur3.ts';
-import { bytesPerUse, UseTable } from '../../../src/machines/runtime/idempotency-table.ts';
-import { checkUseTable } from './idempotency-table-check.ts';
+import { murmur3 } from '../../../src/common/codec/murmur3.ts';
+import {
+  bytesPerRecord,
+  IdempotencyTable,
+} from '../../../src/machines/runtime/idempotency-table.ts';
+import { checkIdempotencyTable } from './idempotency-table-check.ts';
 
 test('the idempotency table finds records until they are evicted oldest first, across snapshots', t => {
-  t.is(checkUseTable(50), undefined);
+  t.is(checkIdempotencyTable(50), undefined);
 });
 
 test('strings hash to the MurmurHash3 (x86, 128-bit) of their UTF-16 encoding', t => {
@@ -15,12 +18,12 @@ test('strings hash to the MurmurHash3 (x86, 128-bit) of their UTF-16 encoding', 
     ['59e5ad7d-a72d-406f-a48e-284752af9e81', [0x3c721bff, 0x32f1d253, 0xd35165a5, 0x3904a4fe]],
     ['äöü€ key 8ch', [0x59e1eb0a, 0x94c800a1, 0xe45d13fc, 0x3e27f5e7]],
   ];
-  for (const [text, hash] of vectors) t.deepEqual([...hashOf(text)], hash, text);
+  for (const [text, hash] of vectors) t.deepEqual([...murmur3(text)], hash, text);
 });
 
 test('evicting part of a page reduces the table size, also after a restore', t => {
-  const filled = (from: number): UseTable => {
-    const table = new UseTable();
+  const createFilledTable = (from: number): IdempotencyTable => {
+    const table = new IdempotencyTable();
     for (let index = 1; index <= 100; index += 1) {
       const answer = Buffer.alloc(index < 50 ? 2000 : 10);
       table.add(`${index}`, 'use', { term: 1, index, atMs: index, answer });
@@ -28,15 +31,15 @@ test('evicting part of a page reduces the table size, also after a restore', t =
     for (let count = 1; count < from; count += 1) table.dropOldest();
     return table;
   };
-  t.is(filled(50).sizeBytes, 51 * (bytesPerUse + 10));
-  t.is(filled(1).sizeBytes - filled(2).sizeBytes, bytesPerUse + 2000);
-  const restored = new UseTable();
-  for (const page of filled(20).capture()) restored.restore(page);
-  t.is(restored.sizeBytes, filled(20).sizeBytes);
+  t.is(createFilledTable(50).sizeBytes, 51 * (bytesPerRecord + 10));
+  t.is(createFilledTable(1).sizeBytes - createFilledTable(2).sizeBytes, bytesPerRecord + 2000);
+  const restored = new IdempotencyTable();
+  for (const page of createFilledTable(20).capture()) restored.restore(page);
+  t.is(restored.sizeBytes, createFilledTable(20).sizeBytes);
 });
 
 test('the size of an idempotency page stays bounded with large results', t => {
-  const table = new UseTable();
+  const table = new IdempotencyTable();
   const answer = Buffer.alloc(60_000);
   for (let index = 1; index <= 100; index += 1) {
     table.add(`${index}`, 'use', { term: 1, index, atMs: index, answer });

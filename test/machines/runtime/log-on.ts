@@ -1,4 +1,4 @@
-import { utf8BytesOf } from '../../../src/common/codec/byte-string.ts';
+import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import type { JournalState } from '../../../src/machines/journal/machine.ts';
 import type { KeysState } from '../../../src/machines/kv/state.ts';
 import {
@@ -6,7 +6,7 @@ import {
   encodeCommand,
   type Idempotency,
 } from '../../../src/machines/runtime/command.ts';
-import type { Answer, Operation } from '../../../src/machines/runtime/registry.ts';
+import type { Operation, OperationResult } from '../../../src/machines/runtime/registry.ts';
 import {
   type AppliedItem,
   applyEntry,
@@ -24,7 +24,7 @@ export type Item = {
 };
 
 /** Applies commands to a replicated state as consecutive log entries. */
-export class LogOn {
+export class LogHarness {
   state: ReplicatedState;
   term = 1;
   wallMs = 1000;
@@ -61,25 +61,29 @@ export class LogOn {
     items: readonly Item[],
     { session = this.session, ackedBelow = 0 } = {},
   ): readonly AppliedItem[] {
-    const whole = items.map(({ sequence, named, transaction }) => ({
+    const commandItems = items.map(({ sequence, named: idempotency, transaction }) => ({
       sequence,
-      idempotency: named,
+      idempotency,
       transaction: { compare: [], success: [], failure: [], ...transaction },
     }));
-    return this.run({ type: 'transact', session, ackedBelow, items: whole });
+    return this.run({ type: 'transact', session, ackedBelow, items: commandItems });
   }
 
   /** Applies the session's next transaction in its own entry. */
-  transact(transaction: Partial<Transaction>, named?: Idempotency): Result {
+  transact(transaction: Partial<Transaction>, idempotency?: Idempotency): Result {
     this.#sequence += 1;
-    const item = { sequence: this.#sequence, transaction, ...(named && { named }) };
+    const item = {
+      sequence: this.#sequence,
+      transaction,
+      ...(idempotency && { named: idempotency }),
+    };
     const [outcome] = this.entry([item], { ackedBelow: this.#sequence });
     if (outcome === undefined) throw new Error('the entry produced no result for the transaction');
     return outcome.result;
   }
 
   /** Applies the operations and returns their results. Throws if the transaction fails. */
-  do(...success: Operation[]): readonly Answer[] {
+  do(...success: Operation[]): readonly OperationResult[] {
     const result = this.transact({ success });
     if (result.type !== 'done') throw new Error(JSON.stringify(result));
     return result.answers;
@@ -94,26 +98,26 @@ export class LogOn {
   }
 
   value(key: string): string | undefined {
-    return this.keys.keys.get(utf8BytesOf(key))?.value;
+    return this.keys.keys.get(encodeUtf8(key))?.value;
   }
 
   /** Replaces the state with one restored from its snapshot. */
   restart(): void {
-    this.state = restored(recordsOf(this.state), this.state);
+    this.state = restoreState(captureRecords(this.state), this.state);
   }
 }
 
 /** Serializes a state's snapshot records to a string for comparison. */
-export const textOf = (state: ReplicatedState): string =>
-  recordsOf(state)
+export const serializeState = (state: ReplicatedState): string =>
+  captureRecords(state)
     .map(record => Buffer.from(record).toString('latin1'))
     .join('\n');
 
-export const recordsOf = (state: ReplicatedState): readonly Uint8Array[] => [
+export const captureRecords = (state: ReplicatedState): readonly Uint8Array[] => [
   ...captureState(state),
 ];
 
-export function restored(
+export function restoreState(
   records: Iterable<Uint8Array>,
   { limits }: Pick<ReplicatedState, 'limits'>,
 ): ReplicatedState {

@@ -4,7 +4,7 @@ import {
   applyEntry,
   createReplicatedState,
 } from '../../../src/machines/runtime/replicated-state.ts';
-import { happen, makeLeader, ofType, replica } from '../../consensus/fixtures.ts';
+import { makeLeader, ofType, replica, stepAt } from '../../consensus/fixtures.ts';
 import { checkLogTime } from './log-time.ts';
 
 const hour = 60 * 60 * 1000;
@@ -22,7 +22,7 @@ test('log time keeps advancing after a leader whose clock was a day ahead', t =>
   makeLeader(server, 1000);
   for (const [id, atMs] of [1000, 2000, 3500].entries()) {
     const event = { proposals: [{ id, payload: tick }], wallMs: (1_000_000 + atMs) as never };
-    const effects = happen(server, atMs, { type: 'propose', ...event });
+    const effects = stepAt(server, atMs, { type: 'propose', ...event });
     for (const { entries } of ofType(effects, 'append')) {
       for (const entry of entries) applyEntry(state, entry);
     }

@@ -5,7 +5,7 @@ import {
   applyEntry,
   createReplicatedState,
 } from '../../../src/machines/runtime/replicated-state.ts';
-import { happen, makeLeader, ofType, replica } from '../../consensus/fixtures.ts';
+import { makeLeader, ofType, replica, stepAt } from '../../consensus/fixtures.ts';
 
 /*
  * Runs a series of leaders with arbitrary wall clocks, each inheriting a prefix of the log. Log
@@ -29,43 +29,46 @@ const leader = fc.record({
 });
 type Leader = typeof leader extends fc.Arbitrary<infer T> ? T : never;
 /** An entry and the leader's monotonic time when it was appended. */
-type Made = { readonly entry: Entry; readonly atMs: number };
+type TimedEntry = { readonly entry: Entry; readonly atMs: number };
 
 const payload = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations: [] });
 
-function lead(before: readonly Made[], { lacks, startsAt, proposals }: Leader): Made[] {
-  const kept = before.slice(0, Math.max(0, before.length - lacks));
-  const terms = kept.map(({ entry }) => entry.term);
+function runTerm(
+  before: readonly TimedEntry[],
+  { lacks, startsAt, proposals }: Leader,
+): TimedEntry[] {
+  const retained = before.slice(0, Math.max(0, before.length - lacks));
+  const terms = retained.map(({ entry }) => entry.term);
   const term = before.at(-1)?.entry.term ?? 0;
-  const wallMs = kept.at(-1)?.entry.wallMs ?? 1;
+  const wallMs = retained.at(-1)?.entry.wallMs ?? 1;
   const server = replica({ term, terms, wallMs });
-  const made = [...kept];
+  const timedEntries = [...retained];
   makeLeader(server, startsAt);
   const [noop] = server.log.tail.slice(-1);
-  if (noop !== undefined) made.push({ entry: noop, atMs: startsAt });
+  if (noop !== undefined) timedEntries.push({ entry: noop, atMs: startsAt });
   let atMs = startsAt;
-  proposals.forEach(({ passedMs, wallMs: shows }, id) => {
+  proposals.forEach(({ passedMs, wallMs: proposalWallMs }, id) => {
     atMs += passedMs;
-    const event = { proposals: [{ id, payload }], wallMs: shows as WallMs };
-    const effects = happen(server, atMs, { type: 'propose', ...event });
+    const event = { proposals: [{ id, payload }], wallMs: proposalWallMs as WallMs };
+    const effects = stepAt(server, atMs, { type: 'propose', ...event });
     for (const { entries } of ofType(effects, 'append')) {
-      made.push(...entries.map(entry => ({ entry, atMs })));
+      timedEntries.push(...entries.map(entry => ({ entry, atMs })));
     }
   });
-  return made;
+  return timedEntries;
 }
 
-function wrongTime(made: readonly Made[]): string | undefined {
+function findTimeMismatch(timedEntries: readonly TimedEntry[]): string | undefined {
   const state = createReplicatedState();
-  const firstOf = new Map<number, number>();
-  const passedOf = new Map<number, number>();
-  for (const { entry, atMs } of made) {
+  const startByTerm = new Map<number, number>();
+  const elapsedByTerm = new Map<number, number>();
+  for (const { entry, atMs } of timedEntries) {
     applyEntry(state, entry);
     if (entry.kind === 'command') {
-      if (!firstOf.has(entry.term)) firstOf.set(entry.term, atMs);
-      passedOf.set(entry.term, Math.floor(atMs - (firstOf.get(entry.term) ?? atMs)));
+      if (!startByTerm.has(entry.term)) startByTerm.set(entry.term, atMs);
+      elapsedByTerm.set(entry.term, Math.floor(atMs - (startByTerm.get(entry.term) ?? atMs)));
     }
-    const expectedMs = [...passedOf.values()].reduce((sum, passedMs) => sum + passedMs, 0);
+    const expectedMs = [...elapsedByTerm.values()].reduce((sum, passedMs) => sum + passedMs, 0);
     const { nowMs } = state.clock;
     if (nowMs === expectedMs) continue;
     return `log time is ${nowMs} at entry ${entry.term}.${entry.index}, expected ${expectedMs}`;
@@ -75,12 +78,12 @@ function wrongTime(made: readonly Made[]): string | undefined {
 
 /** Returns the first deviation from the expected log time, if any. */
 export function checkLogTime(runs: number): string | undefined {
-  let wrong: string | undefined;
+  let failure: string | undefined;
   const property = fc.property(fc.array(leader, { maxLength: 6 }), leaders => {
-    const found = wrongTime(leaders.reduce<readonly Made[]>(lead, []));
-    wrong = found ?? wrong;
+    const found = findTimeMismatch(leaders.reduce<readonly TimedEntry[]>(runTerm, []));
+    failure = found ?? failure;
     return found === undefined;
   });
   const { failed, errorInstance } = fc.check(property, { numRuns: runs });
-  return failed ? (wrong ?? String(errorInstance)) : undefined;
+  return failed ? (failure ?? String(errorInstance)) : undefined;
 }

@@ -7,7 +7,7 @@ import type { Operation } from '../../../src/machines/runtime/registry.ts';
  * models.
  */
 
-type Use = {
+type IdempotencyRecord = {
   readonly fingerprint: string;
   readonly answer: object;
   /** Size of the encoded result. */
@@ -23,19 +23,19 @@ type Store = {
   token: number;
   leases: Set<number>;
 };
-export type NaiveEntry = { readonly index: number; readonly term: number; readonly wallMs: number };
-export type NaiveLimits = {
+export type ModelEntry = { readonly index: number; readonly term: number; readonly wallMs: number };
+export type ModelLimits = {
   /** Size of one idempotency record, excluding its result. */
   readonly bytesPerUse: number;
   readonly maxBytes: number;
-  readonly promisedMs: number;
+  readonly retentionMinMs: number;
   readonly lifetimeMs: number;
 };
-type Told = { readonly result: object; readonly hadEffect: boolean };
+type Outcome = { readonly result: object; readonly hadEffect: boolean };
 
-class Refused extends Error {}
+class Aborted extends Error {}
 
-export class NaiveFrame {
+export class RuntimeModel {
   nowMs = 0;
   store: Store = {
     counters: new Map(),
@@ -45,17 +45,17 @@ export class NaiveFrame {
     token: 0,
     leases: new Set(),
   };
-  readonly #limits: NaiveLimits;
-  #last: NaiveEntry | undefined;
-  readonly #uses = new Map<string, Use>();
+  readonly #limits: ModelLimits;
+  #last: ModelEntry | undefined;
+  readonly #records = new Map<string, IdempotencyRecord>();
   #forgottenAtMs: number | undefined;
   readonly #sessions = new Map<number, { answers: Map<number, object>; floor: number }>();
 
-  constructor(limits: NaiveLimits) {
+  constructor(limits: ModelLimits) {
     this.#limits = limits;
   }
 
-  pass(entry: NaiveEntry): void {
+  advanceTime(entry: ModelEntry): void {
     if (this.#last?.term === entry.term) this.nowMs += entry.wallMs - this.#last.wallMs;
     this.#last = entry;
   }
@@ -65,79 +65,87 @@ export class NaiveFrame {
   }
 
   /** Models a restore from backup. */
-  raise(floor: number): void {
+  restore(floor: number): void {
     this.#sessions.clear();
     this.store.token = Math.max(this.store.token, floor);
     this.store.revision = floor;
   }
 
   transact(
-    entry: NaiveEntry,
+    entry: ModelEntry,
     id: number,
     items: readonly CommandItem[],
     ackedBelow: number,
-    bytesOf: (place: number) => number,
-  ): readonly Told[] {
-    const told = items.map((item, place) => this.#once(entry, id, item, bytesOf(place)));
+    bytesOf: (index: number) => number,
+  ): readonly Outcome[] {
+    const outcomes = items.map((item, index) =>
+      this.#applyInSession(entry, id, item, bytesOf(index)),
+    );
     const session = this.#sessions.get(id);
-    if (session === undefined) return told;
+    if (session === undefined) return outcomes;
     session.floor = Math.max(session.floor, ackedBelow);
-    return told;
+    return outcomes;
   }
 
-  #once(entry: NaiveEntry, id: number, item: CommandItem, bytes: number): Told {
+  #applyInSession(entry: ModelEntry, id: number, item: CommandItem, bytes: number): Outcome {
     const session = this.#sessions.get(id);
     if (session === undefined || item.sequence < session.floor) {
       return { result: { type: 'sessionExpired' }, hadEffect: false };
     }
     const earlier = session.answers.get(item.sequence);
     if (earlier !== undefined) return { result: earlier, hadEffect: false };
-    const told = this.#underKey(entry, item, bytes);
-    session.answers.set(item.sequence, told.result);
-    return told;
+    const outcome = this.#applyIdempotently(entry, item, bytes);
+    session.answers.set(item.sequence, outcome.result);
+    return outcome;
   }
 
-  #underKey(entry: NaiveEntry, { idempotency, transaction }: CommandItem, bytes: number): Told {
-    if (idempotency === undefined) return this.#done(entry, transaction.success);
+  #applyIdempotently(
+    entry: ModelEntry,
+    { idempotency, transaction }: CommandItem,
+    bytes: number,
+  ): Outcome {
+    if (idempotency === undefined) return this.#execute(entry, transaction.success);
     const { key, fingerprint } = idempotency;
-    const { bytesPerUse, maxBytes, promisedMs, lifetimeMs } = this.#limits;
-    const ageOf = ({ ms }: Use): number => this.nowMs - ms;
-    for (const [old, use] of this.#uses) if (ageOf(use) >= lifetimeMs) this.#uses.delete(old);
-    const use = this.#uses.get(key);
-    if (use !== undefined) {
-      if (use.fingerprint !== fingerprint) return refused('keyReused');
-      return { result: this.#remembered(use, true), hadEffect: false };
+    const { bytesPerUse, maxBytes, retentionMinMs, lifetimeMs } = this.#limits;
+    const ageOf = ({ ms }: IdempotencyRecord): number => this.nowMs - ms;
+    for (const [old, record] of this.#records)
+      if (ageOf(record) >= lifetimeMs) this.#records.delete(old);
+    const record = this.#records.get(key);
+    if (record !== undefined) {
+      if (record.fingerprint !== fingerprint) return reject('keyReused');
+      return { result: this.#toResult(record, true), hadEffect: false };
     }
-    for (const [old, { ms }] of this.#uses) {
-      const taken = [...this.#uses.values()].map(one => bytesPerUse + one.bytes);
-      if (taken.reduce((sum, size) => sum + size, bytesPerUse) <= maxBytes) break;
-      if (this.nowMs - ms < promisedMs) return refused('idempotencyFull');
-      this.#uses.delete(old);
+    for (const [old, { ms }] of this.#records) {
+      const sizes = [...this.#records.values()].map(item => bytesPerUse + item.bytes);
+      if (sizes.reduce((sum, size) => sum + size, bytesPerUse) <= maxBytes) break;
+      if (this.nowMs - ms < retentionMinMs) return reject('idempotencyFull');
+      this.#records.delete(old);
       this.#forgottenAtMs = ms;
     }
-    const { result, hadEffect } = this.#done(entry, transaction.success);
+    const { result, hadEffect } = this.#execute(entry, transaction.success);
     if (!hadEffect) return { result, hadEffect };
     const at = { term: entry.term, index: entry.index };
-    const made = { fingerprint, answer: result, bytes, at, ms: this.nowMs };
-    this.#uses.set(key, made);
-    return { result: this.#remembered(made, false), hadEffect };
+    const created = { fingerprint, answer: result, bytes, at, ms: this.nowMs };
+    this.#records.set(key, created);
+    return { result: this.#toResult(created, false), hadEffect };
   }
 
-  #remembered({ answer, at }: Use, isReplay: boolean): object {
+  #toResult({ answer, at }: IdempotencyRecord, isReplay: boolean): object {
     const { lifetimeMs } = this.#limits;
     const agoMs = this.nowMs - (this.#forgottenAtMs ?? Number.NEGATIVE_INFINITY);
     const windowMs = Math.min(lifetimeMs, agoMs);
     return { type: 'remembered', result: answer, ...at, isReplay, windowMs };
   }
 
-  #done(entry: NaiveEntry, operations: readonly Operation[]): Told {
+  #execute(entry: ModelEntry, operations: readonly Operation[]): Outcome {
     const before = structuredClone(this.store);
     const revision = this.store.revision + 1;
     const answers: object[] = [];
     try {
-      for (const one of operations) answers.push({ op: one.op, ...this.#operate(entry, one) });
+      for (const item of operations)
+        answers.push({ op: item.op, ...this.#applyOperation(entry, item) });
     } catch (error) {
-      if (!(error instanceof Refused)) throw error;
+      if (!(error instanceof Aborted)) throw error;
       this.store = before;
       const result = { type: 'aborted', place: answers.length, reason: error.message };
       return { result, hadEffect: false };
@@ -147,13 +155,13 @@ export class NaiveFrame {
   }
 
   /** Applies an operation and returns the result fields that the check compares. */
-  #operate({ term, index }: NaiveEntry, operation: Operation): object {
+  #applyOperation({ term, index }: ModelEntry, operation: Operation): object {
     const { store } = this;
     switch (operation.op) {
       case 'keys.add': {
         const name = operation.key as string;
         const value = store.counters.get(name) ?? '0';
-        if (!/^-?\d+$/.test(value)) throw new Refused('notANumber');
+        if (!/^-?\d+$/.test(value)) throw new Aborted('notANumber');
         const sum = String(Number(value) + operation.by);
         store.counters.set(name, sum);
         return { value: sum, revision: store.revision + 1 };
@@ -171,11 +179,11 @@ export class NaiveFrame {
         store.leases.add(store.token);
         return { lease: store.token, ttlMs: operation.ttlMs };
       case 'keys.release':
-        throw new Refused('staleToken');
+        throw new Aborted('staleToken');
       default:
         throw new Error(`the runtime model does not support ${operation.op}`);
     }
   }
 }
 
-const refused = (type: string): Told => ({ result: { type }, hadEffect: false });
+const reject = (type: string): Outcome => ({ result: { type }, hadEffect: false });

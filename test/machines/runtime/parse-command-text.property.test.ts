@@ -1,10 +1,10 @@
 import test from 'ava';
 import fc from 'fast-check';
-import { byteStringOf, utf8BytesOf } from '../../../src/common/codec/byte-string.ts';
-import { quoted } from '../../../src/common/tokenize.ts';
-import { commandTexts, transactionText } from '../../../src/machines/runtime/command-text.ts';
+import { encodeUtf8, toByteString } from '../../../src/common/codec/byte-string.ts';
+import { quoteToken } from '../../../src/common/tokenize.ts';
+import { formatCommand, formatTransaction } from '../../../src/machines/runtime/command-text.ts';
 import {
-  restoredCommand,
+  parseCommandLine,
   UnreadableLine,
 } from '../../../src/machines/runtime/parse-command-text.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
@@ -14,25 +14,25 @@ import { acquire, append } from './log-on.ts';
 
 const key = fc
   .oneof(
-    fc.string({ minLength: 1, maxLength: 20 }).map(utf8BytesOf),
-    fc.uint8Array({ minLength: 1, maxLength: 20 }).map(byteStringOf),
+    fc.string({ minLength: 1, maxLength: 20 }).map(encodeUtf8),
+    fc.uint8Array({ minLength: 1, maxLength: 20 }).map(toByteString),
   )
   .filter(bytes => !bytes.startsWith('\0'));
-const value = fc.uint8Array({ maxLength: 50 }).map(byteStringOf);
+const value = fc.uint8Array({ maxLength: 50 }).map(toByteString);
 const operation: fc.Arbitrary<Operation> = fc.oneof(
   fc.record({
     op: fc.constant('keys.put' as const),
     key,
-    value: fc.oneof(value, fc.string().map(utf8BytesOf)),
+    value: fc.oneof(value, fc.string().map(encodeUtf8)),
     type: fc.constantFrom('text/plain', 'application/json; charset="x"'),
     ttlMs: fc.option(fc.integer({ min: 1, max: 1e9 }), { nil: undefined }),
     lease: fc.constant(undefined),
     wantsPrevious: fc.constant(false),
   }),
-  key.map(one => ({
+  key.map(start => ({
     op: 'keys.delete' as const,
-    start: one,
-    end: `${one}\0` as typeof one,
+    start,
+    end: `${start}\0` as typeof start,
     wantsPrevious: false,
   })),
   fc.record({
@@ -43,21 +43,25 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
   }),
   fc.record({ op: fc.constant('keys.add' as const), key, by: fc.integer() }),
 );
-const lineOf = (transaction: Transaction): string => {
+const formatLine = (transaction: Transaction): string => {
   const item = { sequence: 1, idempotency: undefined, transaction };
   const command = { type: 'transact', session: 1, ackedBelow: 1, items: [item] } as const;
-  const [line] = commandTexts(command);
+  const [line] = formatCommand(command);
   return `${line} 7`;
 };
-const only = (...success: Operation[]): Transaction => ({ compare: [], success, failure: [] });
+const toTransaction = (...success: Operation[]): Transaction => ({
+  compare: [],
+  success,
+  failure: [],
+});
 
 test('a transaction round-trips through a single line of logs.txt', t => {
   const property = fc.property(fc.array(operation, { minLength: 1, maxLength: 3 }), operations => {
-    const line = lineOf(only(...operations));
+    const line = formatLine(toTransaction(...operations));
     t.notRegex(line, /[\n\r]/);
-    const restored = restoredCommand(line);
+    const restored = parseCommandLine(line);
     if (restored?.type !== 'transact') t.fail(line);
-    else t.deepEqual(restored.transaction, only(...operations), line);
+    else t.deepEqual(restored.transaction, toTransaction(...operations), line);
   });
   fc.assert(property);
 });
@@ -66,13 +70,13 @@ test('journal entries round-trip through logs.txt byte for byte', t => {
   const property = fc.property(fc.json(), text => {
     const data = Buffer.from(`[{"a":${text}}]`);
     const put = { op: 'journal.append', batchId: 'b', count: 1, data } as const;
-    const restored = restoredCommand(lineOf(only(put)));
+    const restored = parseCommandLine(formatLine(toTransaction(put)));
     if (restored?.type !== 'putAll') t.fail(text);
     else t.is(Buffer.from(restored.data).toString(), data.toString());
     // Numbers must also keep all their digits inside a TXN line.
-    const among = restoredCommand(lineOf(only(put, append('c'))));
-    if (among?.type !== 'transact') return t.fail(text);
-    const [first] = among.transaction.success;
+    const batched = parseCommandLine(formatLine(toTransaction(put, append('c'))));
+    if (batched?.type !== 'transact') return t.fail(text);
+    const [first] = batched.transaction.success;
     if (first?.op !== 'journal.append') return t.fail(text);
     t.is(Buffer.from(first.data).toString(), data.toString());
   });
@@ -80,25 +84,25 @@ test('journal entries round-trip through logs.txt byte for byte', t => {
 });
 
 test('each transaction of a batched entry gets its own line', t => {
-  const items = [only(append('a')), only(acquire('l', 'x')), only()].map(
+  const items = [toTransaction(append('a')), toTransaction(acquire('l', 'x')), toTransaction()].map(
     (transaction, sequence) => ({
       ...{ sequence, idempotency: undefined },
       transaction,
     }),
   );
-  const lines = commandTexts({ type: 'transact', session: 1, ackedBelow: 1, items });
+  const lines = formatCommand({ type: 'transact', session: 1, ackedBelow: 1, items });
   t.is(lines.length, 3);
   t.is(lines[0], 'PUT_ALL [{}]');
   t.regex(lines[1] ?? '', /^ACQUIRE l x/);
   t.regex(lines[2] ?? '', /^TXN /);
-  t.deepEqual(commandTexts({ type: 'raiseLevel', level: 2 }), ['LEVEL 2']);
-  t.deepEqual(commandTexts({ type: 'openSession', nonce: 'n' }), ['SESSION']);
+  t.deepEqual(formatCommand({ type: 'raiseLevel', level: 2 }), ['LEVEL 2']);
+  t.deepEqual(formatCommand({ type: 'openSession', nonce: 'n' }), ['SESSION']);
   const tick = { type: 'tick', idempotencyMaxBytes: 1, operations: [append('a')] } as const;
-  t.deepEqual(commandTexts(tick), ['TICK', 'PUT_ALL [{}]']);
+  t.deepEqual(formatCommand(tick), ['TICK', 'PUT_ALL [{}]']);
 });
 
 test('the parser ignores the "&" prefix of a line from a batched entry', t => {
-  t.deepEqual(restoredCommand('& INCR a 1 7'), restoredCommand('INCR a 1 7'));
+  t.deepEqual(parseCommandLine('& INCR a 1 7'), parseCommandLine('INCR a 1 7'));
 });
 
 test('a TXN line of version 0.1 is converted to a current transaction', t => {
@@ -120,7 +124,7 @@ test('a TXN line of version 0.1 is converted to a current transaction', t => {
       { op: 'get', key: 'a' },
     ],
   };
-  const read = restoredCommand(`TXN ${quoted(JSON.stringify(parts))} 3`);
+  const read = parseCommandLine(`TXN ${quoteToken(JSON.stringify(parts))} 3`);
   const range = (key: string) => ({ start: key, end: `${key}\0` });
   const data = Uint8Array.from(Buffer.from('[{"n":12345678901234567890}]'));
   t.deepEqual(read as unknown, {
@@ -147,9 +151,13 @@ test('a TXN line of version 0.1 is converted to a current transaction', t => {
 test('parsing drops lock guards and leased keys, and keeps the other writes', t => {
   const guard = { op: 'keys.guard', lock: 'l', token: 7 } as const;
   const token = { on: 'keys.token', lock: 'l', token: 7 } as const;
-  const hung = { ...putKey('gone', 'with its lease'), lease: 3 } as Operation;
-  const transaction = { compare: [token], success: [guard, putKey('a', '1'), hung], failure: [] };
-  const read = restoredCommand(`${transactionText(transaction)} 3`);
+  const leasedPut = { ...putKey('gone', 'with its lease'), lease: 3 } as Operation;
+  const transaction = {
+    compare: [token],
+    success: [guard, putKey('a', '1'), leasedPut],
+    failure: [],
+  };
+  const read = parseCommandLine(`${formatTransaction(transaction)} 3`);
   const plain = { compare: [], success: [putKey('a', '1')], failure: [] };
   t.deepEqual(read, { type: 'transact', transaction: plain });
 });
@@ -166,7 +174,7 @@ test('the parser skips lines that need no replay and rejects malformed lines', t
     'GRANT 5 1',
     'JOBS ADD mail/welcome 1',
   ]) {
-    t.is(restoredCommand(line), undefined, line);
+    t.is(parseCommandLine(line), undefined, line);
   }
   for (const line of [
     'SET a b',
@@ -179,6 +187,6 @@ test('the parser skips lines that need no replay and rejects malformed lines', t
     'TXN "{" 1',
     'SET 1',
   ]) {
-    t.throws(() => restoredCommand(line), { instanceOf: UnreadableLine }, line);
+    t.throws(() => parseCommandLine(line), { instanceOf: UnreadableLine }, line);
   }
 });

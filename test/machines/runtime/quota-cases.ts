@@ -5,12 +5,12 @@ import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import { memoryMetrics, usedBytes } from '../../../src/machines/runtime/memory-usage.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { Result } from '../../../src/machines/runtime/result.ts';
-import { knownLevel } from '../../../src/machines/runtime/transaction.ts';
+import { supportedLevel } from '../../../src/machines/runtime/transaction.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import { models } from '../../../src/simulation/models/models.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { addTo, alone, deleteKey, only, putKey } from '../../fixtures/commands.ts';
-import { ServicesOnLog } from '../../fixtures/services-on-log.ts';
+import { deleteKey, incrementKey, putKey, transactCommand, txn } from '../../fixtures/commands.ts';
+import { ServicesHarness } from '../../fixtures/services-on-log.ts';
 import {
   addJob,
   claimJobs,
@@ -24,24 +24,24 @@ import {
   setPaused,
   stateFillers,
 } from '../../fixtures/state-fillers.ts';
-import { LogBesideModel } from '../log-beside-model.ts';
-import { acquire, append, LogOn, textOf } from './log-on.ts';
+import { DifferentialLog } from '../log-beside-model.ts';
+import { acquire, append, LogHarness, serializeState } from './log-on.ts';
 
 const isRejected = (result: Result | undefined): boolean =>
   result?.type === 'aborted' && parseQuotaError(result.reason) !== undefined;
 
-class QuotaLog extends ServicesOnLog {
+class QuotaLog extends ServicesHarness {
   setQuota(quotaBytes: number): this {
     this.run({ type: 'setQuota', quotaBytes });
     return this;
   }
 
   accepts(...operations: Operation[]): void {
-    assert.equal(this.transact(only(...operations)).type, 'done');
+    assert.equal(this.transact(txn(...operations)).type, 'done');
   }
 
   rejects(...operations: Operation[]): void {
-    assert.ok(isRejected(this.transact(only(...operations))));
+    assert.ok(isRejected(this.transact(txn(...operations))));
   }
 
   get jobs(): JobsState['table'] {
@@ -62,7 +62,7 @@ function fillAndDelete(filler: StateFiller): void {
   const log = new QuotaLog().setQuota(filler.batchSize === 1 ? 2_000_000 : 50_000);
   const created = [0, 1].map(batch => log.do(...createBatch(single, batch)));
   let next = 2;
-  while (!isRejected(log.transact(only(...createBatch(single, next))))) {
+  while (!isRejected(log.transact(txn(...createBatch(single, next))))) {
     next += 1;
     assert.ok(next < 250, 'the quota was never reached');
   }
@@ -76,23 +76,23 @@ function fillAndDelete(filler: StateFiller): void {
 /** Applies one random log to two replicas, one of which keeps restarting from its snapshot. */
 function compareReplicas(seed: number): number {
   const random = new Random(seed);
-  const source = new LogBesideModel();
-  const [steady, restarting] = [new LogOn(), new LogOn()] as const;
+  const source = new DifferentialLog();
+  const [steady, restarting] = [new LogHarness(), new LogHarness()] as const;
   const logs = [source.log, steady, restarting];
   for (const log of [source, steady, restarting]) {
     log.apply(encodeCommand({ type: 'openSession', nonce: '' }));
-    log.apply(encodeCommand({ type: 'raiseLevel', level: knownLevel }));
+    log.apply(encodeCommand({ type: 'raiseLevel', level: supportedLevel }));
   }
   const favourite = random.below(models.length);
   let rejections = 0;
   for (let sequence = 1; sequence <= 80; sequence += 1) {
     const elapsedMs = random.pick([0, 10, 1000] as const);
     for (const log of logs) log.wallMs += elapsedMs;
-    const known = { ...source.known, holder: 'holder', value: `${sequence}`, ttlMs: 1000 };
+    const context = { ...source.known, holder: 'holder', value: `${sequence}`, ttlMs: 1000 };
     const operations = [favourite, random.below(models.length)].flatMap(
-      index => models[index]?.operation(random, known) ?? [],
+      index => models[index]?.operation(random, context) ?? [],
     );
-    const payload = encodeCommand(alone({ session: 1, sequence }, only(...operations)));
+    const payload = encodeCommand(transactCommand({ session: 1, sequence }, txn(...operations)));
     const quotaBytes = sequence > 40 && random.chance(0.3) ? 10_000 : 10_000_000;
     source.apply(payload);
     const [result, other] = [steady, restarting].map(log => {
@@ -110,18 +110,18 @@ function compareReplicas(seed: number): number {
 export const quotaCases: readonly Case[] = [
   ...stateFillers.map(filler => ({
     title: `the quota limits ${filler.kind}, survives a restart, and a delete frees capacity`,
-    play: () => fillAndDelete(filler),
+    run: () => fillAndDelete(filler),
   })),
   {
     title: 'a replica restored from a snapshot estimates and rejects like the others',
-    play: () => {
+    run: () => {
       const rejections = Array.from({ length: 24 }, (_, seed) => compareReplicas(seed + 1));
       assert.ok(rejections.some(count => count > 0));
     },
   },
   {
     title: 'the estimate of the job indexes does not depend on deleted job numbers',
-    play: () => {
+    run: () => {
       const log = new QuotaLog();
       const random = new Random(1);
       const ids = Array.from({ length: 40 }, (_, index) => `job${index}`);
@@ -132,7 +132,7 @@ export const quotaCases: readonly Case[] = [
       for (const id of ids.toReversed()) {
         for (const action of ['cancel', 'remove'] as const)
           log.do({ op: 'jobs.steer', action, ids: [id] });
-        const restored = new LogOn(log.state);
+        const restored = new LogHarness(log.state);
         restored.restart();
         assert.equal(usedBytes(restored.state), usedBytes(log.state));
       }
@@ -141,14 +141,14 @@ export const quotaCases: readonly Case[] = [
   },
   {
     title: 'the estimates of feature level 4 never change',
-    play: () => {
+    run: () => {
       const log = new QuotaLog().setQuota(8_000_000);
-      log.hear(['n0']);
+      log.renewNodes(['n0']);
       log.deploy(2);
       log.do(putKey('k', 'v', 1000), append('batch'), putSchedule('s', 10), setPaused('p', true));
       log.state.token = 10_000;
       log.do(addJob('a'), addJob('b'), addJob('c', { group: 'g' }), claimJobs('claim', 2));
-      log.transact(only(log.completion('a', 10)), { key: 'key', fingerprint: '' });
+      log.transact(txn(log.completion('a', 10)), { key: 'key', fingerprint: '' });
       assert.deepEqual(memoryMetrics(log.state), {
         quotaBytes: 8_000_000,
         usedBytes: 1_035_130,
@@ -166,11 +166,11 @@ export const quotaCases: readonly Case[] = [
   },
   {
     title: 'writes that share an entry cannot overshoot the quota together',
-    play: () => {
+    run: () => {
       const log = new QuotaLog().setQuota(100_000);
       const items = [1, 2, 3, 4].map(sequence => ({
         sequence,
-        transaction: only(putKey(`k${sequence}`, 'x'.repeat(40_000))),
+        transaction: txn(putKey(`k${sequence}`, 'x'.repeat(40_000))),
       }));
       assert.deepEqual(
         log.entry(items).map(({ result }) => isRejected(result)),
@@ -181,34 +181,34 @@ export const quotaCases: readonly Case[] = [
   },
   {
     title: 'a bulk add stops at the quota and leaves nothing behind',
-    play: () => {
+    run: () => {
       const log = new QuotaLog().setQuota(100_000);
       const jobs = Array.from({ length: 100 }, (_, n) => newJob(`j${n}`, { queue: `q${n}` }));
-      const result = log.transact(only({ op: 'jobs.add', jobs }));
+      const result = log.transact(txn({ op: 'jobs.add', jobs }));
       assert.ok(result.type === 'aborted' && Number(result.reason.split(' ')[1]) < 120_000);
       assert.equal(log.jobs.memoryBytes, 0);
     },
   },
   {
     title: 'a retry of a committed write is not rejected above the quota',
-    play: () => {
+    run: () => {
       const log = new QuotaLog();
-      const transaction = only(putKey('big', 'x'.repeat(200_000)), addJob('a'), {
+      const transaction = txn(putKey('big', 'x'.repeat(200_000)), addJob('a'), {
         op: 'leases.grant',
         ttlMs: 1000,
       });
-      const named = { key: 'key', fingerprint: '' };
-      const first = log.transact(transaction, named);
+      const idempotency = { key: 'key', fingerprint: '' };
+      const first = log.transact(transaction, idempotency);
       log.setQuota(100_000);
       assert.deepEqual(log.entry([{ sequence: 1, transaction }])[0]?.result, first);
-      assert.deepEqual(log.transact(transaction, named), { ...first, isReplay: true });
+      assert.deepEqual(log.transact(transaction, idempotency), { ...first, isReplay: true });
       log.accepts(addJob('a'));
       log.rejects(addJob('b'));
     },
   },
   {
     title: 'existing work continues far above the quota',
-    play: () => {
+    run: () => {
       const log = new QuotaLog();
       log.deploy(2);
       log.do(putKey('big', 'x'.repeat(500_000)), putKey('ttl', 'v', 1000), acquire('lock', 'me'));
@@ -228,7 +228,7 @@ export const quotaCases: readonly Case[] = [
   },
   {
     title: 'large job results are accepted up to 125 % of the quota',
-    play: () => {
+    run: () => {
       const log = new QuotaLog();
       log.do(putKey('big', 'x'.repeat(350_000)), addJob('a'), addJob('b'), claimJobs('claim', 2));
       log.setQuota(400_000);
@@ -238,7 +238,7 @@ export const quotaCases: readonly Case[] = [
   },
   {
     title: 'a schedule adds no job at the quota, and fires the slot after a delete',
-    play: () => {
+    run: () => {
       const log = new QuotaLog().setQuota(100_000);
       log.do(putKey('big', 'x'.repeat(60_000)), putSchedule('s', 20_000));
       const fire = { op: 'schedules.fire', id: 's', slotsMs: [2000], throughMs: 2000 } as const;
@@ -251,7 +251,7 @@ export const quotaCases: readonly Case[] = [
   },
   {
     title: 'history keeps a large range delete only until other state needs the memory',
-    play: () => {
+    run: () => {
       const log = new QuotaLog().setQuota(100_000);
       log.do(putKey('k1', 'x'.repeat(40_000)), putKey('k2', 'x'.repeat(40_000)));
       log.do(deletePrefix('k'));
@@ -263,10 +263,10 @@ export const quotaCases: readonly Case[] = [
   },
   {
     title: 'results of abandoned sessions are evicted, and their retries are not applied again',
-    play: () => {
+    run: () => {
       const log = new QuotaLog().setQuota(100_000);
       const { session } = log;
-      const item = { sequence: 1, transaction: only(addTo('counter')) };
+      const item = { sequence: 1, transaction: txn(incrementKey('counter')) };
       for (let count = 0; count < 100; count += 1) {
         log.entry([item]);
         log.open();
@@ -278,6 +278,6 @@ export const quotaCases: readonly Case[] = [
   },
   {
     title: 'a snapshot has no quota section before a quota is set',
-    play: () => assert.ok(!textOf(new LogOn().state).includes('quota')),
+    run: () => assert.ok(!serializeState(new LogHarness().state).includes('quota')),
   },
 ];

@@ -1,10 +1,10 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
-import { utf8BytesOf } from '../../../src/common/codec/byte-string.ts';
-import { UnknownKind } from '../../../src/common/codec/codecs.ts';
+import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
+import { UnknownVariant } from '../../../src/common/codec/codecs.ts';
 import { type Command, encodeCommand } from '../../../src/machines/runtime/command.ts';
-import { bytesPerUse } from '../../../src/machines/runtime/idempotency-table.ts';
+import { bytesPerRecord } from '../../../src/machines/runtime/idempotency-table.ts';
 import { machines, type Operation } from '../../../src/machines/runtime/registry.ts';
 import {
   applyEntry,
@@ -16,17 +16,24 @@ import {
 import { encodeResult } from '../../../src/machines/runtime/result.ts';
 import {
   captureState,
-  keysIn,
+  countKeysInRecord,
   StateBuilder,
 } from '../../../src/machines/runtime/snapshot-records.ts';
-import { knownLevel } from '../../../src/machines/runtime/transaction.ts';
-import { addTo, putKey } from '../../fixtures/commands.ts';
-import { acquire, append, LogOn, recordsOf, restored, textOf } from './log-on.ts';
+import { supportedLevel } from '../../../src/machines/runtime/transaction.ts';
+import { incrementKey, putKey } from '../../fixtures/commands.ts';
+import {
+  acquire,
+  append,
+  captureRecords,
+  LogHarness,
+  restoreState,
+  serializeState,
+} from './log-on.ts';
 
 const limits = {
   ...stateLimits,
   sessions: { sessionsMax: 3, answersMax: 20, valuesMaxBytes: 60 },
-  idempotency: { promisedMs: 300, lifetimeMs: 3000, maxBytes: 4 * (bytesPerUse + 30) },
+  idempotency: { retentionMinMs: 300, lifetimeMs: 3000, maxBytes: 4 * (bytesPerRecord + 30) },
 };
 
 const key = fc.constantFrom('a', 'b', 'c', 'ü');
@@ -35,14 +42,14 @@ const ttlMs = fc.constantFrom(100, 5000);
 const operation: fc.Arbitrary<Operation> = fc.oneof(
   fc.tuple(key, fc.string({ maxLength: 30 })).map(([name, value]) => putKey(name, value)),
   fc.tuple(key, ttlMs).map(([name, ms]) => ({ ...putKey(name, 'x'), ttlMs: ms }) as Operation),
-  fc.tuple(key, lease).map(([name, one]) => ({ ...putKey(name, 'y'), lease: one }) as Operation),
+  fc.tuple(key, lease).map(([name, id]) => ({ ...putKey(name, 'y'), lease: id }) as Operation),
   fc.tuple(key, key).map(([start, end]) => ({
     op: 'keys.delete' as const,
-    start: utf8BytesOf(start),
-    end: utf8BytesOf(end),
+    start: encodeUtf8(start),
+    end: encodeUtf8(end),
     wantsPrevious: true,
   })),
-  fc.tuple(key, fc.integer({ min: -3, max: 3 })).map(([name, by]) => addTo(name, by)),
+  fc.tuple(key, fc.integer({ min: -3, max: 3 })).map(([name, by]) => incrementKey(name, by)),
   fc.uuid().map(id => append(id, 2)),
   fc
     .tuple(fc.constantFrom('l', 'é'), fc.constantFrom('x', 'y'), fc.boolean())
@@ -96,49 +103,49 @@ function run(state: ReplicatedState, steps: readonly Step[], from: number, to: n
   let wallMs = 1000;
   let term = 1;
   const results: string[] = [];
-  for (const [place, { command: one, passedMs, isNewTerm }] of steps.entries()) {
+  for (const [index, { command: stepCommand, passedMs, isNewTerm }] of steps.entries()) {
     wallMs += passedMs;
-    if (isNewTerm && place % 5 === 0) term += 1;
-    if (place < from || place >= to) continue;
-    const entry = { index: place + 1, term, wallMs, kind: 'command' as const };
-    const outcomes = applyEntry(state, { ...entry, payload: encodeCommand(one) });
-    const told = outcomes.map(({ result, ...rest }) => ({
+    if (isNewTerm && index % 5 === 0) term += 1;
+    if (index < from || index >= to) continue;
+    const entry = { index: index + 1, term, wallMs, kind: 'command' as const };
+    const outcomes = applyEntry(state, { ...entry, payload: encodeCommand(stepCommand) });
+    const encoded = outcomes.map(({ result, ...rest }) => ({
       ...rest,
       result: encodeResult(result).toString('hex'),
     }));
-    results.push(JSON.stringify([told, nextDueMs(state)]));
+    results.push(JSON.stringify([encoded, nextDueMs(state)]));
   }
   return results;
 }
 
 test('a state restored from a snapshot equals the original and applies later entries identically', t => {
   const steps = fc.array(step, { minLength: 5, maxLength: 60, size: 'max' });
-  const property = fc.property(steps, fc.nat(), (plan, cut) => {
-    const place = cut % plan.length;
+  const property = fc.property(steps, fc.nat(), (plan, splitAt) => {
+    const index = splitAt % plan.length;
     const original = createReplicatedState(limits);
-    run(original, plan, 0, place);
+    run(original, plan, 0, index);
     const capture = captureState(original);
-    const before = textOf(original);
+    const before = serializeState(original);
     // Change the original before reading the capture, to check that the capture is isolated.
-    const expected = run(original, plan, place, plan.length);
-    const copy = restored(capture, original);
-    t.is(textOf(copy), before);
-    t.deepEqual(run(copy, plan, place, plan.length), expected);
-    t.is(textOf(copy), textOf(original));
+    const expected = run(original, plan, index, plan.length);
+    const copy = restoreState(capture, original);
+    t.is(serializeState(copy), before);
+    t.deepEqual(run(copy, plan, index, plan.length), expected);
+    t.is(serializeState(copy), serializeState(original));
   });
   fc.assert(property, { numRuns: 300 });
 });
 
-const filled = (): LogOn => {
-  const log = new LogOn();
+const createFilledLog = (): LogHarness => {
+  const log = new LogHarness();
   log.open();
   log.do(putKey('a', '1'), putKey('b', '2'), append('x'), acquire('l', 'x'));
-  log.transact({ success: [addTo('n', 1)] }, { key: 'order', fingerprint: 'f' });
+  log.transact({ success: [incrementKey('n', 1)] }, { key: 'order', fingerprint: 'f' });
   return log;
 };
 
 test('StateBuilder rejects a truncated record or one with a trailing byte', t => {
-  for (const record of recordsOf(filled().state)) {
+  for (const record of captureRecords(createFilledLog().state)) {
     for (let length = 0; length < record.length; length += 1) {
       t.throws(() => new StateBuilder().add(record.subarray(0, length)), {
         instanceOf: MalformedBytes,
@@ -156,12 +163,12 @@ test('StateBuilder throws UnknownKind for an unknown machine or section', t => {
     Buffer.from([2, 7, ...Buffer.from('nothing'), 0]),
   ];
   for (const record of unknown) {
-    t.throws(() => new StateBuilder().add(record), { instanceOf: UnknownKind });
+    t.throws(() => new StateBuilder().add(record), { instanceOf: UnknownVariant });
   }
 });
 
 test('StateBuilder requires exactly one header record', t => {
-  const [head, ...rest] = recordsOf(filled().state);
+  const [head, ...rest] = captureRecords(createFilledLog().state);
   t.truthy(head);
   const building = (records: readonly (Uint8Array | undefined)[]) => () => {
     const builder = new StateBuilder();
@@ -177,17 +184,17 @@ test('StateBuilder requires exactly one header record', t => {
 });
 
 test('StateBuilder rejects an idempotency page with an inconsistent length', t => {
-  const record = recordsOf(filled().state).find(
+  const record = captureRecords(createFilledLog().state).find(
     bytes => bytes[0] === 0 && Buffer.from(bytes.subarray(2, 6)).toString() === 'uses',
   );
   if (record === undefined) return t.fail();
   let refused = 0;
-  for (let place = 0; place < record.length; place += 1) {
+  for (let index = 0; index < record.length; index += 1) {
     const flipped = Buffer.from(record);
-    flipped[place] = (flipped[place] ?? 0) ^ 1;
+    flipped[index] = (flipped[index] ?? 0) ^ 1;
     const builder = new StateBuilder();
     try {
-      builder.add(recordsOf(filled().state)[0] ?? Buffer.alloc(0));
+      builder.add(captureRecords(createFilledLog().state)[0] ?? Buffer.alloc(0));
       builder.add(flipped);
       builder.finish();
     } catch (error) {
@@ -199,20 +206,23 @@ test('StateBuilder rejects an idempotency page with an inconsistent length', t =
 });
 
 test('keys can be counted from snapshot record headers', t => {
-  const count = recordsOf(filled().state).reduce((sum, record) => sum + keysIn(record), 0);
+  const count = captureRecords(createFilledLog().state).reduce(
+    (sum, record) => sum + countKeysInRecord(record),
+    0,
+  );
   // The lock and the counter are keys too.
   t.is(count, 4);
 });
 
 test('a large state is split into snapshot records of bounded size', t => {
-  const log = new LogOn();
+  const log = new LogHarness();
   log.open();
   for (let count = 0; count < 20; count += 1) {
     log.do(
-      ...Array.from({ length: 500 }, (_, place) => putKey(`${count}/${place}`, 'x'.repeat(100))),
+      ...Array.from({ length: 500 }, (_, index) => putKey(`${count}/${index}`, 'x'.repeat(100))),
     );
   }
-  const records = recordsOf(log.state);
+  const records = captureRecords(log.state);
   t.true(records.length > 15);
   for (const { length } of records) t.true(length < 70_000);
   log.restart();
@@ -221,9 +231,11 @@ test('a large state is split into snapshot records of bounded size', t => {
 
 test('a snapshot omits machines above the feature level of the cluster', t => {
   const codesAt = (level: number): ReadonlySet<number> =>
-    new Set(recordsOf({ ...createReplicatedState(), level }).map(([code = 0]) => code));
+    new Set(captureRecords({ ...createReplicatedState(), level }).map(([code = 0]) => code));
   // Consider only machines that write records even when they are unused.
-  const newer = machines.filter(({ code, since }) => since > 1 && codesAt(knownLevel).has(code));
+  const newer = machines.filter(
+    ({ code, since }) => since > 1 && codesAt(supportedLevel).has(code),
+  );
   t.true(newer.length > 0);
   for (const { name, code, since } of newer) t.false(codesAt(since - 1).has(code), name);
 });
@@ -231,7 +243,7 @@ test('a snapshot omits machines above the feature level of the cluster', t => {
 test('StateBuilder reports the feature level after the first record', t => {
   const state = createReplicatedState();
   state.level = 7;
-  const [first = new Uint8Array()] = recordsOf(state);
+  const [first = new Uint8Array()] = captureRecords(state);
   const builder = new StateBuilder();
   t.is(builder.level, 0);
   builder.add(first);

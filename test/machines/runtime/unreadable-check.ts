@@ -4,16 +4,16 @@ import {
   createReplicatedState,
   UnreadableEntry,
 } from '../../../src/machines/runtime/replicated-state.ts';
-import { knownLevel } from '../../../src/machines/runtime/transaction.ts';
+import { supportedLevel } from '../../../src/machines/runtime/transaction.ts';
 
-const strange = [
+const unreadablePayloads = [
   Buffer.from([255, 255, 255]),
-  encodeCommand({ type: 'raiseLevel', level: knownLevel + 1 }),
+  encodeCommand({ type: 'raiseLevel', level: supportedLevel + 1 }),
 ];
 
 /** Checks that an entry from a newer version throws. Skipping it would make the replica diverge. */
 export function checkUnreadable(): string | undefined {
-  for (const payload of strange) {
+  for (const payload of unreadablePayloads) {
     const state = createReplicatedState();
     try {
       applyEntry(state, { index: 1, term: 1, wallMs: 1, kind: 'command', payload });

@@ -1,6 +1,6 @@
 import test from 'ava';
-import { peoplesCalendar } from '../../../src/common/platform/calendar.ts';
-import { slotAfter, slotsBetween } from '../../../src/machines/schedules/occurrences.ts';
+import { cronCalendar } from '../../../src/common/platform/calendar.ts';
+import { nextOccurrence, occurrencesBetween } from '../../../src/machines/schedules/occurrences.ts';
 
 const cron = (pattern: string, timezone = 'UTC') => ({ type: 'cron', pattern, timezone }) as const;
 const at = (text: string): number => Date.parse(text);
@@ -11,7 +11,7 @@ test('a daily schedule fires exactly once per day across DST changes', t => {
   const early = cron('30 2 * * *', 'Europe/Rome');
   const between = (from: string, to: string): string[] => {
     const span = { throughMs: at(from), nowMs: at(to) };
-    return dates(slotsBetween(early, span, 10, peoplesCalendar));
+    return dates(occurrencesBetween(early, span, 10, cronCalendar));
   };
   // On 29 March the clock skips from 02:00 to 03:00. On 25 October, 02:30 occurs twice.
   const march = between('2026-03-28T00:00:00Z', '2026-03-31T00:00:00Z');
@@ -22,18 +22,20 @@ test('a daily schedule fires exactly once per day across DST changes', t => {
 
 test('the latest occurrences after a year of downtime are found without enumerating the rest', t => {
   const span = { throughMs: at('2025-01-01T00:00:00Z'), nowMs: at('2026-01-01T00:00:00Z') };
-  let looks = 0;
+  let calls = 0;
   const calendar = {
     next(pattern: string, timezone: string, afterMs: number) {
-      looks += 1;
-      return peoplesCalendar.next(pattern, timezone, afterMs);
+      calls += 1;
+      return cronCalendar.next(pattern, timezone, afterMs);
     },
   };
-  const seconds = slotsBetween(cron('* * * * * *'), span, 2, calendar);
+  const seconds = occurrencesBetween(cron('* * * * * *'), span, 2, calendar);
   t.deepEqual(dates(seconds), ['2025-12-31T23:59:59', '2026-01-01T00:00:00']);
-  t.true(looks < 100, String(looks));
-  t.deepEqual(dates(slotsBetween(cron('0 0 1 7 *'), span, 2, calendar)), ['2025-07-01T00:00:00']);
-  const every = slotsBetween({ type: 'every', everyMs: 7000 }, span, 2, calendar);
+  t.true(calls < 100, String(calls));
+  t.deepEqual(dates(occurrencesBetween(cron('0 0 1 7 *'), span, 2, calendar)), [
+    '2025-07-01T00:00:00',
+  ]);
+  const every = occurrencesBetween({ type: 'every', everyMs: 7000 }, span, 2, calendar);
   const [last = 0] = every.slice(-1);
   t.is((last - span.throughMs) % 7000, 0);
   t.true(last <= span.nowMs && last > span.nowMs - 7000);
@@ -48,9 +50,9 @@ test('an invalid cron pattern or time zone has no occurrences', t => {
     '? * * * *',
     '2030-01-01T00:00:00',
   ]) {
-    t.is(slotAfter(cron(pattern), 0, peoplesCalendar), undefined, pattern);
+    t.is(nextOccurrence(cron(pattern), 0, cronCalendar), undefined, pattern);
   }
-  t.is(slotAfter(cron('* * * * *', 'Mars/Base'), 0, peoplesCalendar), undefined);
+  t.is(nextOccurrence(cron('* * * * *', 'Mars/Base'), 0, cronCalendar), undefined);
 });
 
 const clockChanges = [
@@ -69,7 +71,7 @@ for (const [pattern, timezone, from, expected] of clockChanges) {
   test(`"${pattern}" runs once per time across the DST change in ${timezone} after ${from}`, t => {
     const timing = cron(pattern, timezone);
     const span = { throughMs: at(from), nowMs: at(from) + 20 * hourMs };
-    const slots = slotsBetween(timing, span, 10, peoplesCalendar);
+    const slots = occurrencesBetween(timing, span, 10, cronCalendar);
     t.deepEqual(
       dates(slots).map(date => date.slice(11, 16)),
       [...expected],
@@ -77,7 +79,7 @@ for (const [pattern, timezone, from, expected] of clockChanges) {
     // A new leader may start searching at any instant, including within the repeated hour.
     for (let ms = span.throughMs; ms < Math.max(...slots); ms += hourMs / 3) {
       t.is(
-        slotAfter(timing, ms, peoplesCalendar),
+        nextOccurrence(timing, ms, cronCalendar),
         slots.find(slot => slot > ms),
       );
     }
@@ -88,7 +90,7 @@ test('an hourly pattern runs once per elapsed hour across both DST changes', t =
   for (const from of ['2026-03-28T22:00Z', '2026-10-24T22:00Z']) {
     const span = { throughMs: at(from), nowMs: at(from) + 5 * hourMs };
     t.deepEqual(
-      slotsBetween(cron('0 * * * *', 'Europe/Berlin'), span, 10, peoplesCalendar),
+      occurrencesBetween(cron('0 * * * *', 'Europe/Berlin'), span, 10, cronCalendar),
       [1, 2, 3, 4, 5].map(hours => at(from) + hours * hourMs),
     );
   }

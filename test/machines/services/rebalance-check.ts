@@ -1,10 +1,10 @@
-import { utf8BytesOf } from '../../../src/common/codec/byte-string.ts';
+import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { encodeCommand } from '../../../src/machines/runtime/command.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import { knownLevel } from '../../../src/machines/runtime/transaction.ts';
+import { supportedLevel } from '../../../src/machines/runtime/transaction.ts';
 import type { Instance } from '../../../src/machines/services/instance.ts';
-import { type ServicesState, usualPolicy } from '../../../src/machines/services/state.ts';
-import { LogBesideModel } from '../log-beside-model.ts';
+import { defaultPolicy, type ServicesState } from '../../../src/machines/services/state.ts';
+import { DifferentialLog } from '../log-beside-model.ts';
 
 type Levels = readonly [n0: number, n1: number];
 /** Load levels that the nodes report once per second for a duration. */
@@ -48,47 +48,47 @@ export const unevenLoads = [
 ] as const;
 
 /** Checks the number of moves, and agreement with the model at every step. Returns any failure. */
-export function wrongOfLoads({ services, moves, loads }: (typeof unevenLoads)[number]) {
-  const beside = new LogBesideModel();
-  beside.apply(encodeCommand({ type: 'openSession', nonce: '' }));
-  beside.apply(encodeCommand({ type: 'raiseLevel', level: knownLevel }));
+export function checkRebalancing({ services, moves, loads }: (typeof unevenLoads)[number]) {
+  const differential = new DifferentialLog();
+  differential.apply(encodeCommand({ type: 'openSession', nonce: '' }));
+  differential.apply(encodeCommand({ type: 'raiseLevel', level: supportedLevel }));
   let sequence = 0;
-  let wrong: string | undefined;
-  const say = (...success: Operation[]): void => {
+  let failure: string | undefined;
+  const apply = (...success: Operation[]): void => {
     sequence += 1;
-    wrong ??= beside.run([{ compare: [], success, failure: [] }], sequence);
+    failure ??= differential.run([{ compare: [], success, failure: [] }], sequence);
   };
-  const state = (): ServicesState => beside.states['services'] as ServicesState;
-  const areWell = (): void => {
-    const all = Array.from(state().instances.entries(), ([, one]) => one);
-    for (const one of all) if (one.state !== 'healthy') say(isNow(one));
+  const state = (): ServicesState => differential.states['services'] as ServicesState;
+  const reportAll = (): void => {
+    const all = Array.from(state().instances.entries(), ([, instance]) => instance);
+    for (const instance of all) if (instance.state !== 'healthy') apply(createReport(instance));
   };
-  say(heard(1, [1, 10]));
-  say(deploymentOf(services));
-  areWell();
+  apply(heartbeat(1, [1, 10]));
+  apply(createDeployment(services));
+  reportAll();
   let second = 1;
   for (const { levels, seconds } of loads) {
     for (const end = second + seconds; second < end; ) {
       second += 1;
-      beside.log.wallMs += 1000;
-      say(heard(second, levels));
-      areWell();
+      differential.log.wallMs += 1000;
+      apply(heartbeat(second, levels));
+      reportAll();
     }
   }
-  const made = Array.from(state().decisions.entries(), ([, { why }]) => why);
-  const moved = made.filter(why => why.includes('has load')).length;
+  const reasons = Array.from(state().decisions.entries(), ([, { why }]) => why);
+  const moved = reasons.filter(why => why.includes('has load')).length;
   return (
-    wrong ??
-    (moved === moves ? undefined : `expected ${moves} moves, got ${moved}: ${made.join('; ')}`)
+    failure ??
+    (moved === moves ? undefined : `expected ${moves} moves, got ${moved}: ${reasons.join('; ')}`)
   );
 }
 
-const heard = (sequence: number, levels: Levels): Operation => ({
+const heartbeat = (sequence: number, levels: Levels): Operation => ({
   op: 'services.renew',
   leader: 'n0',
   isFirst: false,
-  nodes: levels.map((level, place) => ({
-    ...{ name: `n${place}`, incarnation: 1, sequence },
+  nodes: levels.map((level, index) => ({
+    ...{ name: `n${index}`, incarnation: 1, sequence },
     standing: {
       ...{ level, cpuMille: 0, memoryMille: 0, capacity: { cpuMille: 2000, memoryMib: 1000 } },
       ...{ shownEpoch: Number.MAX_SAFE_INTEGER, drivers: ['mock'], labels: [] },
@@ -97,18 +97,18 @@ const heard = (sequence: number, levels: Levels): Operation => ({
   })),
 });
 
-const deploymentOf = (replicas: number): Operation => ({
-  ...{ op: 'services.deploy', name: 'shop', source: utf8BytesOf(''), by: 'somebody' },
-  units: Array.from({ length: replicas }, (_, place) => ({
-    ...{ name: `web${place}`, services: [`web${place}`], driver: 'mock', replicas: 1 },
-    ...{ content: utf8BytesOf(''), publishes: [], needs: { cpuMille: 0, memoryMib: 0 } },
+const createDeployment = (replicas: number): Operation => ({
+  ...{ op: 'services.deploy', name: 'shop', source: encodeUtf8(''), by: 'somebody' },
+  units: Array.from({ length: replicas }, (_, index) => ({
+    ...{ name: `web${index}`, services: [`web${index}`], driver: 'mock', replicas: 1 },
+    ...{ content: encodeUtf8(''), publishes: [], needs: { cpuMille: 0, memoryMib: 0 } },
     ...{ constraints: [], restart: 'always', order: 'startFirst', mayOverlap: false },
-    ...{ startMaxMs: usualPolicy.graceMs, drainMs: 0 },
+    ...{ startMaxMs: defaultPolicy.graceMs, drainMs: 0 },
   })),
 });
 
 /** Builds an agent's report: a clean exit for a stopping instance, otherwise healthy. */
-const isNow = ({ id: instance, epoch, state }: Instance): Operation => ({
-  ...{ op: 'services.report', instance, epoch, addresses: [], message: utf8BytesOf('') },
+const createReport = ({ id: instance, epoch, state }: Instance): Operation => ({
+  ...{ op: 'services.report', instance, epoch, addresses: [], message: encodeUtf8('') },
   ...{ is: state === 'stopping' ? 'ended' : 'healthy', isSuccess: true },
 });

@@ -1,109 +1,109 @@
 import assert from 'node:assert/strict';
-import { textOf, utf8BytesOf } from '../../../src/common/codec/byte-string.ts';
+import { decodeUtf8, encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import type { Instance } from '../../../src/machines/services/instance.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { ServicesOnLog } from '../../fixtures/services-on-log.ts';
+import { ServicesHarness } from '../../fixtures/services-on-log.ts';
 
-const other = { content: utf8BytesOf('{"is": "other"}') };
+const newVersion = { content: encodeUtf8('{"is": "other"}') };
 /** Each node has 1000 MiB, so only one of these fits on it. */
 const large = { needs: { cpuMille: 0, memoryMib: 600 } };
 
-const stateOf = (log: ServicesOnLog, { id }: Pick<Instance, 'id'>): string | undefined =>
-  log.instances.find(one => one.id === id)?.state;
-const countOf = (log: ServicesOnLog, wanted: Instance['state']): number =>
-  log.instances.filter(({ state }) => state === wanted).length;
+const getState = (log: ServicesHarness, { id }: Pick<Instance, 'id'>): string | undefined =>
+  log.instances.find(instance => instance.id === id)?.state;
+const countInState = (log: ServicesHarness, target: Instance['state']): number =>
+  log.instances.filter(({ state }) => state === target).length;
 
 /** Deploys a single healthy instance. */
-function serving(servers: readonly string[], given = {}) {
-  const log = new ServicesOnLog();
-  log.hear(servers);
-  log.deploy(1, 'shop', given);
+function deployHealthy(servers: readonly string[], overrides = {}) {
+  const log = new ServicesHarness();
+  log.renewNodes(servers);
+  log.deploy(1, 'shop', overrides);
   log.report('healthy');
-  const [one] = log.instances;
-  assert(one !== undefined, 'the deployment must have an instance');
-  return { log, one };
+  const [instance] = log.instances;
+  assert(instance !== undefined, 'the deployment must have an instance');
+  return { log, instance };
 }
 
 /** Rolling updates with rollbacks, failures or limited capacity. */
 export const updateCases: readonly Case[] = [
   {
     title: 'a rollback stops the starting instance and keeps the serving one',
-    play: () => {
-      const { log, one } = serving(['n0', 'n1']);
-      log.deploy(1, 'shop', other);
-      assert.equal(countOf(log, 'starting'), 1);
+    run: () => {
+      const { log, instance } = deployHealthy(['n0', 'n1']);
+      log.deploy(1, 'shop', newVersion);
+      assert.equal(countInState(log, 'starting'), 1);
       log.rollBack();
-      assert.equal(countOf(log, 'stopping'), 1);
+      assert.equal(countInState(log, 'stopping'), 1);
       // The new instance's health report was already in flight.
       log.report('healthy');
-      assert.equal(stateOf(log, one), 'healthy');
+      assert.equal(getState(log, instance), 'healthy');
     },
   },
   {
     title:
       'an instance shows why its replacement is blocked until the update or drain is cancelled',
-    play: () => {
-      const { log } = serving(['n0'], large);
-      const told = (): string => textOf(log.instances[0]?.message ?? utf8BytesOf(''));
-      log.deploy(1, 'shop', { ...large, ...other });
-      assert.equal(told(), 'n0: of its 1000 MiB too much is taken');
+    run: () => {
+      const { log } = deployHealthy(['n0'], large);
+      const getMessage = (): string => decodeUtf8(log.instances[0]?.message ?? encodeUtf8(''));
+      log.deploy(1, 'shop', { ...large, ...newVersion });
+      assert.equal(getMessage(), 'n0: of its 1000 MiB too much is taken');
       log.rollBack();
-      assert.equal(told(), '');
+      assert.equal(getMessage(), '');
       log.drain('n0');
-      assert.equal(told(), 'n0: it drains');
+      assert.equal(getMessage(), 'n0: it drains');
       log.reopen('n0');
-      assert.equal(told(), '');
+      assert.equal(getMessage(), '');
     },
   },
   {
     title: 'an unhealthy instance is replaced without backoff despite earlier failures',
-    play: () => {
+    run: () => {
       for (const replace of [
-        (log: ServicesOnLog) => log.deploy(1, 'shop', other),
-        (log: ServicesOnLog) => log.startAnew(),
+        (log: ServicesHarness) => log.deploy(1, 'shop', newVersion),
+        (log: ServicesHarness) => log.restartDeployment(),
       ]) {
-        const { log } = serving(['n0', 'n1']);
+        const { log } = deployHealthy(['n0', 'n1']);
         log.report('ended');
         log.wallMs += 1500;
-        log.hear(['n0', 'n1']);
+        log.renewNodes(['n0', 'n1']);
         log.report('healthy');
         log.report('unhealthy');
         replace(log);
-        assert.equal(countOf(log, 'starting'), 1);
+        assert.equal(countInState(log, 'starting'), 1);
       }
     },
   },
   {
     title: 'a pending replica does not block the update of the other replicas',
-    play: () => {
-      const log = new ServicesOnLog();
-      log.hear(['n0', 'n1', 'n2']);
+    run: () => {
+      const log = new ServicesHarness();
+      log.renewNodes(['n0', 'n1', 'n2']);
       log.deploy(3, 'shop', { ...large, order: 'stopFirst' });
-      const tell = (is: 'healthy' | 'ended', state: Instance['state']): void => {
-        for (const one of log.instances.filter(all => all.state === state)) {
-          log.report(is, '', 'shop', one);
+      const reportAll = (is: 'healthy' | 'ended', state: Instance['state']): void => {
+        for (const instance of log.instances.filter(candidate => candidate.state === state)) {
+          log.report(is, '', 'shop', instance);
         }
       };
-      tell('healthy', 'starting');
+      reportAll('healthy', 'starting');
       log.leave(log.instances[0]?.node ?? '');
       assert.equal(log.instances[0]?.state, 'pending');
-      log.deploy(3, 'shop', { ...large, ...other, order: 'stopFirst' });
+      log.deploy(3, 'shop', { ...large, ...newVersion, order: 'stopFirst' });
       for (const _ of ['the first', 'the second']) {
-        assert.equal(countOf(log, 'stopping'), 1);
-        tell('ended', 'stopping');
-        tell('healthy', 'starting');
+        assert.equal(countInState(log, 'stopping'), 1);
+        reportAll('ended', 'stopping');
+        reportAll('healthy', 'starting');
       }
     },
   },
   {
     title: 'the memory reserved by an instance is released only when it exits',
-    play: () => {
-      const { log } = serving(['n0'], large);
+    run: () => {
+      const { log } = deployHealthy(['n0'], large);
       log.remove();
       log.deploy(1, 'blog', large);
-      assert.equal(countOf(log, 'pending'), 1);
+      assert.equal(countInState(log, 'pending'), 1);
       log.report('ended');
-      assert.equal(countOf(log, 'starting'), 1);
+      assert.equal(countInState(log, 'starting'), 1);
     },
   },
 ];

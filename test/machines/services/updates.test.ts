@@ -1,4 +1,4 @@
 import test from 'ava';
 import { updateCases } from './update-cases.ts';
 
-for (const { title, play } of updateCases) test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of updateCases) test(title, t => t.notThrowsAsync(async () => run()));

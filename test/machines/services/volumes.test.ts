@@ -1,13 +1,18 @@
 import test from 'ava';
-import { wrongOfDrain, wrongOfLeave, wrongOfRestart, wrongOfSilence } from './volumes-check.ts';
+import {
+  checkAgentLeave,
+  checkDrain,
+  checkOutagePlacement,
+  checkRestartPlacement,
+} from './volumes-check.ts';
 
-test('services with volumes restart on the same nodes', t => t.is(wrongOfRestart(), undefined));
+test('services with volumes restart on the same nodes', t =>
+  t.is(checkRestartPlacement(), undefined));
 
 test('services with volumes restart on the same nodes after a few seconds without a leader', t =>
-  t.is(wrongOfSilence(), undefined));
+  t.is(checkOutagePlacement(), undefined));
 
 test('services with volumes are rescheduled immediately when their agent leaves', t =>
-  t.is(wrongOfLeave(), undefined));
+  t.is(checkAgentLeave(), undefined));
 
-test('a node is drained even while another replica is failing', t =>
-  t.is(wrongOfDrain(), undefined));
+test('a node is drained even while another replica is failing', t => t.is(checkDrain(), undefined));

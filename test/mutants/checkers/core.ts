@@ -1,10 +1,10 @@
 import { explore } from '../../../src/simulation/explorer/explorer.ts';
 import { checkDeadLeaders } from '../../consensus/dead-leader-schedules.ts';
-import { checkLeaseSchedules } from '../../consensus/lease-schedules.ts';
-import { checkNarrowSchedules } from '../../consensus/narrow-schedules.ts';
+import { checkLeaseScenarios } from '../../consensus/lease-schedules.ts';
+import { checkSafetyScenarios } from '../../consensus/narrow-schedules.ts';
 import { checkSources } from '../../consensus/source-schedules.ts';
-import { checkWhoseMessage } from '../../consensus/whose-message.ts';
-import { brokenCase } from '../../fixtures/cases.ts';
+import { checkMessageValidation } from '../../consensus/whose-message.ts';
+import { findFailingCase } from '../../fixtures/cases.ts';
 import { factCases } from '../../transport/fact-cases.ts';
 import { checkPullStreams, checkTailBytes } from '../../transport/pull-streams.ts';
 import { checkStreamOwners } from '../../transport/stream-owners.ts';
@@ -14,25 +14,25 @@ import type { Checker } from '../checker.ts';
 export const checkers: readonly Checker[] = [
   {
     name: 'sender validation',
-    rooms: ['consensus'],
-    run: () => checkWhoseMessage()[0],
+    modules: ['consensus'],
+    run: () => checkMessageValidation()[0],
   },
   {
     name: 'rare message interleavings',
-    rooms: ['consensus'],
-    run: () => checkNarrowSchedules()[0],
+    modules: ['consensus'],
+    run: () => checkSafetyScenarios()[0],
   },
-  { name: 'leader failure detection', rooms: ['consensus'], run: () => checkDeadLeaders()[0] },
-  { name: 'sync source selection', rooms: ['consensus'], run: () => checkSources()[0] },
-  { name: 'leader lease bounds', rooms: ['consensus'], run: () => checkLeaseSchedules()[0] },
+  { name: 'leader failure detection', modules: ['consensus'], run: () => checkDeadLeaders()[0] },
+  { name: 'sync source selection', modules: ['consensus'], run: () => checkSources()[0] },
+  { name: 'leader lease bounds', modules: ['consensus'], run: () => checkLeaseScenarios()[0] },
   {
     name: 'replication streams',
-    rooms: ['transport', 'consensus'],
+    modules: ['transport', 'consensus'],
     run: () => checkPullStreams(300) ?? checkTailBytes(),
   },
-  { name: 'gossip fact encoding', rooms: ['transport'], run: () => brokenCase(factCases) },
-  { name: 'inbound stream ownership', rooms: ['transport'], run: () => checkStreamOwners()[0] },
-  { name: 'explorer', rooms: ['consensus'], run: exploreAll },
+  { name: 'gossip fact encoding', modules: ['transport'], run: () => findFailingCase(factCases) },
+  { name: 'inbound stream ownership', modules: ['transport'], run: () => checkStreamOwners()[0] },
+  { name: 'explorer', modules: ['consensus'], run: exploreAll },
 ];
 
 function exploreAll(): string | undefined {

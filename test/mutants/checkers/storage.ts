@@ -1,14 +1,14 @@
-import { brokenCase } from '../../fixtures/cases.ts';
+import { findFailingCase } from '../../fixtures/cases.ts';
 import { checkGap } from '../../host/gap-check.ts';
 import { checkJournalReading } from '../../host/journal-runs.ts';
 import {
+  checkArchiveCorruption,
   checkArchiveCrashes,
-  checkArchiveDamage,
-  checkBrokenOff,
   checkDropped,
   checkExtending,
+  checkInterruptedTransfer,
 } from '../../storage/archive-damage.ts';
-import { checkBackupDamage } from '../../storage/backup-damage.ts';
+import { checkBackupCorruption } from '../../storage/backup-damage.ts';
 import { checkBitFlips } from '../../storage/bit-flips.ts';
 import { tryAllCrashPoints } from '../../storage/crash-points.ts';
 import { dataDirectoryCases } from '../../storage/metadata/data-directory-cases.ts';
@@ -20,38 +20,46 @@ import type { Checker } from '../checker.ts';
 
 /** Checkers for durability and corruption handling, cheapest first. */
 export const checkers: readonly Checker[] = [
-  { name: 'write-through appends', rooms: ['storage'], run: () => brokenCase(writeThroughCases) },
-  { name: 'data directories', rooms: ['storage'], run: () => brokenCase(dataDirectoryCases) },
+  {
+    name: 'write-through appends',
+    modules: ['storage'],
+    run: () => findFailingCase(writeThroughCases),
+  },
+  {
+    name: 'data directories',
+    modules: ['storage'],
+    run: () => findFailingCase(dataDirectoryCases),
+  },
   {
     name: 'journal reads',
-    rooms: ['host', 'storage'],
+    modules: ['host', 'storage'],
     run: async () => checkGap() ?? (await checkJournalReading(60)),
   },
-  { name: 'corrupt backups', rooms: ['storage', 'formats'], run: checkBackupDamage },
+  { name: 'corrupt backups', modules: ['storage', 'formats'], run: checkBackupCorruption },
   {
     name: 'metadata crash points and bit flips',
-    rooms: ['storage'],
+    modules: ['storage'],
     run: () => [...checkMetadataCrashes(10), ...checkMetadataFlips()][0],
   },
   {
     name: 'snapshot crash points',
-    rooms: ['storage'],
+    modules: ['storage'],
     run: async () => (await checkSnapshotCrashes(10))[0],
   },
   {
     name: 'archive corruption',
-    rooms: ['storage'],
+    modules: ['storage'],
     run: async () =>
       (await checkExtending()) ??
-      (await checkBrokenOff()) ??
+      (await checkInterruptedTransfer()) ??
       (await checkDropped()) ??
-      [...(await checkArchiveDamage()), ...(await checkArchiveCrashes(5))][0],
+      [...(await checkArchiveCorruption()), ...(await checkArchiveCrashes(5))][0],
   },
-  { name: 'log scrubbing', rooms: ['storage'], run: checkRunningLog },
-  { name: 'bit flips', rooms: ['storage'], run: async () => (await checkBitFlips())[0] },
+  { name: 'log scrubbing', modules: ['storage'], run: checkRunningLog },
+  { name: 'bit flips', modules: ['storage'], run: async () => (await checkBitFlips())[0] },
   {
     name: 'crash points',
-    rooms: ['storage'],
+    modules: ['storage'],
     run: async () => (await tryAllCrashPoints(8, 1)).violations[0],
   },
 ];

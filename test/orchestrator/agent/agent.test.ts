@@ -1,4 +1,4 @@
 import test from 'ava';
 import { agentCases } from './agent-cases.ts';
 
-for (const { title, play } of agentCases) test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of agentCases) test(title, t => t.notThrowsAsync(async () => run()));

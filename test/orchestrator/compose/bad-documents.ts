@@ -3,25 +3,28 @@
 type BadDocument = readonly [text: string, problem: RegExp];
 
 const document = (...lines: readonly string[]): string => lines.join('\n');
-const servicesOf = (type: string, ...lines: readonly string[]): string =>
+const withServices = (type: string, ...lines: readonly string[]): string =>
   document('name: shop', `ServiceType: ${type}`, '', 'services:', ...lines);
 /** Builds a file with one process service and the given extra lines. */
 const web = (...lines: readonly string[]): string =>
-  servicesOf(
+  withServices(
     'Process',
     '  web:',
     '    command: [node, web.js]',
     ...lines.map(line => `    ${line}`),
   );
 /** Builds a file with one container service, an extra service line and top-level lines. */
-const box = (line: string, ...top: readonly string[]): string =>
-  document(servicesOf('Docker', '  web:', '    image: web', `    ${line}`), ...top);
+const container = (line: string, ...top: readonly string[]): string =>
+  document(withServices('Docker', '  web:', '    image: web', `    ${line}`), ...top);
 const constraints = (first: number): string =>
-  Array.from({ length: 40 }, (_, place) => `node.id != n${first + place}`).join();
-const many = (count: number): string =>
-  servicesOf('Docker', ...Array.from({ length: count }, (_, one) => `  s${one}: {image: web}`));
+  Array.from({ length: 40 }, (_, index) => `node.id != n${first + index}`).join();
+const manyServices = (count: number): string =>
+  withServices(
+    'Docker',
+    ...Array.from({ length: count }, (_, index) => `  s${index}: {image: web}`),
+  );
 
-const unreadable: readonly BadDocument[] = [
+const unparsable: readonly BadDocument[] = [
   ['', /the document is empty/],
   ['# nothing', /the document is empty/],
   ['{"name"', /line 1, column 8: invalid YAML or JSON/],
@@ -40,8 +43,8 @@ const unreadable: readonly BadDocument[] = [
   [
     document(
       'a: &a [x,x,x,x,x,x,x,x,x]',
-      ...'bcdefg'.split('').map((name, place) => {
-        const before = `*${'abcdef'[place]}`;
+      ...'bcdefg'.split('').map((name, index) => {
+        const before = `*${'abcdef'[index]}`;
         return `${name}: &${name} [${Array(9).fill(before).join(',')}]`;
       }),
     ),
@@ -55,17 +58,20 @@ const unreadable: readonly BadDocument[] = [
   [`a: "${'x'.repeat(1024 * 1024)}"`, /larger than 1024 KiB/],
 ];
 
-const wrong: readonly BadDocument[] = [
+const invalid: readonly BadDocument[] = [
   ['5', /the document is 5, expected an object/],
   ['[]', /the document is an array/],
   ['services: {web: {command: x}}', /"ServiceType" is missing, expected "Docker", "Process"/],
-  [servicesOf('Systemd', '  web: {}'), /line 2, column 1: "ServiceType" is "Systemd"/],
+  [withServices('Systemd', '  web: {}'), /line 2, column 1: "ServiceType" is "Systemd"/],
   ['ServiceType: Process', /"services" is missing/],
   ['ServiceType: Process\nservices: {}', /"services" is an object, expected at least one service/],
-  [many(500), /expected at most 200 services/],
-  [servicesOf('Process', '  web:'), /line 5, column 3: "services.web" is null, expected an object/],
-  [servicesOf('Process', '  a/b: {command: x}'), /"services.a\/b" .*expected a name of letters/],
-  [servicesOf('Process', '  "..": {command: x}'), /expected a name of letters/],
+  [manyServices(500), /expected at most 200 services/],
+  [
+    withServices('Process', '  web:'),
+    /line 5, column 3: "services.web" is null, expected an object/,
+  ],
+  [withServices('Process', '  a/b: {command: x}'), /"services.a\/b" .*expected a name of letters/],
+  [withServices('Process', '  "..": {command: x}'), /expected a name of letters/],
   [web().replace('shop', '..'), /"name" is "\.\.", expected a name of letters/],
   [web('prots: [80]'), /line 7, column 5: .*unknown key "prots"; did you mean "ports"\?/],
   [web('environment: [TOKEN]'), /variables are not inherited from your environment/],
@@ -122,7 +128,7 @@ const wrong: readonly BadDocument[] = [
     ],
   ),
   [
-    box('deploy: {update_config: {order: start-first}}').concat(
+    container('deploy: {update_config: {order: start-first}}').concat(
       '\n    depends_on: [db]\n  db: {image: db, volumes: ["/srv/db:/db"]}',
     ),
     /"services.db" has a different "order" than web/,
@@ -133,22 +139,28 @@ const wrong: readonly BadDocument[] = [
   [web('working_dir: a/../..'), /is outside the directory/],
   [web('image: busybox'), /a process has no image, mounts, networks or user of its own/],
   [web('networks: [default]'), /a process has no image/],
-  [servicesOf('Process', '  web: {expose: [80]}'), /"services.web.command" is missing/],
-  [servicesOf('Process', '  web: {command: []}'), /expected the program and its arguments/],
-  [servicesOf('Process', `  web: {command: "echo 'a"}`), /in which every quote is closed/],
-  [servicesOf('Docker', '  web: {command: x}'), /"services.web.image" is missing/],
-  [box('networks: [front]'), /refers to "front", which is not in the top-level networks/],
-  [box('volumes: ["data:/data"]'), /refers to "data", which is not in the top-level volumes/],
-  [box('secrets: [key]'), /refers to "key", which is not in the top-level secrets/],
-  [box('volumes: ["./here:/data"]'), /the path is resolved on the servers/],
-  [box('volumes: ["/a/../etc:/data"]'), /expected an absolute path without "\.\."/],
-  [box('volumes: ["/data"]'), /expected a volume or host path/],
-  [box('tmpfs: ../x'), /expected an absolute path/],
-  [box('image: web', 'volumes: {data: {external: true}}'), /duplicate key "image"/],
-  [box('init: true', 'volumes: {data: {external: true}}'), /violates the rule "self-contained"/],
-  [box('init: true', 'networks: {a: {driver: host}}'), /expected "bridge"/],
-  [box('init: true', 'secrets: {key: {file: key.txt}}'), /expected an absolute path/],
-  [box('init: true', 'include: [other.yaml]'), /"include" is .*violates the rule "self-contained"/],
+  [withServices('Process', '  web: {expose: [80]}'), /"services.web.command" is missing/],
+  [withServices('Process', '  web: {command: []}'), /expected the program and its arguments/],
+  [withServices('Process', `  web: {command: "echo 'a"}`), /in which every quote is closed/],
+  [withServices('Docker', '  web: {command: x}'), /"services.web.image" is missing/],
+  [container('networks: [front]'), /refers to "front", which is not in the top-level networks/],
+  [container('volumes: ["data:/data"]'), /refers to "data", which is not in the top-level volumes/],
+  [container('secrets: [key]'), /refers to "key", which is not in the top-level secrets/],
+  [container('volumes: ["./here:/data"]'), /the path is resolved on the servers/],
+  [container('volumes: ["/a/../etc:/data"]'), /expected an absolute path without "\.\."/],
+  [container('volumes: ["/data"]'), /expected a volume or host path/],
+  [container('tmpfs: ../x'), /expected an absolute path/],
+  [container('image: web', 'volumes: {data: {external: true}}'), /duplicate key "image"/],
+  [
+    container('init: true', 'volumes: {data: {external: true}}'),
+    /violates the rule "self-contained"/,
+  ],
+  [container('init: true', 'networks: {a: {driver: host}}'), /expected "bridge"/],
+  [container('init: true', 'secrets: {key: {file: key.txt}}'), /expected an absolute path/],
+  [
+    container('init: true', 'include: [other.yaml]'),
+    /"include" is .*violates the rule "self-contained"/,
+  ],
 ];
 
 /** Keys that are refused regardless of the server configuration. */
@@ -168,6 +180,6 @@ const refused: readonly BadDocument[] = (
     ['extends: {service: other}', 'self-contained'],
     ['env_file: .env', 'self-contained'],
   ] as const
-).map(([line, rule]) => [box(line), new RegExp(`which violates the rule "${rule}"`)]);
+).map(([line, rule]) => [container(line), new RegExp(`which violates the rule "${rule}"`)]);
 
-export const badDocuments: readonly BadDocument[] = [...unreadable, ...wrong, ...refused];
+export const badDocuments: readonly BadDocument[] = [...unparsable, ...invalid, ...refused];

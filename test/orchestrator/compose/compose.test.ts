@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs';
 import test from 'ava';
-import { textOf } from '../../../src/common/codec/byte-string.ts';
+import { decodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { encode } from '../../../src/common/codec/codec.ts';
-import { unitShape } from '../../../src/machines/services/unit.ts';
+import { unitCodec } from '../../../src/machines/services/unit.ts';
 import { BadDeployment } from '../../../src/orchestrator/compose/bad-deployment.ts';
 import { readDeployment } from '../../../src/orchestrator/compose/read-deployment.ts';
-import { unitWorkShape } from '../../../src/orchestrator/spec/unit-spec.ts';
+import { unitSpecSchema } from '../../../src/orchestrator/spec/unit-spec.ts';
 import { badDocuments } from './bad-documents.ts';
 import { serviceKeysTable, topKeysTable } from './key-table.ts';
 
@@ -15,8 +15,8 @@ const read = (text: string) => {
   return {
     ...others,
     units: units.map(unit => {
-      encode(unitShape, unit);
-      return { ...unit, content: unitWorkShape.parse(JSON.parse(textOf(unit.content))) };
+      encode(unitCodec, unit);
+      return { ...unit, content: unitSpecSchema.parse(JSON.parse(decodeUtf8(unit.content))) };
     }),
   };
 };
@@ -25,10 +25,10 @@ const pageName = 'docs/reference/compose.md';
 test('each invalid compose file is rejected with a one-line message giving location and cause', t => {
   t.true(badDocuments.length >= 40);
   for (const [text, problem] of badDocuments) {
-    const shown = text.slice(0, 300);
-    const error = t.throws(() => read(text), { instanceOf: BadDeployment }, shown);
-    t.regex(error?.message ?? '', problem, shown);
-    t.notRegex(error?.message ?? '', /\n/, shown);
+    const excerpt = text.slice(0, 300);
+    const error = t.throws(() => read(text), { instanceOf: BadDeployment }, excerpt);
+    t.regex(error?.message ?? '', problem, excerpt);
+    t.notRegex(error?.message ?? '', /\n/, excerpt);
   }
 });
 
@@ -173,12 +173,12 @@ networks: {inner: }
 });
 
 test('stateful and one-off services default to stop-first updates', t => {
-  const orderOf = (service: string): string | undefined =>
+  const getOrder = (service: string): string | undefined =>
     read(`ServiceType: Docker\nservices: {web: {image: a, ${service}}}`).units[0]?.order;
-  t.is(orderOf('volumes: ["/srv/x:/x"]'), 'stopFirst');
-  t.is(orderOf('restart: on-failure:5'), 'stopFirst');
-  t.is(orderOf('volumes: ["/srv/x:/x:ro"]'), 'startFirst');
-  t.is(orderOf('restart: "no", deploy: {update_config: {order: start-first}}'), 'startFirst');
+  t.is(getOrder('volumes: ["/srv/x:/x"]'), 'stopFirst');
+  t.is(getOrder('restart: on-failure:5'), 'stopFirst');
+  t.is(getOrder('volumes: ["/srv/x:/x:ro"]'), 'startFirst');
+  t.is(getOrder('restart: "no", deploy: {update_config: {order: start-first}}'), 'startFirst');
 });
 
 test('large integers keep their digits, and duplicate constraints are merged', t => {

@@ -5,19 +5,19 @@ import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { takeOver } from '../../../src/orchestrator/daemon/state-files.ts';
 import { overwrite } from '../../../src/orchestrator/drivers/overwrite.ts';
-import { startOf } from '../../../src/orchestrator/drivers/process/process-record.ts';
-import { moduleOf, sayLimited } from './limited.ts';
+import { readStartTime } from '../../../src/orchestrator/drivers/process/process-record.ts';
+import { moduleUrl, runWithUlimit } from './limited.ts';
 
 /* Tests that the agent's state files are safe on a full disk. */
 
-function folderFor(t: ExecutionContext): string {
+function createTempDir(t: ExecutionContext): string {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   return folder;
 }
 
 test('overwrite replaces the content without shrinking the file', t => {
-  const path = join(folderFor(t), 'text');
+  const path = join(createTempDir(t), 'text');
   overwrite(path, '{"lease":1}');
   const { size } = statSync(path);
   for (const lease of [1e15, 2]) {
@@ -33,17 +33,17 @@ test('overwrite replaces the content without shrinking the file', t => {
 });
 
 test('takeOver kills the previous agent only if the owner file is writable', async t => {
-  const folder = folderFor(t);
+  const folder = createTempDir(t);
   const path = join(folder, 'agent.json');
-  const before = spawn('sleep', ['60']);
-  t.teardown(() => before.kill());
-  const { pid = 0 } = before;
-  writeFileSync(path, JSON.stringify({ pid, startedAt: startOf(pid) }));
-  const script = `import { takeOver } from '${moduleOf('orchestrator/daemon/state-files')}';
+  const previousAgent = spawn('sleep', ['60']);
+  t.teardown(() => previousAgent.kill());
+  const { pid = 0 } = previousAgent;
+  writeFileSync(path, JSON.stringify({ pid, startedAt: readStartTime(pid) }));
+  const script = `import { takeOver } from '${moduleUrl('orchestrator/daemon/state-files')}';
     await takeOver('${folder}').catch(({ code }) => console.log(code));`;
-  t.is(sayLimited('-f 0', script), 'EFBIG\n');
-  t.not(startOf(pid), undefined);
+  t.is(runWithUlimit('-f 0', script), 'EFBIG\n');
+  t.not(readStartTime(pid), undefined);
   await takeOver(folder);
-  t.is(startOf(pid), undefined);
+  t.is(readStartTime(pid), undefined);
   t.is(JSON.parse(readFileSync(path, 'utf8')).pid, process.pid);
 });

@@ -13,154 +13,154 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { sweepOutputs } from '../../../src/cli/run/agent.ts';
+import { sweepLogs } from '../../../src/cli/run/agent.ts';
 import type { ClusterClient } from '../../../src/client/cluster-client.ts';
 import { mebibyte } from '../../../src/common/types.ts';
-import { InstanceOutputs } from '../../../src/orchestrator/logs/instance-logs.ts';
+import { InstanceLogs } from '../../../src/orchestrator/logs/instance-logs.ts';
 import { rotate } from '../../../src/orchestrator/logs/log-files.ts';
-import { OutputReader } from '../../../src/orchestrator/logs/log-reader.ts';
-import type { Driver, Running } from '../../../src/orchestrator/spec/driver.ts';
+import { LogReader } from '../../../src/orchestrator/logs/log-reader.ts';
+import type { Driver, RunningInstance } from '../../../src/orchestrator/spec/driver.ts';
 
 /* Tests reading, rotation and retention of service logs. */
 
 const dayMs = 24 * 60 * 60 * 1000;
-const wanted = new AbortController().signal;
+const signal = new AbortController().signal;
 const mock: Driver = {
-  problem: async () => undefined,
+  checkAvailability: async () => undefined,
   version: async () => '1',
-  found: async () => [],
-  start: async () => ({}) as Running,
+  listRunning: async () => [],
+  start: async () => ({}) as RunningInstance,
 };
 
-function folderFor(t: ExecutionContext): string {
+function createTempDir(t: ExecutionContext): string {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   return folder;
 }
 
-function write(outputs: InstanceOutputs, instance: string, text: string): string {
-  const path = outputs.pathOf(instance);
+function write(logs: InstanceLogs, instance: string, text: string): string {
+  const path = logs.logPath(instance);
   mkdirSync(dirname(path), { recursive: true });
   appendFileSync(path, text);
   return path;
 }
 
-const workOf = (instance: string, service: string) => ({
+const toSpec = (instance: string, service: string) => ({
   ...{ instance, epoch: 1, deployment: 'shop', unit: service, replica: 0 },
   content: JSON.stringify({ services: [{ name: service }] }),
 });
 
 test('the log reader neither skips nor repeats lines across a rotation', t => {
-  const path = join(folderFor(t), 'output.log');
+  const path = join(createTempDir(t), 'output.log');
   appendFileSync(path, 'one\ntwo\nthr');
-  const reader = new OutputReader(path);
-  t.deepEqual(reader.last(1), ['two']);
-  t.deepEqual(reader.rest(), ['thr']);
+  const reader = new LogReader(path);
+  t.deepEqual(reader.tail(1), ['two']);
+  t.deepEqual(reader.partialLine(), ['thr']);
   appendFileSync(path, 'ee\nhalf a ü'.slice(0, -1));
-  t.deepEqual(reader.more(), ['three']);
+  t.deepEqual(reader.readNew(), ['three']);
   const [first = 0, second = 0] = Buffer.from('ü');
   appendFileSync(path, Buffer.from([first]));
-  t.deepEqual(reader.more(), []);
+  t.deepEqual(reader.readNew(), []);
   appendFileSync(path, Buffer.concat([Buffer.from([second]), Buffer.from('\n')]));
-  const filling = `${'x'.repeat(1023)}\n`.repeat(2048);
-  appendFileSync(path, filling);
+  const filler = `${'x'.repeat(1023)}\n`.repeat(2048);
+  appendFileSync(path, filler);
   rotate(path);
   appendFileSync(path, 'next\n');
-  const lines = [...reader.more(), ...reader.more()];
+  const lines = [...reader.readNew(), ...reader.readNew()];
   t.is(lines[0], 'half a ü');
   t.is(lines.at(-1), 'next');
   t.is(lines.length, 2048 + 2);
-  t.deepEqual(new OutputReader(path).last(2), ['x'.repeat(1023), 'next']);
+  t.deepEqual(new LogReader(path).tail(2), ['x'.repeat(1023), 'next']);
 });
 
 test('rotation keeps the tail of an oversized log, and keeps older files on a full disk', t => {
-  const path = join(folderFor(t), 'output.log');
-  const sizeOf = (name: string): number | undefined =>
+  const path = join(createTempDir(t), 'output.log');
+  const getSize = (name: string): number | undefined =>
     statSync(name, { throwIfNoEntry: false })?.size;
   const fill = (mebibytes: number): void =>
     writeFileSync(path, `${'x'.repeat(mebibytes * mebibyte - 5)}last\n`);
   const fillDisk = (): void => symlinkSync('/dev/full', `${path}.new`);
   fill(20);
   rotate(path);
-  t.deepEqual([sizeOf(path), sizeOf(`${path}.1`)], [0, 4 * mebibyte]);
+  t.deepEqual([getSize(path), getSize(`${path}.1`)], [0, 4 * mebibyte]);
   t.true(readFileSync(`${path}.1`, 'utf8').endsWith('xlast\n'));
   fillDisk();
   fill(3);
   rotate(path);
-  t.deepEqual([sizeOf(path), sizeOf(`${path}.1`)], [3 * mebibyte, 4 * mebibyte]);
-  t.is(sizeOf(`${path}.2`), undefined);
+  t.deepEqual([getSize(path), getSize(`${path}.1`)], [3 * mebibyte, 4 * mebibyte]);
+  t.is(getSize(`${path}.2`), undefined);
   // An oversized log is truncated even if it cannot be copied.
   fillDisk();
   fill(20);
   rotate(path);
-  t.is(sizeOf(path), 0);
+  t.is(getSize(path), 0);
 });
 
 test('a sweep keeps the files of an instance that starts during its cluster query', async t => {
-  const outputs = new InstanceOutputs(folderFor(t));
-  const home = join(dirname(write(outputs, 'fresh-3', 'words\n')), 'home');
+  const logs = new InstanceLogs(createTempDir(t));
+  const home = join(dirname(write(logs, 'fresh-3', 'words\n')), 'home');
   const agent = { instances: [] as string[] };
   const query = async () => {
-    await outputs.noting(mock).start(workOf('fresh-3', 'web'), wanted);
+    await logs.wrapDriver(mock).start(toSpec('fresh-3', 'web'), signal);
     agent.instances.push('fresh-3');
     mkdirSync(home);
     return { answer: { instances: [] } };
   };
-  await sweepOutputs({ query } as unknown as ClusterClient, outputs, agent);
+  await sweepLogs({ query } as unknown as ClusterClient, logs, agent);
   t.true(existsSync(home));
 });
 
 test('logs are found by deployment, service and instance after an agent restart', async t => {
-  const folder = folderFor(t);
-  const driver = new InstanceOutputs(folder).noting(mock);
-  await driver.start(workOf('calm-fox-1', 'web'), wanted);
-  await driver.start(workOf('bold-elk-2', 'store'), wanted);
-  const outputs = new InstanceOutputs(folder);
-  t.is(outputs.find({ deployment: 'shop' }).length, 2);
-  t.deepEqual(outputs.find({ deployment: 'shop', service: 'store' }), ['bold-elk-2']);
-  t.deepEqual(outputs.find({ deployment: 'shop', service: 'web' }), ['calm-fox-1']);
-  t.deepEqual(outputs.find({ deployment: 'shop', service: 'web', instance: 'bold-elk-2' }), []);
-  t.deepEqual(outputs.find({ deployment: 'blog' }), []);
+  const folder = createTempDir(t);
+  const driver = new InstanceLogs(folder).wrapDriver(mock);
+  await driver.start(toSpec('calm-fox-1', 'web'), signal);
+  await driver.start(toSpec('bold-elk-2', 'store'), signal);
+  const logs = new InstanceLogs(folder);
+  t.is(logs.find({ deployment: 'shop' }).length, 2);
+  t.deepEqual(logs.find({ deployment: 'shop', service: 'store' }), ['bold-elk-2']);
+  t.deepEqual(logs.find({ deployment: 'shop', service: 'web' }), ['calm-fox-1']);
+  t.deepEqual(logs.find({ deployment: 'shop', service: 'web', instance: 'bold-elk-2' }), []);
+  t.deepEqual(logs.find({ deployment: 'blog' }), []);
 });
 
 test('a sweep deletes logs older than a week unless the instance still exists', async t => {
-  const outputs = new InstanceOutputs(folderFor(t));
-  const driver = outputs.noting(mock);
-  const paths = ['running-1', 'ended-2', 'fresh-3'].map(name => write(outputs, name, 'words\n'));
+  const logs = new InstanceLogs(createTempDir(t));
+  const driver = logs.wrapDriver(mock);
+  const paths = ['running-1', 'ended-2', 'fresh-3'].map(name => write(logs, name, 'words\n'));
   for (const name of ['running-1', 'ended-2', 'fresh-3'])
-    await driver.start(workOf(name, 'web'), wanted);
+    await driver.start(toSpec(name, 'web'), signal);
   const longAgo = (Date.now() - 8 * dayMs) / 1000;
   for (const path of paths.slice(0, 2)) {
     utimesSync(path, longAgo, longAgo);
     utimesSync(`${dirname(path)}.output.json`, longAgo, longAgo);
   }
-  outputs.sweep(new Set(['running-1']));
+  logs.sweep(new Set(['running-1']));
   t.deepEqual(paths.map(existsSync), [true, false, true]);
-  t.deepEqual(outputs.find({ deployment: 'shop' }), ['running-1', 'fresh-3']);
+  t.deepEqual(logs.find({ deployment: 'shop' }), ['running-1', 'fresh-3']);
 });
 
 test('an ended instance keeps only its logs, and a reused ID inherits none', async t => {
-  const outputs = new InstanceOutputs(folderFor(t));
-  const driver = outputs.noting(mock);
-  const paths = ['ended-2', 'fresh-3'].map(name => write(outputs, name, 'words\n'));
+  const logs = new InstanceLogs(createTempDir(t));
+  const driver = logs.wrapDriver(mock);
+  const paths = ['ended-2', 'fresh-3'].map(name => write(logs, name, 'words\n'));
   const caches = paths.map(path => join(dirname(path), 'cache'));
   for (const cache of caches) mkdirSync(cache);
-  for (const name of ['ended-2', 'fresh-3']) await driver.start(workOf(name, 'web'), wanted);
-  outputs.sweep(new Set(['fresh-3']));
+  for (const name of ['ended-2', 'fresh-3']) await driver.start(toSpec(name, 'web'), signal);
+  logs.sweep(new Set(['fresh-3']));
   t.deepEqual([...paths, ...caches].map(existsSync), [true, true, false, true]);
-  await driver.start({ ...workOf('fresh-3', 'web'), deployment: 'blog' }, wanted);
+  await driver.start({ ...toSpec('fresh-3', 'web'), deployment: 'blog' }, signal);
   t.false(existsSync(paths[1] ?? ''));
 });
 
 test('a reader splits an overlong line between characters', t => {
   for (const missingBytes of [0, 1, 2, 3]) {
-    const path = join(folderFor(t), 'output.log');
+    const path = join(createTempDir(t), 'output.log');
     const line = '😀'.repeat(20_000);
     const bytes = Buffer.from(`${line}\n`);
-    const reader = new OutputReader(path);
+    const reader = new LogReader(path);
     appendFileSync(path, bytes.subarray(0, -1 - missingBytes));
-    const first = reader.more();
+    const first = reader.readNew();
     appendFileSync(path, bytes.subarray(-1 - missingBytes));
-    t.true([...first, ...reader.more()].join('') === line);
+    t.true([...first, ...reader.readNew()].join('') === line);
   }
 });

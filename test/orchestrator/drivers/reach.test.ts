@@ -4,9 +4,9 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { InstanceOutputs } from '../../../src/orchestrator/logs/instance-logs.ts';
+import { InstanceLogs } from '../../../src/orchestrator/logs/instance-logs.ts';
 import { AgentServer } from '../../../src/orchestrator/proxy/agent-server.ts';
-import { openWay } from '../../../src/orchestrator/proxy/dial.ts';
+import { dial } from '../../../src/orchestrator/proxy/dial.ts';
 import { PublishedPorts } from '../../../src/orchestrator/proxy/published-ports.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
 import { until } from '../../fixtures/until.ts';
@@ -19,10 +19,10 @@ const large = Buffer.alloc(8 * 1024 * 1024, 'x');
 /** Starts a server that waits for end of input, then replies with its name and that input. */
 async function startService(t: ExecutionContext, name: string): Promise<string> {
   const server = createServer({ allowHalfOpen: true }, socket => {
-    const heard: Buffer[] = [];
+    const chunks: Buffer[] = [];
     socket.on('error', () => undefined);
-    socket.on('data', chunk => heard.push(chunk));
-    socket.on('end', () => socket.end(Buffer.concat([Buffer.from(name), ...heard])));
+    socket.on('data', chunk => chunks.push(chunk));
+    socket.on('end', () => socket.end(Buffer.concat([Buffer.from(name), ...chunks])));
   });
   return listen(t, server);
 }
@@ -33,64 +33,64 @@ async function listen(t: ExecutionContext, server: Server): Promise<string> {
   return `${host}:${(server.address() as AddressInfo).port}`;
 }
 
-async function allOf(socket: Socket): Promise<string> {
-  const heard: Buffer[] = [];
-  for await (const chunk of socket) heard.push(chunk);
-  return Buffer.concat(heard).toString();
+async function readAll(socket: Socket): Promise<string> {
+  const chunks: Buffer[] = [];
+  for await (const chunk of socket) chunks.push(chunk);
+  return Buffer.concat(chunks).toString();
 }
 
 /** Sends the data, half-closes the connection and returns the full response. */
-async function askAt(port: number, words: Buffer | string): Promise<string> {
+async function exchange(port: number, data: Buffer | string): Promise<string> {
   const socket = connect({ port, host, allowHalfOpen: true });
-  socket.end(words);
-  return allOf(socket);
+  socket.end(data);
+  return readAll(socket);
 }
 
 function publish(t: ExecutionContext): PublishedPorts {
-  const ports = new PublishedPorts(({ host: wanted }) => wanted === host);
+  const ports = new PublishedPorts(({ host: requested }) => requested === host);
   t.teardown(() => ports.close());
   return ports;
 }
 const target = (address: string) => ({ address, door: undefined });
 
 test('the proxy balances connections, skips a dead instance and loses no data', async t => {
-  const [port = 0, gone = 0] = await freePorts(2);
-  const [one, two] = [await startService(t, 'one'), await startService(t, 'two')];
+  const [port = 0, deadPort = 0] = await freePorts(2);
+  const [first, second] = [await startService(t, 'one'), await startService(t, 'two')];
   const ports = publish(t);
   const place = { host, port };
-  const targets = [one, `${host}:${gone}`, two].map(target);
-  ports.follow([{ place, targets }]);
+  const targets = [first, `${host}:${deadPort}`, second].map(target);
+  ports.setRoutes([{ place, targets }]);
   await until('the port is open', () => ports.listensOn.includes(port));
-  const answers = [await askAt(port, ''), await askAt(port, ''), await askAt(port, '')];
-  t.deepEqual(new Set(answers), new Set(['one', 'two']));
-  t.is((await askAt(port, large)).length, 'one'.length + large.length);
+  const responses = [await exchange(port, ''), await exchange(port, ''), await exchange(port, '')];
+  t.deepEqual(new Set(responses), new Set(['one', 'two']));
+  t.is((await exchange(port, large)).length, 'one'.length + large.length);
 });
 
 test('a connection waits for an instance, and disallowed addresses are not bound', async t => {
   const [port = 0] = await freePorts(1);
   const ports = publish(t);
   const place = { host, port };
-  ports.follow([
+  ports.setRoutes([
     { place, targets: [] },
     { place: { host: '0.0.0.0', port }, targets: [] },
   ]);
   await until('the port is open', () => ports.listensOn.includes(port));
   t.deepEqual(ports.listensOn, [port]);
-  const asked = askAt(port, 'hello ');
-  ports.follow([{ place, targets: [target(await startService(t, 'one '))] }]);
-  t.is(await asked, 'one hello ');
+  const response = exchange(port, 'hello ');
+  ports.setRoutes([{ place, targets: [target(await startService(t, 'one '))] }]);
+  t.is(await response, 'one hello ');
 });
 
 test('a busy port is bound once it is free, and released when unpublished', async t => {
   const other = createServer();
   const { port } = { port: Number((await listen(t, other)).split(':')[1]) };
   const ports = publish(t);
-  ports.follow([{ place: { host, port }, targets: [] }]);
+  ports.setRoutes([{ place: { host, port }, targets: [] }]);
   await new Promise(resolve => setTimeout(resolve, 50));
   t.deepEqual(ports.listensOn, []);
   other.close();
   await until('the port is taken over', () => ports.listensOn.includes(port));
-  ports.follow([]);
+  ports.setRoutes([]);
   t.deepEqual(ports.listensOn, []);
 });
 
@@ -98,17 +98,17 @@ test('an agent tunnels only to its own instances, and only with a valid token', 
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const [own, foreign] = [await startService(t, 'own '), await startService(t, 'foreign ')];
-  const outputs = new InstanceOutputs(folder);
-  const isOurs = (address: string): boolean => address === own;
-  const server = await AgentServer.start({ host: '0.0.0.0', outputs, isOurs });
+  const logs = new InstanceLogs(folder);
+  const isLocalInstance = (address: string): boolean => address === own;
+  const server = await AgentServer.start({ host: '0.0.0.0', logs, isLocalInstance });
   t.teardown(() => server.close());
-  const { door } = server;
-  const socket = await openWay({ address: own, door });
+  const { endpoint } = server;
+  const socket = await dial({ address: own, door: endpoint });
   socket.end(large);
-  t.is((await allOf(socket)).length, 'own '.length + large.length);
-  await t.throwsAsync(openWay({ address: foreign, door }), { message: /refused a tunnel/ });
-  const stranger = { ...door, token: 'guessed' };
-  await t.throwsAsync(openWay({ address: own, door: stranger }), { message: /refused a tunnel/ });
-  const [, port] = door.address.split(':');
+  t.is((await readAll(socket)).length, 'own '.length + large.length);
+  await t.throwsAsync(dial({ address: foreign, door: endpoint }), { message: /refused a tunnel/ });
+  const wrongToken = { ...endpoint, token: 'guessed' };
+  await t.throwsAsync(dial({ address: own, door: wrongToken }), { message: /refused a tunnel/ });
+  const [, port] = endpoint.address.split(':');
   t.is((await fetch(`http://${host}:${port}/outputs?deployment=shop`)).status, 403);
 });

@@ -1,24 +1,32 @@
 import test from 'ava';
-import { isPreparation, startOrder } from '../../../src/orchestrator/drivers/start-order.ts';
+import { isInitService, startOrder } from '../../../src/orchestrator/drivers/start-order.ts';
 
-const waiting = (name: string, ...others: readonly string[]) => ({
+const withDependencies = (name: string, ...others: readonly string[]) => ({
   name,
   after: others.map(service => ({ service, is: 'completed' as const })),
 });
-const namesOf = (services: readonly { readonly name: string }[]): string =>
+const joinNames = (services: readonly { readonly name: string }[]): string =>
   services.map(({ name }) => name).join(' ');
 
 test('services start after their dependencies, otherwise in file order', t => {
-  const services = [waiting('web', 'api', 'cache'), waiting('api', 'store'), waiting('cache')];
-  t.is(namesOf(startOrder([...services, waiting('store')])), 'store api cache web');
-  t.true(isPreparation(services, 'api'));
-  t.false(isPreparation(services, 'web'));
+  const services = [
+    withDependencies('web', 'api', 'cache'),
+    withDependencies('api', 'store'),
+    withDependencies('cache'),
+  ];
+  t.is(joinNames(startOrder([...services, withDependencies('store')])), 'store api cache web');
+  t.true(isInitService(services, 'api'));
+  t.false(isInitService(services, 'web'));
 });
 
 test('startOrder rejects a dependency cycle and an unknown dependency', t => {
-  const circle = [waiting('a', 'b'), waiting('b', 'c'), waiting('c', 'b')];
-  t.throws(() => startOrder(circle), {
+  const cycle = [
+    withDependencies('a', 'b'),
+    withDependencies('b', 'c'),
+    withDependencies('c', 'b'),
+  ];
+  t.throws(() => startOrder(cycle), {
     message: 'the services a, b, c, b form a dependency cycle',
   });
-  t.throws(() => startOrder([waiting('a', 'b')]), { message: /unknown service b/ });
+  t.throws(() => startOrder([withDependencies('a', 'b')]), { message: /unknown service b/ });
 });

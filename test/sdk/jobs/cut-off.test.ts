@@ -2,20 +2,20 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import test from 'ava';
-import type { JobDoor } from '../../../src/sdk/jobs/backend.ts';
-import { HttpDoor } from '../../../src/sdk/jobs/http-backend.ts';
-import { type FromHeart, Heart } from '../../../src/sdk/jobs/lease-renewer.ts';
+import type { JobBackend } from '../../../src/sdk/jobs/backend.ts';
+import { HttpBackend } from '../../../src/sdk/jobs/http-backend.ts';
+import { type LeaseLoss, LeaseRenewer } from '../../../src/sdk/jobs/lease-renewer.ts';
 
 /* Worker behaviour when the cluster is partly or completely unreachable. */
 
 test('a partitioned worker reports its job as lost after 80% of the lease', async t => {
   const never = new Promise<never>(() => undefined);
-  const door = { settle: () => never, standings: () => never } as unknown as JobDoor;
+  const backend = { settle: () => never, standings: () => never } as unknown as JobBackend;
   const leaseMs = 2500;
-  const lost = new Promise<FromHeart>(resolve => {
-    const heart = new Heart(door, resolve);
-    t.teardown(() => heart.close());
-    heart.hear({ type: 'begin', jobs: [{ id: 'job-1', token: 7, leaseMs }] });
+  const lost = new Promise<LeaseLoss>(resolve => {
+    const renewer = new LeaseRenewer(backend, resolve);
+    t.teardown(() => renewer.close());
+    renewer.handle({ type: 'begin', jobs: [{ id: 'job-1', token: 7, leaseMs }] });
   });
   const beganAt = performance.now();
   t.deepEqual(await lost, { token: 7, standing: 'lost' });
@@ -25,20 +25,20 @@ test('a partitioned worker reports its job as lost after 80% of the lease', asyn
 test('settle is retried after a proxy error or a connection limit error', async t => {
   const settled = { jobs: [{ accepted: true, cancelled: false }] };
   const problem = { code: 'tooManyConnections', detail: 'too many' };
-  const answers = [
+  const responses = [
     { status: 502, body: '<html>bad gateway</html>' },
     { status: 503, body: JSON.stringify(problem) },
     { status: 200, body: JSON.stringify(settled) },
   ];
   const server = createServer((_, response) => {
-    const { status, body } = answers.shift() ?? { status: 404, body: '' };
+    const { status, body } = responses.shift() ?? { status: 404, body: '' };
     response.writeHead(status).end(body);
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
   t.teardown(() => server.close());
   const { port } = server.address() as AddressInfo;
-  const door = new HttpDoor(`http://127.0.0.1:${port}`);
-  const said = { action: 'complete', id: 'job-1', token: 7, result: 1 } as const;
-  await t.notThrowsAsync(door.settle([said]));
-  t.is(answers.length, 0);
+  const backend = new HttpBackend(`http://127.0.0.1:${port}`);
+  const request = { action: 'complete', id: 'job-1', token: 7, result: 1 } as const;
+  await t.notThrowsAsync(backend.settle([request]));
+  t.is(responses.length, 0);
 });

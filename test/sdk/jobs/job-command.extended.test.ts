@@ -1,11 +1,11 @@
 import test from 'ava';
-import { commandsAt } from '../../fixtures/commands-at.ts';
+import { createCliRunner } from '../../fixtures/commands-at.ts';
 import { sharedCluster } from '../../fixtures/shared-cluster.ts';
 
 /* The job, worker, queue and schedule commands of the CLI. */
 
-const { ask, started } = sharedCluster(test);
-const { start, run } = commandsAt(started);
+const { request, getCluster } = sharedCluster(test);
+const { start, run } = createCliRunner(getCluster);
 
 test.serial('worker --exec runs a command for each job and reports its outcome', async t => {
   const handle =
@@ -18,8 +18,8 @@ test.serial('worker --exec runs a command for each job and reports its outcome',
   const bad = await run('job', 'add', 'mail', '1', '--type', 'bad', '--attempts', '1', '--wait');
   t.regex(bad.text, /"state":"dead".*"error":"exit 3: no 1"/);
   const slow = (await run('job', 'add', 'mail', '1', '--type', 'slow')).text.trim();
-  await ask('GET', `/v1/jobs/${slow}`);
-  await worker.says(/attempt 1: exit 3/);
+  await request('GET', `/v1/jobs/${slow}`);
+  await worker.waitForOutput(/attempt 1: exit 3/);
   t.is((await run('job', 'cancel', slow)).code, 0);
   t.regex((await run('job', 'list', '--queue', 'mail')).text, /\tmail\tslow\tcancelled\t/);
   worker.child.kill('SIGTERM');
@@ -37,7 +37,7 @@ test.serial('the CLI configures and lists queues and schedules', async t => {
 });
 
 test.serial('invalid job commands exit with 1 and a one-line error', async t => {
-  const wrong: readonly (readonly [RegExp, ...string[]])[] = [
+  const invalidCommands: readonly (readonly [RegExp, ...string[]])[] = [
     [/the payload is not valid JSON/, 'job', 'add', 'mail', '{'],
     [/integer from 0 to 1000/, 'job', 'add', 'mail', '1', '--priority', '5000'],
     [/there is no job "nobody"/, 'job', 'get', 'nobody'],
@@ -46,10 +46,10 @@ test.serial('invalid job commands exit with 1 and a one-line error', async t => 
     [/a cron pattern/, 'schedule', 'put', 'x', '{"cron":"x","payload":1}'],
     [/there is no schedule "x"/, 'schedule', 'remove', 'x'],
   ];
-  for (const [sentence, command = '', ...words] of wrong) {
-    const { code, text } = await run(command, ...words);
+  for (const [pattern, command = '', ...args] of invalidCommands) {
+    const { code, text } = await run(command, ...args);
     t.is(code, 1, text);
-    t.regex(text, sentence);
+    t.regex(text, pattern);
     t.is(text.trim().split('\n').length, 1, text);
   }
 });

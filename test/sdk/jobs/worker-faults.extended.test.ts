@@ -7,13 +7,13 @@ import test, { type ExecutionContext } from 'ava';
 import type { ClusterClient } from '../../../src/client/cluster-client.ts';
 import { readLogs } from '../../../src/orchestrator/proxy/log-client.ts';
 import { ClusterError, connect, type Handler, Queue, Worker } from '../../../src/sdk/jobs/index.ts';
-import { commandsAt } from '../../fixtures/commands-at.ts';
+import { createCliRunner } from '../../fixtures/commands-at.ts';
 import { sharedCluster } from '../../fixtures/shared-cluster.ts';
 import { until } from '../../fixtures/until.ts';
 import { withMockGateway } from './mock-gateway.ts';
 
-const { started, ask } = sharedCluster(test);
-const { start, run } = commandsAt(started);
+const { getCluster, request } = sharedCluster(test);
+const { start, run } = createCliRunner(getCluster);
 const atMostOnce = { maxAttempts: 1 };
 const hang = (): Promise<never> => new Promise(() => undefined);
 const raise = (value?: unknown): never => {
@@ -23,9 +23,9 @@ let queueCount = 0;
 
 /** A new queue over each of the two backends. */
 function openBackends(t: ExecutionContext) {
-  const client = connect({ config: join(started().folder, 'client.json') });
+  const client = connect({ config: join(getCluster().folder, 'client.json') });
   t.teardown(() => client.close());
-  return [client, new URL(started().url).host].map(cluster => {
+  return [client, new URL(getCluster().url).host].map(cluster => {
     queueCount += 1;
     const queue = new Queue(cluster, `faults-${queueCount}`);
     const work = (handler: Handler<unknown, unknown>): Worker => {
@@ -153,9 +153,9 @@ test.serial('finished, get and close keep their limits while the server is froze
     }),
   );
   await until('both handlers', () => running === 2);
-  const [server = ''] = started().ids;
-  started().signal(server, 'SIGSTOP');
-  t.teardown(() => started().signal(server, 'SIGCONT'));
+  const [server = ''] = getCluster().ids;
+  getCluster().signal(server, 'SIGSTOP');
+  t.teardown(() => getCluster().signal(server, 'SIGCONT'));
   const failure = { instanceOf: ClusterError };
   const calls = backends.flatMap(({ cluster, worker, id }) => [
     t.throwsAsync(
@@ -173,13 +173,13 @@ test.serial('finished, get and close keep their limits while the server is froze
 });
 
 test('worker --exec survives huge output and a hung command, and runs a job at most once', async t => {
-  const marker = join(started().folder, 'charged');
+  const marker = join(getCluster().folder, 'charged');
   const script = `case $JOB_TYPE in
     huge) head -c 5000000 /dev/zero;;
     hung) trap '' TERM; sleep 100;;
     charge) touch '${marker}'; sleep 100;;
   esac`;
-  const queue = new Queue(started().url, 'exec');
+  const queue = new Queue(getCluster().url, 'exec');
   const huge = await queue.add('huge', 1);
   const hung = await queue.add('hung', 1, { timeoutMs: 300, ...atMostOnce });
   const charge = await queue.add('charge', 1, atMostOnce);
@@ -196,16 +196,16 @@ test('worker --exec survives huge output and a hung command, and runs a job at m
 });
 
 test('a missing, empty or misspelled selector never selects all jobs', async t => {
-  const queue = new Queue(started().url, 'kept');
+  const queue = new Queue(getCluster().url, 'kept');
   const { id } = await queue.add('a', 1);
   for (const selector of [{}, { queue: '' }, { queue: null }, { queue: 'kept', typ: 'b' }]) {
     const body = { action: 'cancel', state: 'ready', ...selector };
-    t.is((await ask('POST', '/v1/jobs/bulk', body)).status, 422);
+    t.is((await request('POST', '/v1/jobs/bulk', body)).status, 422);
   }
   for (const path of ['?queue=', '?queu=a', '/events?queue=', '/events?queu=a']) {
-    t.is((await ask('GET', `/v1/jobs${path}`)).status, 400, path);
+    t.is((await request('GET', `/v1/jobs${path}`)).status, 400, path);
   }
-  t.true([404, 405].includes((await ask('DELETE', '/v1/jobs/')).status));
+  t.true([404, 405].includes((await request('DELETE', '/v1/jobs/')).status));
   for (const [command = '', ...rest] of [
     ['job', 'cancel'],
     ['job', 'cancel', ''],

@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import type { RequestListener } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { Said } from '../../../src/api/jobs/settle-request.ts';
-import type { JobDoor } from '../../../src/sdk/jobs/backend.ts';
+import type { SettleRequest } from '../../../src/api/jobs/settle-request.ts';
+import type { JobBackend } from '../../../src/sdk/jobs/backend.ts';
 import { Queue, Worker } from '../../../src/sdk/jobs/index.ts';
-import { Heartbeats } from '../../../src/sdk/jobs/lease-renewer-handle.ts';
+import { LeaseRenewerHandle } from '../../../src/sdk/jobs/lease-renewer-handle.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
 import { withMockGateway } from './mock-gateway.ts';
@@ -16,7 +16,7 @@ async function closeWorker(maxAttempts: number, when: 'unstarted' | 'running'): 
   const job = { id: 'a', token: 1, max_attempts: maxAttempts, lease_ms: 600_000, timeout_ms: null };
   const actions: string[] = [];
   const gateway: RequestListener = async (request, response) => {
-    const { jobs = [] } = (await json(request).catch(() => ({}))) as { jobs?: Said[] };
+    const { jobs = [] } = (await json(request).catch(() => ({}))) as { jobs?: SettleRequest[] };
     if (request.url === '/v1/jobs/settle') actions.push(...jobs.map(({ action }) => action));
     const result = request.url === '/v1/jobs/claim' ? job : { accepted: true, standing: 'held' };
     response.end(JSON.stringify({ jobs: [result] }));
@@ -37,15 +37,15 @@ async function closeWorker(maxAttempts: number, when: 'unstarted' | 'running'): 
 export const workerSafetyCases: readonly Case[] = [
   {
     title: 'close fails a started job with maxAttempts 1 instead of releasing it',
-    play: async () => assert.deepEqual(await closeWorker(1, 'running'), ['fail']),
+    run: async () => assert.deepEqual(await closeWorker(1, 'running'), ['fail']),
   },
   {
     title: 'close releases a job with maxAttempts 1 whose handler has not started',
-    play: async () => assert.deepEqual(await closeWorker(1, 'unstarted'), ['release']),
+    run: async () => assert.deepEqual(await closeWorker(1, 'unstarted'), ['release']),
   },
   {
     title: 'a write keeps its key and its unknown outcome when a retry is rejected',
-    play: async () => {
+    run: async () => {
       const keys: unknown[] = [];
       const gateway: RequestListener = (request, response) => {
         if (keys.push(request.headers['idempotency-key']) === 1) response.destroy();
@@ -59,7 +59,7 @@ export const workerSafetyCases: readonly Case[] = [
   },
   {
     title: 'leases are renewed and the failure is reported when the thread cannot be created',
-    play: async () => {
+    run: async () => {
       const events: string[] = [];
       const backend = {
         // A function cannot be cloned, so the thread's constructor throws.
@@ -70,7 +70,7 @@ export const workerSafetyCases: readonly Case[] = [
           return [{ accepted: true }];
         },
       };
-      const heartbeats = new Heartbeats(backend as unknown as JobDoor, {
+      const heartbeats = new LeaseRenewerHandle(backend as unknown as JobBackend, {
         onLost: () => events.push('lost'),
         onThreadFailure: () => events.push('reported'),
       });

@@ -5,8 +5,8 @@ import { until } from '../../fixtures/until.ts';
 import { withMockGateway } from './mock-gateway.ts';
 import { workerSafetyCases } from './worker-safety-cases.ts';
 
-for (const { title, play } of workerSafetyCases)
-  test(title, t => t.notThrowsAsync(async () => play()));
+for (const { title, run } of workerSafetyCases)
+  test(title, t => t.notThrowsAsync(async () => run()));
 
 for (const stall of ['headers', 'body']) {
   test(`every Queue call times out when the gateway stalls in the ${stall}`, t =>
@@ -36,7 +36,7 @@ test('an event stream that goes silent is reported and resumed after its last ev
       const errors: Error[] = [];
       const events = new HttpEvents(
         url,
-        { heard: () => t.fail(), failed: error => errors.push(error) },
+        { onEvent: () => t.fail(), onError: error => errors.push(error) },
         500,
       );
       t.teardown(() => events.close());

@@ -1,20 +1,20 @@
 import test from 'ava';
 import type { Host } from '../../../src/host/core/host.ts';
-import { Requests } from '../../../src/host/core/pending-requests.ts';
-import { leave, silence } from '../../../src/server/lifecycle/shutdown.ts';
+import { PendingRequests } from '../../../src/host/core/pending-requests.ts';
+import { handOverLeadership, stopConsensus } from '../../../src/server/lifecycle/shutdown.ts';
 
 test('a pending leadership transfer ends immediately when the whole cluster shuts down', async t => {
-  const asked: string[] = [];
+  const calls: string[] = [];
   const host = {
     view: () => ({ role: 'leader' }),
     isStopped: false,
-    stop: () => asked.push('stop'),
-    dispatch: ({ type }: { type: string }) => asked.push(type),
+    stop: () => calls.push('stop'),
+    dispatch: ({ type }: { type: string }) => calls.push(type),
   };
-  const requests = new Requests(host as never, { after: () => () => undefined });
+  const requests = new PendingRequests(host as never, { after: () => () => undefined });
   const context = { host: host as never as Host, requests };
-  const left = leave(context);
-  silence(context);
-  await left;
-  t.deepEqual(asked, ['transferLeadership', 'stop']);
+  const handover = handOverLeadership(context);
+  stopConsensus(context);
+  await handover;
+  t.deepEqual(calls, ['transferLeadership', 'stop']);
 });

@@ -1,8 +1,8 @@
 import test from 'ava';
-import { findIn, recordChecks } from '../kept-records.ts';
+import { runCheck, textMirrorChecks } from '../kept-records.ts';
 
-for (const check of recordChecks) {
-  test(check.what, t => {
-    t.deepEqual(findIn(check), check.is);
+for (const check of textMirrorChecks) {
+  test(check.title, t => {
+    t.deepEqual(runCheck(check), check.expected);
   });
 }

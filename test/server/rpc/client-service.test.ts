@@ -14,7 +14,7 @@ const foreign = { clusterId: 'another-id', clusterName: 'test' };
 type Replies = { readonly replies?: readonly { readonly reply: Reply }[] };
 
 /** Calls a unary or streaming handler with a foreign cluster ID and returns its first reply. */
-function ask(name: string): Promise<Reply> {
+function invoke(name: string): Promise<Reply> {
   const handlers: Readonly<Record<string, unknown>> = clientService(context as never);
   const handle = handlers[name] as (call: unknown, callback?: unknown) => void;
   return new Promise(resolve => {
@@ -35,7 +35,7 @@ test('every client RPC rejects a request addressed to another cluster', async t 
   const names = Object.keys(ClientToServer.service);
   t.true(names.length >= 8);
   for (const name of names) {
-    const { refused, ended } = await ask(name);
+    const { refused, ended } = await invoke(name);
     t.is((refused ?? ended)?.reason, 'REFUSAL_WRONG_CLUSTER', name);
   }
 });

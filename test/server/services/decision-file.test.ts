@@ -3,18 +3,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { DecisionFile, decisionPath } from '../../../src/server/services/decision-file.ts';
-import { ServicesOnLog } from '../../fixtures/services-on-log.ts';
+import { ServicesHarness } from '../../fixtures/services-on-log.ts';
 
-function newFolder(t: ExecutionContext): string {
-  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-decisions-'));
-  t.teardown(() => rmSync(folder, { recursive: true }));
-  return folder;
+function createTempDirectory(t: ExecutionContext): string {
+  const directory = mkdtempSync(join(tmpdir(), 'gossip-raft-decisions-'));
+  t.teardown(() => rmSync(directory, { recursive: true }));
+  return directory;
 }
 
-type Told = Readonly<Record<string, { readonly Leader: string | null }>>;
+type DecisionsByKey = Readonly<Record<string, { readonly Leader: string | null }>>;
 
 /** Writes the decision file for the state of `log` and returns its parsed contents. */
-async function written(path: string, log: ServicesOnLog): Promise<Told> {
+async function writeAndRead(path: string, log: ServicesHarness): Promise<DecisionsByKey> {
   const failed = (error: Error): never => {
     throw error;
   };
@@ -24,31 +24,31 @@ async function written(path: string, log: ServicesOnLog): Promise<Told> {
 }
 
 test('decision file keys stay the same after the leader is recorded and after a restart', async t => {
-  const path = join(newFolder(t), 'log', 'decisions.json');
-  const log = new ServicesOnLog();
-  t.deepEqual(await written(path, log), {}, 'the initial file is valid JSON');
-  log.hear(['n0']);
+  const path = join(createTempDirectory(t), 'log', 'decisions.json');
+  const log = new ServicesHarness();
+  t.deepEqual(await writeAndRead(path, log), {}, 'the initial file is valid JSON');
+  log.renewNodes(['n0']);
   log.term = 2;
   log.deploy(600);
-  const before = await written(path, log);
+  const before = await writeAndRead(path, log);
   const [first] = Object.values(before);
   t.is(Object.keys(before).length, 600);
   t.like(first, { Term: 2, Command: { Type: 'Process' }, Chosen: 'n0', Leader: null });
   // Record the new leader, then reload the state from a snapshot.
-  log.hear(['n0'], 'n2');
+  log.renewNodes(['n0'], 'n2');
   log.restart();
-  const after = await written(path, log);
+  const after = await writeAndRead(path, log);
   t.deepEqual(Object.keys(after), Object.keys(before));
   t.true(Object.values(after).every(({ Leader }) => Leader === 'n2'));
   t.deepEqual(readdirSync(join(path, '..')), ['decisions.json'], 'no temporary file remains');
 });
 
 test('decisionPath appends the server name to a directory and leaves a file path unchanged', t => {
-  const folder = newFolder(t);
-  const file = join(folder, 'all.json');
+  const directory = createTempDirectory(t);
+  const file = join(directory, 'all.json');
   writeFileSync(file, '{}');
   t.true(existsSync(file));
-  t.is(decisionPath(folder, 'n1'), join(folder, 'n1.json'));
-  t.is(decisionPath(`${folder}/new/`, 'n1'), join(folder, 'new', 'n1.json'));
+  t.is(decisionPath(directory, 'n1'), join(directory, 'n1.json'));
+  t.is(decisionPath(`${directory}/new/`, 'n1'), join(directory, 'new', 'n1.json'));
   t.is(decisionPath(file, 'n1'), file);
 });

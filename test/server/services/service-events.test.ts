@@ -1,54 +1,54 @@
 import test from 'ava';
-import { sentenceFor } from '../../../src/common/events/messages.ts';
+import { toEventMessage } from '../../../src/common/events/messages.ts';
 import { serviceEvents } from '../../../src/server/services/service-events.ts';
-import { ServicesOnLog } from '../../fixtures/services-on-log.ts';
+import { ServicesHarness } from '../../fixtures/services-on-log.ts';
 
 /** Returns the log messages for the changes that `run` makes. */
-function told(log: ServicesOnLog, run: () => void): readonly string[] {
+function captureMessages(log: ServicesHarness, run: () => void): readonly string[] {
   const before = log.services;
   run();
-  return serviceEvents(before, log.services).map(event => sentenceFor(event).text);
+  return serviceEvents(before, log.services).map(event => toEventMessage(event).text);
 }
 
 test('each lifecycle event of a service is logged exactly once', t => {
-  const log = new ServicesOnLog();
+  const log = new ServicesHarness();
   t.deepEqual(
-    told(log, () => log.deploy()),
+    captureMessages(log, () => log.deploy()),
     ['web waits for a server: no server runs services'],
   );
   t.deepEqual(
-    told(log, () => log.hear(['n0'])),
+    captureMessages(log, () => log.renewNodes(['n0'])),
     ['placed web on n0: it waits'],
   );
   t.deepEqual(
-    told(log, () => log.report('healthy')),
+    captureMessages(log, () => log.report('healthy')),
     [],
   );
   t.deepEqual(
-    told(log, () => log.hear(['n0', 'n1'])),
+    captureMessages(log, () => log.renewNodes(['n0', 'n1'])),
     [],
   );
   t.deepEqual(
-    told(log, () => log.drain('n0')),
+    captureMessages(log, () => log.drain('n0')),
     ['moved web from n0 to n1: n0 drains'],
   );
   t.deepEqual(
-    told(log, () => log.report('healthy')),
+    captureMessages(log, () => log.report('healthy')),
     [],
   );
   // The end of the instance on n0 was already logged as a move. The instance on n1 fails.
   t.deepEqual(
-    told(log, () => log.report('ended', 'exit code 1\nTypeError')),
+    captureMessages(log, () => log.report('ended', 'exit code 1\nTypeError')),
     ['ended web on n1: exit code 1'],
   );
   log.wallMs += 2000;
   t.deepEqual(
-    told(log, () => log.hear(['n0', 'n1'])),
+    captureMessages(log, () => log.renewNodes(['n0', 'n1'])),
     ['started web again on n1: it had ended'],
   );
   log.wallMs += 60_000;
   t.deepEqual(
-    told(log, () => log.hear(['n0'])),
+    captureMessages(log, () => log.renewNodes(['n0'])),
     [
       'lost node n1: rescheduling its services',
       'web waits for a server: n0: it drains; n1: nothing is heard of it',
@@ -57,13 +57,13 @@ test('each lifecycle event of a service is logged exactly once', t => {
 });
 
 test('instances of a removed service are logged as ended only after they stop', t => {
-  const log = new ServicesOnLog();
-  log.hear(['n0']);
+  const log = new ServicesHarness();
+  log.renewNodes(['n0']);
   log.deploy(2);
   t.deepEqual(
-    told(log, () => log.remove()),
+    captureMessages(log, () => log.remove()),
     [],
   );
-  const ended = told(log, () => log.report('ended'));
+  const ended = captureMessages(log, () => log.report('ended'));
   t.deepEqual(ended, Array(2).fill('ended web on n0: it is no longer needed'));
 });

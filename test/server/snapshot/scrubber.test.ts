@@ -5,13 +5,13 @@ import test, { type ExecutionContext } from 'ava';
 import type { LogIndex, NodeId, Term } from '../../../src/common/types.ts';
 import type { Entry } from '../../../src/consensus/state/types.ts';
 import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
-import { FileKeeper } from '../../../src/server/snapshot/scrubber.ts';
-import { checkFiles, type FoundDamage } from '../../../src/server/snapshot/verify-files.ts';
+import { Scrubber } from '../../../src/server/snapshot/scrubber.ts';
+import { type Corruption, verifyFiles } from '../../../src/server/snapshot/verify-files.ts';
 import { nodeFileSystem } from '../../../src/storage/fs/file-system.ts';
 import { openServerStorage } from '../../../src/storage/server-storage.ts';
 import { writeSnapshot } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { until } from '../../fixtures/until.ts';
-import { batches, inOrder } from '../../storage/archive-damage.ts';
+import { batches, toAsync } from '../../storage/archive-damage.ts';
 import { entry } from '../../storage/crash-points.ts';
 
 const byName = (a: string, b: string): number => (a < b ? -1 : 1);
@@ -19,7 +19,7 @@ const byName = (a: string, b: string): number => (a < b ? -1 : 1);
 const position = { term: 1 as Term, index: 10 as LogIndex };
 
 /** Creates a data directory with every kind of file, and a scrubber whose peer is unreachable. */
-async function filledServer(t: ExecutionContext, isHeldBySnapshot = true) {
+async function createFixture(t: ExecutionContext, isHeldBySnapshot = true) {
   const directory = mkdtempSync(join(tmpdir(), 'gossip-raft-files-'));
   t.teardown(() => rmSync(directory, { recursive: true }));
   let durableIndex = 0;
@@ -49,42 +49,42 @@ async function filledServer(t: ExecutionContext, isHeldBySnapshot = true) {
     log.append([entry(index, 1) as Entry], 0);
     await until('the entry is durable', () => durableIndex === index);
   }
-  await archive.add(inOrder(batches(1, 10)), 10);
+  await archive.add(toAsync(batches(1, 10)), 10);
   const header = { clusterName: 'cluster', clusterId: undefined, position, commandLevel: 1 };
   await writeSnapshot(nodeFileSystem, directory, header, [Buffer.from('x'.repeat(300))]);
-  const told: string[] = [];
-  const keeper = new FileKeeper({
+  const messages: string[] = [];
+  const scrubber = new Scrubber({
     directory,
     log,
     archive,
     metadata,
     sources: { state: createReplicatedState(), log, archive },
     bytesPerSecond: 100_000_000,
-    others: () => ['n1' as NodeId],
+    peers: () => ['n1' as NodeId],
     fill: () => Promise.reject(new Error('peer unreachable')),
     dropLogBefore: async index => isHeldBySnapshot && (await log.compact(index)) !== undefined,
-    say: (_, text) => told.push(text),
+    report: (_, text) => messages.push(text),
   });
-  t.teardown(() => keeper.stop());
-  return { directory, keeper, told, log, archive, metadata };
+  t.teardown(() => scrubber.stop());
+  return { directory, scrubber, messages, log, archive, metadata };
 }
 
 /** Runs one pass at 1,000 bytes per second. Returns the findings and the time spent throttled. */
-async function passOver(files: Parameters<typeof checkFiles>[0]) {
-  const found: FoundDamage[] = [];
+async function runScrub(files: Parameters<typeof verifyFiles>[0]) {
+  const findings: Corruption[] = [];
   let waitedMs = 0;
   const wait = (ms: number): Promise<void> => {
     waitedMs += ms;
     return Promise.resolve();
   };
-  for await (const damage of checkFiles(files, 1000, wait)) found.push(damage);
-  return { found, waitedMs };
+  for await (const damage of verifyFiles(files, 1000, wait)) findings.push(damage);
+  return { findings, waitedMs };
 }
 
-function change(directory: string, pattern: RegExp, place = 0): string {
+function corruptFile(directory: string, pattern: RegExp, index = 0): string {
   const name = readdirSync(directory)
-    .filter(one => pattern.test(one))
-    .sort(byName)[place];
+    .filter(file => pattern.test(file))
+    .sort(byName)[index];
   const path = join(directory, name ?? '');
   const content = readFileSync(path);
   // This offset lies past the header of every file type.
@@ -94,50 +94,52 @@ function change(directory: string, pattern: RegExp, place = 0): string {
 }
 
 test('a scrub reads all intact files at the configured rate and reports nothing', async t => {
-  const server = await filledServer(t);
+  const server = await createFixture(t);
   t.true(server.log.files.length > 3);
   const startedAt = performance.now();
-  const { found, waitedMs } = await passOver(server);
-  const tookMs = performance.now() - startedAt;
-  t.deepEqual(found, []);
+  const { findings, waitedMs } = await runScrub(server);
+  const durationMs = performance.now() - startedAt;
+  t.deepEqual(findings, []);
   const logBytes = server.log.files.reduce((sum, { endOffset }) => sum + endOffset, 0);
   const snapshotBytes = readdirSync(server.directory)
     .filter(name => name.endsWith('.snap'))
     .reduce((sum, name) => sum + readFileSync(join(server.directory, name)).length, 0);
   // Each byte takes 1 ms, including the read itself. Waits under 20 ms are skipped.
   const leastMs = logBytes + snapshotBytes + server.archive.sizeBytes;
-  t.true(waitedMs + tookMs > leastMs - 20, `${waitedMs} of ${leastMs} ms`);
+  t.true(waitedMs + durationMs > leastMs - 20, `${waitedMs} of ${leastMs} ms`);
 });
 
 test('a file dropped during a scrub is not reported and does not hide corruption in others', async t => {
-  const server = await filledServer(t);
+  const server = await createFixture(t);
   const { archive, directory } = server;
-  await archive.add(inOrder(batches(21, 10)), 31);
-  await archive.add(inOrder(batches(41, 10)), 51);
-  const name = change(directory, /^entries-.*\.jrn$/, 1);
+  await archive.add(toAsync(batches(21, 10)), 31);
+  await archive.add(toAsync(batches(41, 10)), 51);
+  const name = corruptFile(directory, /^entries-.*\.jrn$/, 1);
   const read = archive.readFile.bind(archive);
   const maxBytes = archive.sizeBytes - 1;
-  archive.readFile = async function* (...of) {
+  archive.readFile = async function* (...args) {
     await archive.drop({ maxBytes, maxAgeMs: undefined }, 0);
-    yield* read(...of);
+    yield* read(...args);
   };
-  const { found } = await passOver(server);
+  const { findings } = await runScrub(server);
   t.is(archive.firstSeq, 21);
   t.deepEqual(
-    found.map(({ type }) => type),
+    findings.map(({ type }) => type),
     ['archive'],
   );
   t.deepEqual(archive.damagedFiles, [name]);
 });
 
 test('a corrupt log segment is kept while the snapshot that covers it is also corrupt', async t => {
-  const { directory, keeper, told } = await filledServer(t);
-  const [log, snapshot] = [/\.wal$/, /\.snap$/].map(pattern => change(directory, pattern));
-  keeper.start();
-  await until('both files are reported', () => keeper.damagedFiles.length === 2);
-  await until('the warning is logged', () => told.some(text => text.includes(`${log} is corrupt`)));
+  const { directory, scrubber, messages } = await createFixture(t);
+  const [log, snapshot] = [/\.wal$/, /\.snap$/].map(pattern => corruptFile(directory, pattern));
+  scrubber.start();
+  await until('both files are reported', () => scrubber.damagedFiles.length === 2);
+  await until('the warning is logged', () =>
+    messages.some(text => text.includes(`${log} is corrupt`)),
+  );
   t.true(readdirSync(directory).includes(log ?? ''));
-  t.true(told.some(text => text.includes(`${snapshot}`)));
+  t.true(messages.some(text => text.includes(`${snapshot}`)));
   const next = { ...position, index: 11 as LogIndex };
   const header = { clusterName: 'cluster', clusterId: undefined, position: next, commandLevel: 1 };
   await writeSnapshot(nodeFileSystem, directory, header, [Buffer.from('thing')]);
@@ -145,44 +147,44 @@ test('a corrupt log segment is kept while the snapshot that covers it is also co
 });
 
 test('the scrubber reports corrupt archive, snapshot and log files', async t => {
-  const { directory, keeper, told } = await filledServer(t, false);
-  const names = [/\.jrn$/, /\.snap$/, /\.wal$/].map(pattern => change(directory, pattern));
-  keeper.start();
-  await until('all files are reported', () => keeper.damagedFiles.length === names.length);
-  t.deepEqual(keeper.damagedFiles.toSorted(byName), names.toSorted(byName));
+  const { directory, scrubber, messages } = await createFixture(t, false);
+  const names = [/\.jrn$/, /\.snap$/, /\.wal$/].map(pattern => corruptFile(directory, pattern));
+  scrubber.start();
+  await until('all files are reported', () => scrubber.damagedFiles.length === names.length);
+  t.deepEqual(scrubber.damagedFiles.toSorted(byName), names.toSorted(byName));
   for (const name of names)
     t.true(
-      told.some(text => text.includes(name)),
+      messages.some(text => text.includes(name)),
       name,
     );
-  t.true(told.some(text => /restart this server/.test(text)));
+  t.true(messages.some(text => /restart this server/.test(text)));
 });
 
 test('the scrubber discards a corrupt log segment that a snapshot covers', async t => {
-  const { directory, keeper, told } = await filledServer(t);
-  const name = change(directory, /\.wal$/);
-  keeper.start();
+  const { directory, scrubber, messages } = await createFixture(t);
+  const name = corruptFile(directory, /\.wal$/);
+  scrubber.start();
   await until('the segment is deleted', () => !readdirSync(directory).includes(name));
   await until('the deletion is logged', () =>
-    told.some(text => text.includes(`discarded the corrupt log file ${directory}/${name}`)),
+    messages.some(text => text.includes(`discarded the corrupt log file ${directory}/${name}`)),
   );
-  t.deepEqual(keeper.damagedFiles, []);
+  t.deepEqual(scrubber.damagedFiles, []);
 });
 
 test('the scrubber rewrites a corrupt metadata file from memory', async t => {
-  const { directory, keeper, told } = await filledServer(t);
+  const { directory, scrubber, messages } = await createFixture(t);
   const path = join(directory, 'metadata.json');
   const before = readFileSync(path, 'utf8');
-  change(directory, /^metadata\.json$/);
-  keeper.start();
+  corruptFile(directory, /^metadata\.json$/);
+  scrubber.start();
   await until('the file is rewritten', () => readFileSync(path, 'utf8') === before);
-  t.true(told.some(text => text.startsWith(path) && /rewriting it/.test(text)));
-  t.deepEqual(keeper.damagedFiles, []);
+  t.true(messages.some(text => text.startsWith(path) && /rewriting it/.test(text)));
+  t.deepEqual(scrubber.damagedFiles, []);
 });
 
 test('the scrubber starts no further downloads after stop', async t => {
-  const asked: string[] = [];
-  let breakOff = (): void => undefined;
+  const downloads: string[] = [];
+  let cancel = (): void => undefined;
   const archive = {
     missing: [
       { firstSeq: 1, lastSeq: 10 },
@@ -197,28 +199,28 @@ test('the scrubber starts no further downloads after stop', async t => {
   const log = { files: [], findDamage: () => [] };
   const directory = mkdtempSync(join(tmpdir(), 'gossip-raft-files-'));
   t.teardown(() => rmSync(directory, { recursive: true }));
-  const keeper = new FileKeeper({
+  const scrubber = new Scrubber({
     directory,
     log,
     archive,
     metadata: {},
     sources: { state: createReplicatedState(), log: { firstIndex: 1 }, archive },
     bytesPerSecond: 1,
-    others: () => ['n1', 'n2'],
+    peers: () => ['n1', 'n2'],
     fill: (source: string, { firstSeq }: { firstSeq: number }) => {
-      asked.push(`${firstSeq} of ${source}`);
+      downloads.push(`${firstSeq} of ${source}`);
       return new Promise((_, reject) => {
-        breakOff = () => reject(new Error('cancelled'));
-        if (asked.length > 1) breakOff();
+        cancel = () => reject(new Error('cancelled'));
+        if (downloads.length > 1) cancel();
       });
     },
     dropLogBefore: () => Promise.resolve(false),
-    say: () => undefined,
+    report: () => undefined,
   } as never);
-  keeper.start();
-  await until('the first download starts', () => asked.length === 1);
-  const stopped = keeper.stop();
-  breakOff();
+  scrubber.start();
+  await until('the first download starts', () => downloads.length === 1);
+  const stopped = scrubber.stop();
+  cancel();
   await stopped;
-  t.deepEqual(asked, ['1 of n1']);
+  t.deepEqual(downloads, ['1 of n1']);
 });

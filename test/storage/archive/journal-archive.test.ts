@@ -2,36 +2,36 @@ import test from 'ava';
 import type { ArchivedBatch } from '../../../src/formats/journal-batch.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import { JournalArchive } from '../../../src/storage/archive/journal-archive.ts';
-import { DamagedFile } from '../../../src/storage/fs/frames.ts';
+import { CorruptFileError } from '../../../src/storage/fs/frames.ts';
 import {
   batches,
+  checkArchiveCorruption,
   checkArchiveCrashes,
-  checkArchiveDamage,
-  checkBrokenOff,
   checkDropped,
   checkExtending,
+  checkInterruptedTransfer,
   filledArchive,
-  inOrder,
   openArchive,
+  toAsync,
 } from '../archive-damage.ts';
 import { PowerLoss, SimulatedDisk } from '../simulated-disk.ts';
 
 const directory = '/data';
 
 async function readFrom(archive: JournalArchive, seq: number): Promise<ArchivedBatch[]> {
-  const found: ArchivedBatch[] = [];
-  for await (const batch of archive.read(seq)) found.push(batch);
-  return found;
+  const result: ArchivedBatch[] = [];
+  for await (const batch of archive.read(seq)) result.push(batch);
+  return result;
 }
-const everything = { maxBytes: undefined, maxAgeMs: undefined };
+const unlimited = { maxBytes: undefined, maxAgeMs: undefined };
 
 test('batches can be read from any sequence number, across files and restarts', async t => {
   const disk = new SimulatedDisk();
   const archive = await JournalArchive.open(disk, directory);
   t.is(archive.firstSeq, undefined);
-  await archive.add(inOrder(batches(1, 10)), 30);
-  await archive.add(inOrder([]), 40);
-  await archive.add(inOrder(batches(21, 5)), 60);
+  await archive.add(toAsync(batches(1, 10)), 30);
+  await archive.add(toAsync([]), 40);
+  await archive.add(toAsync(batches(21, 5)), 60);
   for (const opened of [archive, await JournalArchive.open(disk, directory)]) {
     t.deepEqual([opened.firstSeq, opened.lastSeq, opened.throughIndex], [1, 30, 60]);
     t.deepEqual(await readFrom(opened, 1), [...batches(1, 10), ...batches(21, 5)]);
@@ -43,42 +43,42 @@ test('batches can be read from any sequence number, across files and restarts', 
 test('the archive rolls over large files, and retention drops the oldest', async t => {
   const disk = new SimulatedDisk();
   const archive = await JournalArchive.open(disk, directory);
-  await archive.add(inOrder(batches(1, 6, 9_000_000)), 100);
+  await archive.add(toAsync(batches(1, 6, 9_000_000)), 100);
   const names = disk.paths().filter(path => path.endsWith('.jrn'));
   t.is(names.length, 3);
-  await archive.drop(everything, 1e9);
+  await archive.drop(unlimited, 1e9);
   t.is(archive.firstSeq, 1);
-  await archive.drop({ ...everything, maxBytes: 40_000_000 }, 1e9);
+  await archive.drop({ ...unlimited, maxBytes: 40_000_000 }, 1e9);
   t.is(archive.firstSeq, 5);
   const [middleMs = 0, newestMs = 0] = archive.files.map(({ wallMs }) => wallMs);
-  await archive.drop({ ...everything, maxAgeMs: newestMs - middleMs }, newestMs + 1e6);
+  await archive.drop({ ...unlimited, maxAgeMs: newestMs - middleMs }, newestMs + 1e6);
   t.is(archive.firstSeq, 5, 'a file exactly at the age limit is kept');
-  await archive.drop({ ...everything, maxAgeMs: newestMs - middleMs - 1 }, newestMs + 1e6);
+  await archive.drop({ ...unlimited, maxAgeMs: newestMs - middleMs - 1 }, newestMs + 1e6);
   t.is(archive.firstSeq, 9);
   await archive.drop({ maxBytes: 1, maxAgeMs: 1 }, 1e9);
   t.is(archive.firstSeq, 9, 'the newest file is always kept');
 });
 
 test('a power loss during add keeps existing batches and adds all new ones or none', async t => {
-  const whole = new SimulatedDisk();
-  const first = await JournalArchive.open(whole, directory);
-  await first.add(inOrder(batches(1, 4)), 20);
-  const before = whole.operationCount;
-  await first.add(inOrder(batches(9, 4)), 40);
+  const baseline = new SimulatedDisk();
+  const first = await JournalArchive.open(baseline, directory);
+  await first.add(toAsync(batches(1, 4)), 20);
+  const before = baseline.operationCount;
+  await first.add(toAsync(batches(9, 4)), 40);
   const seen = new Set<number>();
-  for (let point = before; point <= whole.operationCount; point += 1) {
+  for (let point = before; point <= baseline.operationCount; point += 1) {
     for (let survival = 0; survival < 20; survival += 1) {
       const disk = new SimulatedDisk();
       const archive = await JournalArchive.open(disk, directory);
-      await archive.add(inOrder(batches(1, 4)), 20);
+      await archive.add(toAsync(batches(1, 4)), 20);
       disk.failsAfter = point;
-      await archive.add(inOrder(batches(9, 4)), 40).catch((error: Error) => {
+      await archive.add(toAsync(batches(9, 4)), 40).catch((error: Error) => {
         if (!(error instanceof PowerLoss)) throw error;
       });
       const survivor = disk.afterPowerLoss(new Random(100 * point + survival));
-      const again = await JournalArchive.open(survivor, directory);
-      t.deepEqual(await readFrom(again, 1), batches(1, again.lastSeq / 2));
-      seen.add(again.lastSeq);
+      const reopened = await JournalArchive.open(survivor, directory);
+      t.deepEqual(await readFrom(reopened, 1), batches(1, reopened.lastSeq / 2));
+      seen.add(reopened.lastSeq);
     }
   }
   t.deepEqual(seen, new Set([8, 16]));
@@ -87,66 +87,66 @@ test('a power loss during add keeps existing batches and adds all new ones or no
 test('a bit flip in any byte of an archive file is detected', async t => {
   const disk = new SimulatedDisk();
   const archive = await JournalArchive.open(disk, directory);
-  await archive.add(inOrder(batches(1, 2)), 20);
+  await archive.add(toAsync(batches(1, 2)), 20);
   const path = disk.paths().find(name => name.endsWith('.jrn')) ?? '';
   const file = await disk.openLogFile(path);
   const bytes = Buffer.alloc(await file.sizeBytes());
   await file.read(bytes, 0);
-  for (let place = 0; place < bytes.length; place += 1) {
+  for (let index = 0; index < bytes.length; index += 1) {
     const changed = Buffer.from(bytes);
-    changed[place] = (changed[place] ?? 0) ^ 1;
+    changed[index] = (changed[index] ?? 0) ^ 1;
     await file.write(changed, 0);
-    await t.throwsAsync(readFrom(archive, 1), { instanceOf: DamagedFile }, `byte ${place}`);
+    await t.throwsAsync(readFrom(archive, 1), { instanceOf: CorruptFileError }, `byte ${index}`);
   }
 });
 
 test('the archive keeps its first sequence number when its oldest file is lost', async t => {
   const disk = new SimulatedDisk();
   const archive = await openArchive(disk);
-  for (const [place, first] of [1, 21, 41].entries()) {
-    await archive.add(inOrder(batches(first, 10)), 20 * (place + 1));
+  for (const [index, first] of [1, 21, 41].entries()) {
+    await archive.add(toAsync(batches(first, 10)), 20 * (index + 1));
   }
   const files = (): string[] => disk.paths().filter(path => path.endsWith('.jrn'));
   await archive.drop({ maxBytes: 1700, maxAgeMs: undefined }, 0);
   t.is(archive.firstSeq, 21);
   const [oldest = ''] = files();
   disk.remove(oldest);
-  const again = await openArchive(disk);
-  t.is(again.firstSeq, 21, 'the file starting at 21 was lost, not dropped');
+  const reopened = await openArchive(disk);
+  t.is(reopened.firstSeq, 21, 'the file starting at 21 was lost, not dropped');
   for (const path of files()) disk.remove(path);
   t.is((await openArchive(disk)).firstSeq, 21);
 });
 
 test('a power loss during retention leaves no gap in the archive', async t => {
-  const rule = { maxBytes: 1, maxAgeMs: undefined };
-  const filled = async (): Promise<{ disk: SimulatedDisk; archive: JournalArchive }> => {
+  const retention = { maxBytes: 1, maxAgeMs: undefined };
+  const createFilled = async (): Promise<{ disk: SimulatedDisk; archive: JournalArchive }> => {
     const disk = new SimulatedDisk();
     const archive = await openArchive(disk);
-    for (const [place, first] of [1, 21, 41].entries()) {
-      await archive.add(inOrder(batches(first, 10)), 20 * (place + 1));
+    for (const [index, first] of [1, 21, 41].entries()) {
+      await archive.add(toAsync(batches(first, 10)), 20 * (index + 1));
     }
     return { disk, archive };
   };
-  const whole = await filled();
-  const before = whole.disk.operationCount;
-  await whole.archive.drop(rule, 0);
-  for (let point = before; point <= whole.disk.operationCount; point += 1) {
+  const baseline = await createFilled();
+  const before = baseline.disk.operationCount;
+  await baseline.archive.drop(retention, 0);
+  for (let point = before; point <= baseline.disk.operationCount; point += 1) {
     for (let survival = 0; survival < 10; survival += 1) {
-      const { disk, archive } = await filled();
+      const { disk, archive } = await createFilled();
       disk.failsAfter = point;
-      await archive.drop(rule, 0).catch((error: Error) => {
+      await archive.drop(retention, 0).catch((error: Error) => {
         if (!(error instanceof PowerLoss)) throw error;
       });
       const survivor = disk.afterPowerLoss(new Random(100 * point + survival));
-      const again = await openArchive(survivor);
-      const first = again.firstSeq ?? 0;
-      t.deepEqual(await readFrom(again, 1), batches(first, (61 - first) / 2), `at ${point}`);
+      const reopened = await openArchive(survivor);
+      const first = reopened.firstSeq ?? 0;
+      t.deepEqual(await readFrom(reopened, 1), batches(first, (61 - first) / 2), `at ${point}`);
     }
   }
 });
 
 test('a corrupt archive file never yields wrong entries and can be repaired', async t => {
-  t.deepEqual(await checkArchiveDamage(), []);
+  t.deepEqual(await checkArchiveCorruption(), []);
 });
 
 test('a power loss while adding and dropping files loses no journal entries', async t => {
@@ -172,15 +172,15 @@ test('a lost file is reported as a missing range, but a dropped file is not', as
   t.deepEqual(archive.missing, []);
   const [, second = ''] = archive.files.map(({ path }) => path);
   disk.remove(second);
-  const again = await openArchive(disk);
-  t.deepEqual(again.missing, [{ firstSeq: 17, lastSeq: 24 }]);
-  t.deepEqual(again.damagedFiles, ['entries-*-17-24-*.jrn']);
-  await t.throwsAsync(readFrom(again, 9), { message: /journal entry 17 is missing/ });
-  await t.throwsAsync(again.fill({ firstSeq: 17, lastSeq: 24 }, inOrder(batches(17, 3))), {
+  const reopened = await openArchive(disk);
+  t.deepEqual(reopened.missing, [{ firstSeq: 17, lastSeq: 24 }]);
+  t.deepEqual(reopened.damagedFiles, ['entries-*-17-24-*.jrn']);
+  await t.throwsAsync(readFrom(reopened, 9), { message: /journal entry 17 is missing/ });
+  await t.throwsAsync(reopened.fill({ firstSeq: 17, lastSeq: 24 }, toAsync(batches(17, 3))), {
     message: /were not received completely/,
   });
-  await again.fill({ firstSeq: 17, lastSeq: 24 }, inOrder(batches(17, 4)));
-  t.deepEqual(await readFrom(again, 9), batches(9, 12));
+  await reopened.fill({ firstSeq: 17, lastSeq: 24 }, toAsync(batches(17, 4)));
+  t.deepEqual(await readFrom(reopened, 9), batches(9, 12));
 });
 
 test('sequence numbers continue after all archive files are lost', async t => {
@@ -190,7 +190,7 @@ test('sequence numbers continue after all archive files are lost', async t => {
   const empty = await openArchive(disk);
   t.deepEqual([empty.firstSeq, empty.lastSeq, empty.throughIndex], [1, 32, 80]);
   t.deepEqual(empty.missing, [{ firstSeq: 1, lastSeq: 32 }]);
-  await empty.add(inOrder(batches(33, 2)), 100);
+  await empty.add(toAsync(batches(33, 2)), 100);
   t.deepEqual(await readFrom(empty, 33), batches(33, 2));
 });
 
@@ -199,7 +199,7 @@ test('extend adds a range completely and once, or not at all', async t => {
 });
 
 test('an interrupted transfer leaks no file and can be retried', async t => {
-  t.is(await checkBrokenOff(), undefined);
+  t.is(await checkInterruptedTransfer(), undefined);
 });
 
 test('reading a file dropped by retention does not report corruption', async t => {
@@ -210,11 +210,11 @@ test('a hold protects only the files from its sequence number onward', async t =
   const disk = new SimulatedDisk();
   const archive = await JournalArchive.open(disk, directory);
   for (let first = 1; first <= 31; first += 10)
-    await archive.add(inOrder(batches(first, 5)), first);
+    await archive.add(toAsync(batches(first, 5)), first);
   const release = archive.hold(15);
-  await archive.drop({ ...everything, maxBytes: 1 }, 1e9);
+  await archive.drop({ ...unlimited, maxBytes: 1 }, 1e9);
   t.is(archive.firstSeq, 11);
   release();
-  await archive.drop({ ...everything, maxBytes: 1 }, 1e9);
+  await archive.drop({ ...unlimited, maxBytes: 1 }, 1e9);
   t.is(archive.firstSeq, 31);
 });

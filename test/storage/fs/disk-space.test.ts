@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { StartupError } from '../../../src/common/errors/startup-error.ts';
 import { noPosition } from '../../../src/consensus/state/position.ts';
-import { watchSpace } from '../../../src/server/lifecycle/disk-events.ts';
+import { monitorDiskSpace } from '../../../src/server/lifecycle/disk-events.ts';
 import { DiskSpace } from '../../../src/storage/fs/disk-space.ts';
 import {
   type FileSystem,
@@ -13,19 +13,19 @@ import {
 } from '../../../src/storage/fs/file-system.ts';
 import { openServerStorage } from '../../../src/storage/server-storage.ts';
 import { until } from '../../fixtures/until.ts';
-import { batches, inOrder } from '../archive-damage.ts';
+import { batches, toAsync } from '../archive-damage.ts';
 import { entry, openLog } from '../crash-points.ts';
 import { SimulatedDisk } from '../simulated-disk.ts';
 
 const directory = '/data';
 const reserveBytes = 1000;
 
-const outOfRoom = (code = 'ENOSPC'): Error => Object.assign(new Error('out of space'), { code });
+const outOfSpace = (code = 'ENOSPC'): Error => Object.assign(new Error('out of space'), { code });
 
 /** A simulated disk whose free space the test controls. */
 class SmallDisk extends SimulatedDisk {
   freeBytes = 1e6;
-  lookCount = 0;
+  pollCount = 0;
   /** Makes writes fail with EDQUOT although the disk reports free space. */
   isQuotaUsedUp = false;
   openedCount = 0;
@@ -34,13 +34,13 @@ class SmallDisk extends SimulatedDisk {
     this.openedCount += 1;
     const file = await super.openLogFile(path);
     const write = file.write.bind(file);
-    file.write = (...how) =>
-      this.isQuotaUsedUp ? Promise.reject(outOfRoom('EDQUOT')) : write(...how);
+    file.write = (...args) =>
+      this.isQuotaUsedUp ? Promise.reject(outOfSpace('EDQUOT')) : write(...args);
     return file;
   }
 
-  override spaceOf(): { readonly freeBytes: number; readonly totalBytes: number } {
-    this.lookCount += 1;
+  override getSpace(): { readonly freeBytes: number; readonly totalBytes: number } {
+    this.pollCount += 1;
     return { freeBytes: this.freeBytes, totalBytes: 1e6 };
   }
 }
@@ -48,27 +48,27 @@ class SmallDisk extends SimulatedDisk {
 test('the disk counts as full before space runs out, and recovers only with ample space', async t => {
   const disk = new SmallDisk();
   const space = new DiskSpace(disk, directory, reserveBytes);
-  const told: unknown[] = [];
+  const events: unknown[] = [];
   await space.start({
-    filling: used => told.push(Math.round(100 * used)),
-    full: isFull => told.push(isFull),
+    filling: used => events.push(Math.round(100 * used)),
+    full: isFull => events.push(isFull),
   });
   t.teardown(() => space.stop());
-  t.deepEqual(told, []);
+  t.deepEqual(events, []);
   t.true(disk.paths().includes('/data/reserve'));
   disk.freeBytes = 150_000;
-  await until('the warning', () => told.length > 0);
-  t.deepEqual(told, [85]);
+  await until('the warning', () => events.length > 0);
+  t.deepEqual(events, [85]);
   t.false(space.isFull);
   disk.freeBytes = 900;
   await until('the disk counts as full', () => space.isFull);
   disk.freeBytes = 1100;
-  const { lookCount } = disk;
-  await until('two more polls', () => disk.lookCount > lookCount + 1);
+  const { pollCount } = disk;
+  await until('two more polls', () => disk.pollCount > pollCount + 1);
   t.true(space.isFull, 'a little free space is not enough');
   disk.freeBytes = 500_000;
   await until('the disk has space again', () => !space.isFull);
-  t.deepEqual(told, [85, true, false]);
+  t.deepEqual(events, [85, true, false]);
 });
 
 test('an out-of-space write uses the reserve, which is refilled when space returns', async t => {
@@ -96,21 +96,21 @@ test('an out-of-space write uses the reserve, which is refilled when space retur
 test('the log retries a write on a full disk, but never retries a failed sync', async t => {
   const largeBytes = 100_000;
   const disk = new SimulatedDisk();
-  const told: number[] = [];
+  const events: number[] = [];
   const errors: string[] = [];
   const { log } = await openLog(disk, {
-    persisted: (_, index) => told.push(index),
+    persisted: (_, index) => events.push(index),
     failed: error => errors.push(error.message),
   });
   log.append([entry(1, 1)], 0);
-  await until('the first entry is durable', () => told.includes(1));
+  await until('the first entry is durable', () => events.includes(1));
   // This entry is too large for write-through or preallocation, so it takes one write and one sync.
   disk.errorAt = disk.operationCount + 1;
   log.append([entry(2, 1, largeBytes)], 0);
-  await until('the second entry is durable after a retry', () => told.includes(2));
+  await until('the second entry is durable after a retry', () => events.includes(2));
   t.deepEqual(errors, []);
   log.append([entry(3, 1)], 0);
-  await until('the next segment is created', () => told.includes(3));
+  await until('the next segment is created', () => events.includes(3));
   disk.errorAt = disk.operationCount + 2;
   log.append([entry(4, 1, largeBytes)], 0);
   await until('the failure', () => errors.length > 0);
@@ -127,7 +127,7 @@ test('the journal archive does not use the disk reserve', async t => {
     async openLogFile(name) {
       const file = await nodeFileSystem.openLogFile(name);
       const write = file.write.bind(file);
-      file.write = (...how) => (isFull ? Promise.reject(outOfRoom()) : write(...how));
+      file.write = (...args) => (isFull ? Promise.reject(outOfSpace()) : write(...args));
       return file;
     },
   };
@@ -145,7 +145,7 @@ test('the journal archive does not use the disk reserve', async t => {
   t.teardown(() => storage.close());
   await storage.space.start({ filling: () => undefined, full: () => undefined });
   isFull = true;
-  await t.throwsAsync(storage.archive.add(inOrder(batches(1, 2)), 4), { message: 'out of space' });
+  await t.throwsAsync(storage.archive.add(toAsync(batches(1, 2)), 4), { message: 'out of space' });
   t.true(existsSync(join(path, 'reserve')));
 });
 
@@ -153,12 +153,12 @@ test('an exhausted quota counts as a full disk and leaves no partial reserve', a
   const disk = new SmallDisk();
   disk.isQuotaUsedUp = true;
   const space = new DiskSpace(disk, directory, reserveBytes);
-  const told: boolean[] = [];
-  await space.start({ filling: () => undefined, full: isFull => told.push(isFull) });
+  const events: boolean[] = [];
+  await space.start({ filling: () => undefined, full: isFull => events.push(isFull) });
   t.teardown(() => space.stop());
-  t.deepEqual([told, disk.paths(), disk.openCount], [[true], [], 0]);
-  const { openedCount, lookCount } = disk;
-  await until('two more polls', () => disk.lookCount > lookCount + 1);
+  t.deepEqual([events, disk.paths(), disk.openCount], [[true], [], 0]);
+  const { openedCount, pollCount } = disk;
+  await until('two more polls', () => disk.pollCount > pollCount + 1);
   t.is(disk.openedCount, openedCount, 'the refill is not retried on every poll');
   t.true(space.isFull);
   disk.isQuotaUsedUp = false;
@@ -175,7 +175,7 @@ test('an I/O error while creating the reserve fails startup and closes all files
   const close = async (): Promise<void> => {
     isClosed = true;
   };
-  await t.throwsAsync(watchSpace({ space, close }, { say: () => undefined }), {
+  await t.throwsAsync(monitorDiskSpace({ space, close }, { log: () => undefined }), {
     instanceOf: StartupError,
     message: /cannot write to the data directory: the disk reported an I\/O error; check it/,
   });

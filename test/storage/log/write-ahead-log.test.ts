@@ -5,18 +5,18 @@ import test from 'ava';
 import type { LogIndex, Term } from '../../../src/consensus/state/types.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import { nodeFileSystem } from '../../../src/storage/fs/file-system.ts';
-import { firstIndexOf } from '../../../src/storage/log/segment.ts';
+import { parseSegmentName } from '../../../src/storage/log/segment.ts';
 import { WriteAheadLog } from '../../../src/storage/log/write-ahead-log.ts';
 import { until } from '../../fixtures/until.ts';
 import { checkBitFlips, filledDisk } from '../bit-flips.ts';
 import { entry, openLog, openMetadata } from '../crash-points.ts';
-import { entriesFrom, plain, readAll, readFrom } from '../log-entries.ts';
+import { entriesFrom, readAll, readFrom, toComparable } from '../log-entries.ts';
 import { SimulatedDisk } from '../simulated-disk.ts';
 
 /* Tests segment handling and recovery, beyond the common `LogStore` contract. */
 
 /** Reads a segment's first index from its name. Idle marks make the boundaries depend on timing. */
-const firstIn = (path: string): number => firstIndexOf(basename(path)) ?? 0;
+const getFirstIndex = (path: string): number => parseSegmentName(basename(path)) ?? 0;
 
 test('an entry appended just as the log goes idle is written without delay', async t => {
   const disk = new SimulatedDisk();
@@ -26,16 +26,18 @@ test('an entry appended just as the log goes idle is written without delay', asy
     persisted: async (_: number, index: number) => {
       durable.push(index);
       // Delay each append by one more microtask, to hit every point in the end of the drain loop.
-      for (let turn = 0; turn < index; turn += 1) await Promise.resolve();
+      for (let tick = 0; tick < index; tick += 1) await Promise.resolve();
       if (index < count) log.append([entry(index + 1, 1, 1)], 0);
     },
     failed: error => t.fail(error.message),
   });
   log.append([entry(1, 1, 1)], 0);
   await until('all entries are durable', () => durable.includes(count));
-  const ends = disk.content('/data/log-0000000000000001.wal').findLastIndex(byte => byte !== 0);
+  const endOffset = disk
+    .content('/data/log-0000000000000001.wal')
+    .findLastIndex(byte => byte !== 0);
   await log.close();
-  t.true(ends < 96 + count * 56, 'no idle mark was written between the entries');
+  t.true(endOffset < 96 + count * 56, 'no idle mark was written between the entries');
 });
 
 test('concurrent appends share a sync', async t => {
@@ -53,13 +55,13 @@ test('recovery of a corrupt log returns every entry or reports the loss', async 
 test('a missing segment is reported, earlier ones are kept and later ones quarantined', async t => {
   const disk = await filledDisk(24);
   const [, second = '', third = ''] = disk.paths().filter(path => path.endsWith('.wal'));
-  const [from, next] = [firstIn(second), firstIn(third)];
+  const [from, next] = [getFirstIndex(second), getFirstIndex(third)];
   disk.remove(second);
   const { recovered, shortfall, log } = await openLog(disk);
   await log.close();
   t.is(shortfall?.file, third);
   t.is(shortfall?.why, `entries ${from} to ${next - 1} are missing before it`);
-  t.is(shortfall?.heldBefore, 24);
+  t.is(shortfall?.formerLastIndex, 24);
   t.is(recovered.lastIndex, (from - 1) as LogIndex);
   t.true(disk.paths().some(path => path.startsWith(`${shortfall?.folder}/`)));
   t.true(openMetadata(disk).isRecovering);
@@ -79,21 +81,21 @@ test('a torn durability mark at the end of a full segment is harmless', async t 
   await log.close();
   const torn = disk.content(first);
   disk.overwrite(first, torn.fill(0, before() - 10, before() + 1));
-  const { recovered, shortfall, log: again } = await openLog(disk);
+  const { recovered, shortfall, log: reopened } = await openLog(disk);
   t.is(shortfall, undefined);
   t.is(recovered.lastIndex, 11 as LogIndex);
-  t.deepEqual(plain(await readAll(again)), plain(entriesFrom(1, 11)));
-  await again.close();
+  t.deepEqual(toComparable(await readAll(reopened)), toComparable(entriesFrom(1, 11)));
+  await reopened.close();
 });
 
 test('losing every segment is reported instead of yielding a new, empty log', async t => {
   const disk = await filledDisk(24);
-  for (const path of disk.paths().filter(one => one.endsWith('.wal'))) disk.remove(path);
+  for (const path of disk.paths().filter(name => name.endsWith('.wal'))) disk.remove(path);
   const { recovered, shortfall, log } = await openLog(disk);
   await log.close();
   t.is(recovered.lastIndex, 0 as LogIndex);
   t.regex(shortfall?.why ?? '', /the file is missing/);
-  t.is(shortfall?.heldBefore, 24);
+  t.is(shortfall?.formerLastIndex, 24);
 });
 
 test('a corrupt log that peers cannot rebuild fails startup and is left untouched', async t => {
@@ -102,17 +104,17 @@ test('a corrupt log that peers cannot rebuild fails startup and is left untouche
   // Truncate just after the first entry, whether or not an idle mark follows it.
   disk.overwrite(first, disk.content(first).subarray(0, 200));
   const before = disk.afterKill();
-  const alone = WriteAheadLog.open({
+  const opening = WriteAheadLog.open({
     directory: '/data',
     directoryId: 'directory-1',
     fileSystem: disk,
-    floorStore: openMetadata(disk),
+    watermarkStore: openMetadata(disk),
     listener: { persisted: () => undefined, failed: () => undefined },
     segmentMaxBytes: 700,
     tailMaxBytes: 200,
     canRebuild: false,
   });
-  await t.throwsAsync(alone, {
+  await t.throwsAsync(opening, {
     message: /in entry 2\. No majority.*restore the original file.*recover/,
   });
   t.deepEqual(disk.paths(), before.paths());
@@ -124,12 +126,12 @@ test('corruption in entries that the snapshot covers loses nothing', async t => 
   const [first = '', second = '', third = ''] = disk.paths().filter(path => path.endsWith('.wal'));
   disk.overwrite(first, disk.content(first).fill(0, 200, 300));
   disk.overwrite(second, disk.content(second).fill(0, 0, 96));
-  const opened = await openLog(disk, undefined, 1e6, mark(1, 30, false));
+  const opened = await openLog(disk, undefined, 1e6, snapshotAt(1, 30, false));
   const { recovered, shortfall, repaired, log } = opened;
   t.is(shortfall, undefined);
   t.is(repaired?.path, first);
   t.is(recovered.lastIndex, 40 as LogIndex);
-  t.deepEqual(plain(await readFrom(log, 17)), plain(entriesFrom(17, 24)));
+  t.deepEqual(toComparable(await readFrom(log, 17)), toComparable(entriesFrom(17, 24)));
   await log.close();
   t.deepEqual(
     disk.paths().find(path => /^.data.log/.test(path)),
@@ -142,34 +144,39 @@ test('a log that lost entries after the snapshot restarts from it and reports th
   const snapshot = '/data/snapshot-0000000000000030.snap';
   await disk.openLogFile(snapshot);
   const files = disk.paths().filter(path => path.endsWith('.wal'));
-  const holding = files.findLast(path => firstIn(path) < 29) ?? '';
-  disk.overwrite(holding, disk.content(holding).fill(0, 200, 300));
-  const { recovered, shortfall, log } = await openLog(disk, undefined, 1e6, mark(1, 30, false));
-  await log.close();
-  t.regex(shortfall?.why ?? '', /invalid record at byte \d+, in entry \d+/);
-  t.deepEqual(recovered.base, mark(1, 30, false).position);
-  t.is(recovered.lastIndex, 30 as LogIndex);
-  t.false(disk.paths().includes(snapshot), 'the snapshot is renamed as fetched');
-  const { recovered: again, shortfall: none } = await openLog(
+  const segment = files.findLast(path => getFirstIndex(path) < 29) ?? '';
+  disk.overwrite(segment, disk.content(segment).fill(0, 200, 300));
+  const { recovered, shortfall, log } = await openLog(
     disk,
     undefined,
     1e6,
-    mark(1, 30, true),
+    snapshotAt(1, 30, false),
   );
-  t.is(again.lastIndex, 30 as LogIndex);
+  await log.close();
+  t.regex(shortfall?.why ?? '', /invalid record at byte \d+, in entry \d+/);
+  t.deepEqual(recovered.base, snapshotAt(1, 30, false).position);
+  t.is(recovered.lastIndex, 30 as LogIndex);
+  t.false(disk.paths().includes(snapshot), 'the snapshot is renamed as fetched');
+  const { recovered: reopened, shortfall: none } = await openLog(
+    disk,
+    undefined,
+    1e6,
+    snapshotAt(1, 30, true),
+  );
+  t.is(reopened.lastIndex, 30 as LogIndex);
   t.is(none, undefined);
 });
 
 test('a disk failure is reported once, and nothing is acknowledged after it', async t => {
   const disk = new SimulatedDisk();
   const errors: string[] = [];
-  const told: number[] = [];
+  const acks: number[] = [];
   const { log } = await openLog(disk, {
-    persisted: (_, index) => told.push(index),
+    persisted: (_, index) => acks.push(index),
     failed: error => errors.push(error.message),
   });
   log.append([entry(1, 1)], 0);
-  await until('the first entry is durable', () => told.includes(1));
+  await until('the first entry is durable', () => acks.includes(1));
   disk.errorAt = disk.operationCount + 2;
   disk.errorCode = 'EIO';
   log.append([entry(2, 1)], 0);
@@ -177,10 +184,10 @@ test('a disk failure is reported once, and nothing is acknowledged after it', as
   log.append([entry(3, 1)], 0);
   await log.close();
   t.deepEqual(errors, ['no space left on device']);
-  t.deepEqual(told, [1]);
+  t.deepEqual(acks, [1]);
 });
 
-const mark = (term: number, index: number, isFetched: boolean) => ({
+const snapshotAt = (term: number, index: number, isFetched: boolean) => ({
   position: { term: term as Term, index: index as LogIndex },
   isFetched,
 });
@@ -194,36 +201,41 @@ test('compaction removes covered segments, and the first remaining entry becomes
   t.true(baseIndex > 10 && baseIndex <= 30);
   t.true(disk.paths().length < before);
   t.deepEqual(
-    plain(await readFrom(log, baseIndex + 1)),
-    plain(entriesFrom(baseIndex + 1, 40 - baseIndex)),
+    toComparable(await readFrom(log, baseIndex + 1)),
+    toComparable(entriesFrom(baseIndex + 1, 40 - baseIndex)),
   );
   await log.close();
 
   const without = await openLog(disk.afterKill());
   t.regex(without.shortfall?.why ?? '', new RegExp(`entries 1 to ${baseIndex - 1} are missing`));
-  const { recovered, log: again } = await openLog(disk, undefined, 200, mark(1, 30, false));
+  const { recovered, log: reopened } = await openLog(
+    disk,
+    undefined,
+    200,
+    snapshotAt(1, 30, false),
+  );
   t.deepEqual(recovered.base, { term: 1, index: baseIndex } as never);
   t.is(recovered.lastIndex, 40 as LogIndex);
-  await again.close();
+  await reopened.close();
 });
 
 test('a fetched snapshot resets the log unless the log contains its last entry', async t => {
   const disk = await filledDisk(40);
-  const { recovered: held, log } = await openLog(disk, undefined, 200, mark(1, 30, true));
-  t.is(held.base.index, 0 as LogIndex);
+  const { recovered: retained, log } = await openLog(disk, undefined, 200, snapshotAt(1, 30, true));
+  t.is(retained.base.index, 0 as LogIndex);
   await log.close();
-  const { recovered, log: begun } = await openLog(disk, undefined, 200, mark(2, 30, true));
+  const { recovered, log: resetLog } = await openLog(disk, undefined, 200, snapshotAt(2, 30, true));
   t.deepEqual(recovered, {
-    base: mark(2, 30, true).position,
+    base: snapshotAt(2, 30, true).position,
     runs: [],
     lastIndex: 30,
     tail: [],
   } as never);
   t.deepEqual(disk.paths(), ['/data/metadata.json']);
-  begun.append(entriesFrom(31, 3, 2), 0);
-  await begun.close();
-  const { recovered: later } = await openLog(disk, undefined, 200, mark(2, 30, true));
-  t.deepEqual(later.base, mark(2, 30, true).position);
+  resetLog.append(entriesFrom(31, 3, 2), 0);
+  await resetLog.close();
+  const { recovered: later } = await openLog(disk, undefined, 200, snapshotAt(2, 30, true));
+  t.deepEqual(later.base, snapshotAt(2, 30, true).position);
   t.is(later.lastIndex, 33 as LogIndex);
 });
 
@@ -236,7 +248,7 @@ test('a log file of another data directory is refused', async t => {
       directoryId,
       fileSystem: nodeFileSystem,
       listener: { persisted: () => undefined, failed: () => undefined },
-      floorStore: { logFloor: undefined, update: () => undefined },
+      watermarkStore: { logFloor: undefined, update: () => undefined },
       segmentMaxBytes: 2000,
       tailMaxBytes: 500,
       canRebuild: false,
@@ -290,9 +302,9 @@ test('entries left in the page cache by a failed sync are durable after a restar
   log.append(entriesFrom(2, 1), 0);
   await until('the sync has failed', () => hasFailed);
   await log.close();
-  const again = await openLog(disk);
-  t.is(again.log.lastIndex, 2 as LogIndex);
-  await again.log.close();
+  const reopened = await openLog(disk);
+  t.is(reopened.log.lastIndex, 2 as LogIndex);
+  await reopened.log.close();
   const { log: last, recovered } = await openLog(disk.afterPowerLoss(new Random(1)));
   t.is(recovered.lastIndex, 2 as LogIndex);
   await last.close();

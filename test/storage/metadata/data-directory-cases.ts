@@ -13,7 +13,7 @@ import { basename, dirname, join } from 'node:path';
 import { lockDirectory, lockDirectoryForReading } from '../../../src/storage/fs/directory-lock.ts';
 import { type FileSystem, nodeFileSystem } from '../../../src/storage/fs/file-system.ts';
 import { installState } from '../../../src/storage/fs/install-state.ts';
-import { setAside } from '../../../src/storage/fs/quarantine.ts';
+import { quarantineFiles } from '../../../src/storage/fs/quarantine.ts';
 import { openDataDirectory } from '../../../src/storage/metadata/data-directory.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { addForeignFiles, assertForeignFilesIntact } from '../../fixtures/foreign-files.ts';
@@ -31,12 +31,12 @@ const stateFiles = {
 };
 type Generation = keyof typeof stateFiles;
 
-const inDirectory = (title: string, play: (path: string) => void | Promise<void>): Case => ({
+const inDirectory = (title: string, check: (path: string) => void | Promise<void>): Case => ({
   title,
-  async play() {
+  async run() {
     const path = mkdtempSync(join(tmpdir(), 'gossip-raft-volume-'));
     try {
-      await play(path);
+      await check(path);
     } finally {
       rmSync(path, { recursive: true });
     }
@@ -135,7 +135,7 @@ export const dataDirectoryCases: readonly Case[] = [
     addForeignFiles(path);
     await start(path);
     for (const day of [1, 2, 3, 4]) mkdirSync(join(path, `damaged-2020-01-0${day}T00-00-00.000Z`));
-    await setAside(disk, path, []);
+    await quarantineFiles(disk, path, []);
     assert.equal(readdirSync(path).filter(name => name.startsWith('damaged-2')).length, 4);
     assertForeignFilesIntact(path);
   }),
@@ -154,10 +154,10 @@ export const dataDirectoryCases: readonly Case[] = [
           assert.equal(error, crash);
         }
         await start(path);
-        const kept = readdirSync(path).find(name => name.startsWith('before-recovery-'));
-        const outcome = kept === undefined ? 'old' : 'new';
+        const backupDirectory = readdirSync(path).find(name => name.startsWith('before-recovery-'));
+        const outcome = backupDirectory === undefined ? 'old' : 'new';
         await assertState(path, outcome);
-        if (kept !== undefined) await assertState(join(path, kept), 'old');
+        if (backupDirectory !== undefined) await assertState(join(path, backupDirectory), 'old');
         assertForeignFilesIntact(path);
         outcomes.add(outcome);
       }

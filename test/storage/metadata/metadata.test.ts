@@ -10,7 +10,7 @@ const diskWith = (document: object): SimulatedDisk =>
   new SimulatedDisk(new Map([[path, Buffer.from(JSON.stringify(document))]]));
 const open = (disk: SimulatedDisk): Metadata =>
   new Metadata(new DurableJsonAdapter(path, disk), newDocument(owner));
-const documentOn = (disk: SimulatedDisk) => JSON.parse(disk.content(path).toString());
+const readDocument = (disk: SimulatedDisk) => JSON.parse(disk.content(path).toString());
 
 const version1 = {
   formatVersion: 1,
@@ -34,7 +34,7 @@ test('format 1 metadata is readable and gains a checksum on the first write', t 
   t.is(metadata.logFloor, undefined);
   t.is(metadata.leaseOwedMs, undefined);
   metadata.beginIncarnation(0);
-  const { formatVersion, checksum, incarnation } = documentOn(disk);
+  const { formatVersion, checksum, incarnation } = readDocument(disk);
   t.is(formatVersion, 2);
   t.is(incarnation, 1024, 'the incarnation advances, with random low bits');
   t.regex(checksum, /^[0-9a-f]{32}$/);
@@ -44,15 +44,15 @@ test('format 1 metadata is readable and gains a checksum on the first write', t 
 test('edited metadata and metadata without its checksum are rejected', t => {
   const disk = diskWith(version1);
   open(disk).beginIncarnation(0);
-  const sound = documentOn(disk);
-  const [, ...fewer] = sound.config.members;
-  const { checksum, ...bare } = sound;
+  const valid = readDocument(disk);
+  const [, ...fewer] = valid.config.members;
+  const { checksum, ...withoutChecksum } = valid;
   const changed = [
-    { ...sound, config: { ...sound.config, members: fewer } },
-    { ...sound, vote: 'n1' },
-    { ...sound, formatVersion: 1 },
-    { ...sound, checksum: 'none' },
-    bare,
+    { ...valid, config: { ...valid.config, members: fewer } },
+    { ...valid, vote: 'n1' },
+    { ...valid, formatVersion: 1 },
+    { ...valid, checksum: 'none' },
+    withoutChecksum,
   ];
   for (const document of changed) {
     const { message } = t.throws(() => open(diskWith(document))) ?? {};
@@ -68,7 +68,7 @@ test('the corruption check ignores the order in which fields were set', t => {
     id: { version: 1, term: 4 as Term },
     members: [{ ...member, directoryId: undefined, id: 'n0' as NodeId }],
   });
-  t.is(metadata.damage, undefined);
+  t.is(metadata.corruption, undefined);
 });
 
 test('update rejects an out-of-range term and leaves the metadata unchanged', t => {

@@ -2,49 +2,54 @@ import { readFileSync } from 'node:fs';
 import test from 'ava';
 import type { LogIndex, Term } from '../../../src/common/types.ts';
 import {
-  type BackupPart,
-  BrokenBackup,
-  itemPieceMaxBytes,
+  type BackupItem,
+  CorruptBackupError,
+  itemChunkMaxBytes,
 } from '../../../src/formats/backup-items.ts';
-import { DamagedFile } from '../../../src/storage/fs/frames.ts';
+import { CorruptFileError } from '../../../src/storage/fs/frames.ts';
 import {
   type BackupHeader,
-  backupHeader,
   readBackup,
+  readBackupHeader,
   writeBackup,
 } from '../../../src/storage/snapshot/backup-file.ts';
-import { checkBackupDamage, sampleBackup, sampleHeader, sampleParts } from '../backup-damage.ts';
+import {
+  checkBackupCorruption,
+  sampleBackup,
+  sampleHeader,
+  sampleItems,
+} from '../backup-damage.ts';
 import { SimulatedDisk } from '../simulated-disk.ts';
 
 const path = '/backup/file';
 
-async function* inOrder(parts: readonly BackupPart[]): AsyncGenerator<BackupPart> {
-  yield* parts;
+async function* toAsync(items: readonly BackupItem[]): AsyncGenerator<BackupItem> {
+  yield* items;
 }
-async function partsIn(disk: SimulatedDisk): Promise<BackupPart[]> {
-  const parts: BackupPart[] = [];
-  for await (const part of readBackup(disk, path)) parts.push(part);
-  return parts;
+async function readItems(disk: SimulatedDisk): Promise<BackupItem[]> {
+  const items: BackupItem[] = [];
+  for await (const item of readBackup(disk, path)) items.push(item);
+  return items;
 }
-const texts = (parts: readonly BackupPart[]): string[] =>
-  parts.map(part => Buffer.from(part.type === 'record' ? part.bytes : part.batch.data).toString());
+const toStrings = (items: readonly BackupItem[]): string[] =>
+  items.map(item => Buffer.from(item.type === 'record' ? item.bytes : item.batch.data).toString());
 
 test('a backup round-trips, in frames of at most 256 KiB', async t => {
   // This value is 42 MiB as JSON, too large for one message.
   const value = '\u0001'.repeat(7 * 1024 * 1024);
   const row = ['key', value, 'text/plain', 1, 2, 2, null];
   const bytes = Buffer.from(JSON.stringify({ t: 'keys', items: [row] }));
-  const parts = [{ type: 'record' as const, bytes, keys: 1 }, ...sampleParts];
+  const items = [{ type: 'record' as const, bytes, keys: 1 }, ...sampleItems];
   const disk = new SimulatedDisk();
-  await writeBackup(disk, path, { ...sampleHeader, keys: sampleHeader.keys + 1 }, inOrder(parts));
+  await writeBackup(disk, path, { ...sampleHeader, keys: sampleHeader.keys + 1 }, toAsync(items));
   const content = disk.content(path);
   for (let offset = 8; offset < content.length; ) {
     const sizeBytes = content.readUInt32LE(offset);
-    t.true(sizeBytes <= itemPieceMaxBytes + 25);
+    t.true(sizeBytes <= itemChunkMaxBytes + 25);
     offset += 8 + sizeBytes;
   }
-  t.deepEqual(texts(await partsIn(disk)), texts(parts));
-  t.deepEqual(await backupHeader(disk, path), {
+  t.deepEqual(toStrings(await readItems(disk)), toStrings(items));
+  t.deepEqual(await readBackupHeader(disk, path), {
     ...sampleHeader,
     keys: sampleHeader.keys + 1,
     formatVersion: 3,
@@ -52,41 +57,41 @@ test('a backup round-trips, in frames of at most 256 KiB', async t => {
 });
 
 test('a truncated, modified or concatenated backup is rejected', async t => {
-  t.is(await checkBackupDamage(), undefined);
+  t.is(await checkBackupCorruption(), undefined);
 });
 
 test('the error for an invalid backup names the file and the cause', async t => {
   const disk = await sampleBackup(path);
-  const whole = disk.content(path);
+  const intact = disk.content(path);
   for (const [content, message] of [
-    [whole.subarray(0, whole.length - 1), /^\/backup\/file is truncated$/],
-    [Buffer.concat([whole, whole]), /has extra data after the end of the backup$/],
+    [intact.subarray(0, intact.length - 1), /^\/backup\/file is truncated$/],
+    [Buffer.concat([intact, intact]), /has extra data after the end of the backup$/],
     [Buffer.from('something else'), /^\/backup\/file is not a backup$/],
     [Buffer.alloc(0), /^\/backup\/file is not a backup$/],
   ] as const) {
     disk.overwrite(path, content);
-    await t.throwsAsync(partsIn(disk), { instanceOf: DamagedFile, message });
+    await t.throwsAsync(readItems(disk), { instanceOf: CorruptFileError, message });
   }
 });
 
 test('writeBackup rejects items that do not match the header and leaves no file', async t => {
-  const rest = sampleParts.slice(1);
-  const batches = sampleParts.filter(({ type }) => type === 'batch');
-  const records = sampleParts.filter(({ type }) => type === 'record');
-  for (const [parts, message] of [
+  const rest = sampleItems.slice(1);
+  const batches = sampleItems.filter(({ type }) => type === 'batch');
+  const records = sampleItems.filter(({ type }) => type === 'record');
+  for (const [items, message] of [
     [rest, /expected 2 keys, but found 0/],
     [records, /expected journal entries 5 to 10, but found none/],
     [[...records, ...batches.slice(0, 1)], /expected journal entries 5 to 10, but found 5 to 6/],
     [[...records, ...batches.slice(1)], /expected journal entries 5 to 10, but found 7 to 10/],
-    [[...records, ...sampleParts], /expected 2 keys, but found 4/],
+    [[...records, ...sampleItems], /expected 2 keys, but found 4/],
     [
-      [...records, ...batches.filter((_, place) => place !== 1)],
+      [...records, ...batches.filter((_, index) => index !== 1)],
       /expected journal entry 7, but found 9/,
     ],
   ] as const) {
     const disk = new SimulatedDisk();
-    await t.throwsAsync(writeBackup(disk, path, sampleHeader, inOrder(parts)), {
-      instanceOf: BrokenBackup,
+    await t.throwsAsync(writeBackup(disk, path, sampleHeader, toAsync(items)), {
+      instanceOf: CorruptBackupError,
       message,
     });
     t.deepEqual(disk.paths(), []);
@@ -95,21 +100,21 @@ test('writeBackup rejects items that do not match the header and leaves no file'
 
 test('a format 1 backup is readable', async t => {
   const disk = new SimulatedDisk(new Map([[path, readFileSync('test/fixtures/format-1.backup')]]));
-  const header = await backupHeader(disk, path);
+  const header = await readBackupHeader(disk, path);
   t.is(header.clusterName, 'gossip-raft');
   t.is(header.clusterId, undefined);
   t.deepEqual(header.position, { term: 1 as Term, index: 11 as LogIndex });
-  const parts = await partsIn(disk);
-  t.deepEqual(texts(parts.filter(({ type }) => type === 'batch')), [
+  const items = await readItems(disk);
+  t.deepEqual(toStrings(items.filter(({ type }) => type === 'batch')), [
     '[{"a":1},{"a":2}]',
     '[{"a":3}]',
     '[{"a":4},{"a":5}]',
     '[{"a":"ä€😀"}]',
   ]);
-  t.true(texts(parts)[0]?.startsWith('{"t":"head","appliedIndex":11,'));
+  t.true(toStrings(items)[0]?.startsWith('{"t":"head","appliedIndex":11,'));
 });
 
 test('a backup with a newer format version is rejected', async t => {
   const disk = await sampleBackup(path, { ...sampleHeader, formatVersion: 4 } as BackupHeader);
-  await t.throwsAsync(partsIn(disk), { message: /has format version 4, but this release reads/ });
+  await t.throwsAsync(readItems(disk), { message: /has format version 4, but this release reads/ });
 });

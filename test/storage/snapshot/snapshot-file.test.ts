@@ -1,15 +1,21 @@
 import test from 'ava';
-import { DamagedFile } from '../../../src/storage/fs/frames.ts';
+import { CorruptFileError } from '../../../src/storage/fs/frames.ts';
 import { snapshotPaths, writeSnapshot } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { SimulatedDisk } from '../simulated-disk.ts';
-import { checkSnapshotCrashes, directory, header, newest, recordsOf } from '../snapshot-crashes.ts';
+import {
+  checkSnapshotCrashes,
+  directory,
+  header,
+  sampleRecords,
+  verifyNewest,
+} from '../snapshot-crashes.ts';
 
 test('a snapshot round-trips, and only the newest is kept', async t => {
   const disk = new SimulatedDisk();
-  await writeSnapshot(disk, directory, header(7), recordsOf(7));
-  await writeSnapshot(disk, directory, header(20), recordsOf(20));
+  await writeSnapshot(disk, directory, header(7), sampleRecords(7));
+  await writeSnapshot(disk, directory, header(20), sampleRecords(20));
   t.deepEqual(snapshotPaths(disk, directory), ['/data/snapshot-0000000000000020.snap']);
-  t.is(await newest(disk), 20);
+  t.is(await verifyNewest(disk), 20);
 });
 
 test('power loss at every write, sync and rename leaves the old snapshot or the new one', async t => {
@@ -19,13 +25,13 @@ test('power loss at every write, sync and rename leaves the old snapshot or the 
 test('a failed or stopped snapshot write leaves no temporary file', async t => {
   const disk = new SimulatedDisk();
   const before = disk.operationCount;
-  await writeSnapshot(disk, directory, header(7), recordsOf(7));
+  await writeSnapshot(disk, directory, header(7), sampleRecords(7));
   const operations = disk.operationCount - before;
-  for (let place = 1; place < operations; place += 1) {
+  for (let operation = 1; operation < operations; operation += 1) {
     const failing = new SimulatedDisk();
-    failing.errorAt = place;
-    await writeSnapshot(failing, directory, header(7), recordsOf(7)).catch(() => undefined);
-    t.false(failing.paths().includes(`${directory}/snapshot.new`), `at ${place}`);
+    failing.errorAt = operation;
+    await writeSnapshot(failing, directory, header(7), sampleRecords(7)).catch(() => undefined);
+    t.false(failing.paths().includes(`${directory}/snapshot.new`), `at ${operation}`);
   }
   const stopped = new SimulatedDisk();
   const many = Array.from({ length: 20 }, () => Buffer.alloc(100_000, 'x'));
@@ -36,7 +42,7 @@ test('a failed or stopped snapshot write leaves no temporary file', async t => {
 test('every bit flip and truncation of a snapshot is detected', async t => {
   const disk = new SimulatedDisk();
   const path = '/data/snapshot-0000000000000007.snap';
-  await writeSnapshot(disk, directory, header(7), recordsOf(7));
+  await writeSnapshot(disk, directory, header(7), sampleRecords(7));
   const file = await disk.openLogFile(path);
   const size = await file.sizeBytes();
   const bytes = Buffer.alloc(size);
@@ -45,11 +51,11 @@ test('every bit flip and truncation of a snapshot is detected', async t => {
     const changed = Buffer.from(bytes);
     changed[bit >> 3] = (changed[bit >> 3] ?? 0) ^ (1 << (bit & 7));
     await file.write(changed, 0);
-    await t.throwsAsync(newest(disk), { instanceOf: DamagedFile }, `bit ${bit}`);
+    await t.throwsAsync(verifyNewest(disk), { instanceOf: CorruptFileError }, `bit ${bit}`);
   }
   for (let length = 0; length < size; length += 1) {
     await file.write(bytes, 0);
     await file.truncate(length);
-    await t.throwsAsync(newest(disk), { instanceOf: DamagedFile }, `length ${length}`);
+    await t.throwsAsync(verifyNewest(disk), { instanceOf: CorruptFileError }, `length ${length}`);
   }
 });

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import test from 'ava';
-import { listenPatiently } from '../../../src/transport/grpc/listen-retry.ts';
+import { listenWithRetry } from '../../../src/transport/grpc/listen-retry.ts';
 
 /** Opens an outgoing connection. Returns its local port and a function that closes it. */
 async function outgoingConnection(): Promise<{ port: number; end: () => void }> {
@@ -29,22 +29,24 @@ const listenOn = (port: number) => (): Promise<NodeJS.ErrnoException | undefined
 
 test('listening waits for a port that an outgoing connection is using', async t => {
   const { port, end } = await outgoingConnection();
-  const said: string[] = [];
-  await listenPatiently({ host: 'localhost', port }, listenOn(port), {
+  const messages: string[] = [];
+  await listenWithRetry({ host: 'localhost', port }, listenOn(port), {
     retryMs: 0,
     waiting: text => {
-      said.push(text);
+      messages.push(text);
       end();
     },
   });
-  t.deepEqual(said, [`waiting for 127.0.0.1:${port}: an outgoing connection is using the port`]);
+  t.deepEqual(messages, [
+    `waiting for 127.0.0.1:${port}: an outgoing connection is using the port`,
+  ]);
 });
 
 test('listening times out and suggests a lower port if an outgoing connection keeps the port', async t => {
   const { port, end } = await outgoingConnection();
   t.teardown(end);
   await t.throwsAsync(
-    listenPatiently({ host: 'localhost', port }, listenOn(port), {
+    listenWithRetry({ host: 'localhost', port }, listenOn(port), {
       retryMs: 0,
       outgoingMs: 0,
       waiting: () => undefined,
@@ -62,7 +64,7 @@ test('listening fails immediately if another server has the port and retryMs is 
   t.teardown(() => blocker.close());
   const { port } = blocker.address() as AddressInfo;
   await t.throwsAsync(
-    listenPatiently({ host: 'localhost', port }, listenOn(port), { retryMs: 0, waiting: t.log }),
+    listenWithRetry({ host: 'localhost', port }, listenOn(port), { retryMs: 0, waiting: t.log }),
     { message: /the port is in use; stop the other program/ },
   );
 });

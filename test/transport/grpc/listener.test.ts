@@ -36,7 +36,7 @@ async function countingServer(t: ExecutionContext, options: GrpcServerOptions = 
   return { server, port, open, refusals };
 }
 
-function clientOf(t: ExecutionContext, port: number) {
+function connectClient(t: ExecutionContext, port: number) {
   const client = new ServerToServer(`${host}:${port}`, credentials.createInsecure(), {
     'grpc.use_local_subchannel_pool': 1,
   });
@@ -64,7 +64,7 @@ test('a port that is in use is tried again until it is free', async t => {
   const other = createServer().listen(port, host);
   await once(other, 'listening');
   const starting = startGrpcServer({ host, port }, [], { retryMs: 20_000 });
-  const first = await Promise.race([starting, once(other, 'error'), settledAfter(300)]);
+  const first = await Promise.race([starting, once(other, 'error'), sleep(300)]);
   t.is(first, undefined);
   other.close();
   const server = await starting;
@@ -73,7 +73,7 @@ test('a port that is in use is tried again until it is free', async t => {
   await isClosed(socket);
 });
 
-const settledAfter = (ms: number): Promise<undefined> =>
+const sleep = (ms: number): Promise<undefined> =>
   new Promise(resolve => setTimeout(() => resolve(undefined), ms));
 
 test('listen throws a StartupError while the port is in use and succeeds once it is free', async t => {
@@ -81,31 +81,31 @@ test('listen throws a StartupError while the port is in use and succeeds once it
   const [port = 0] = await freePorts(1);
   const other = createServer().listen(port, host);
   await once(other, 'listening');
-  const place: Endpoint = { host, port };
+  const endpoint: Endpoint = { host, port };
   const message = new RegExp(`^cannot listen on ${host}:${port}: the port is in use; `);
-  await t.throwsAsync(server.listen(place), { name: 'StartupError', message });
+  await t.throwsAsync(server.listen(endpoint), { name: 'StartupError', message });
   await once(other.close(), 'close');
-  await server.listen(place);
+  await server.listen(endpoint);
   await socketTo(t, port);
 });
 
 test('connections above the limit are rejected without affecting existing ones', async t => {
   const { port, open, refusals } = await countingServer(t, { connectionsMax: 3 });
-  const openStream = clientOf(t, port);
+  const openStream = connectClient(t, port);
   openStream();
   await until('the first stream is open', () => open.size === 1);
-  const two = [await socketTo(t, port), await socketTo(t, port)];
+  const admitted = [await socketTo(t, port), await socketTo(t, port)];
   const late = await Promise.all(Array.from({ length: 20 }, () => socketTo(t, port)));
   await Promise.all(late.map(isClosed));
   await until('all rejections are reported', () => refusals.length === late.length);
   t.true(refusals.every(reason => reason === 'the limit of 3 connections is reached'));
   openStream();
   await until('the first connection opens another stream', () => open.size === 2);
-  for (const socket of two) socket.destroy();
+  for (const socket of admitted) socket.destroy();
 });
 
 test('silent and non-HTTP/2 connections are rejected with a reason', async t => {
-  const { port, refusals } = await countingServer(t, { greetingMs: 1000 });
+  const { port, refusals } = await countingServer(t, { prefaceTimeoutMs: 1000 });
   const silent = await socketTo(t, port);
   const slow = await socketTo(t, port);
   slow.write('PRI * HTTP');
@@ -122,16 +122,16 @@ test('silent and non-HTTP/2 connections are rejected with a reason', async t => 
 
 test('streams of one connection beyond the limit wait until others end', async t => {
   const { port, open } = await countingServer(t);
-  const openStream = clientOf(t, port);
+  const openStream = connectClient(t, port);
   openStream();
   await until('the limit is known', () => open.size === 1);
   const streams = Array.from({ length: streamsMax + 19 }, openStream);
   await until('the stream limit is reached', () => open.size === streamsMax);
-  await settledAfter(200);
+  await sleep(200);
   t.is(open.size, streamsMax);
   for (const stream of streams.slice(0, 20)) stream.cancel();
   await until('the queued streams are open', () => open.size === streamsMax);
-  await settledAfter(200);
+  await sleep(200);
   t.is(open.size, streamsMax);
 });
 
@@ -139,22 +139,22 @@ test('closing one endpoint ends its connections and refuses new ones', async t =
   const { server, port, open } = await countingServer(t);
   const [second = 0] = await freePorts(1);
   await server.listen({ host, port: second });
-  const stays = clientOf(t, second)();
-  const goes = clientOf(t, port)();
+  const survivingStream = connectClient(t, second)();
+  const closedStream = connectClient(t, port)();
   await until('both streams are open', () => open.size === 2);
-  const ended = once(goes, 'error');
-  server.leave({ host, port });
+  const ended = once(closedStream, 'error');
+  server.stopListening({ host, port });
   await ended;
   await until('one stream remains', () => open.size === 1);
   const refused = connect(port, host);
   const [error] = await once(refused, 'error');
   t.is((error as NodeJS.ErrnoException).code, 'ECONNREFUSED');
-  stays.cancel();
+  survivingStream.cancel();
 });
 
 test('closing the server ends all connections', async t => {
   const { server, port, open } = await countingServer(t);
-  const ended = once(clientOf(t, port)(), 'error');
+  const ended = once(connectClient(t, port)(), 'error');
   await until('the stream is open', () => open.size === 1);
   await server.close();
   await ended;
@@ -164,8 +164,8 @@ test('closing the server ends all connections', async t => {
 
 test('an oversized request is rejected with RESOURCE_EXHAUSTED', async t => {
   const { port } = await countingServer(t);
-  const stream = clientOf(t, port)();
-  const told = new Promise<ServiceError>(resolve => stream.on('error', resolve));
+  const stream = connectClient(t, port)();
+  const failure = new Promise<ServiceError>(resolve => stream.on('error', resolve));
   stream.write({ envelope: { clusterName: 'x'.repeat(5 * mebibyte) } });
-  t.is((await told).code, status.RESOURCE_EXHAUSTED);
+  t.is((await failure).code, status.RESOURCE_EXHAUSTED);
 });

@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
-import { streamOwners, streamsOf0, wireOf } from '../stream-owners.ts';
+import { createInboundStreams, makeWireEnvelope, streamOwnerScenarios } from '../stream-owners.ts';
 
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
@@ -10,14 +10,17 @@ const usedBytes = (): number => {
   return process.memoryUsage().heapUsed;
 };
 
-for (const { title, holds } of streamOwners) test(title, t => t.true(holds()));
+for (const { title, holds } of streamOwnerScenarios) test(title, t => t.true(holds()));
 
 test('vote requests from non-members do not leak memory', t => {
-  const { handlers, received } = streamsOf0();
+  const { handlers, received } = createInboundStreams();
   let answered = 0;
   const before = usedBytes();
   for (let count = 0; count < 20_000; count += 1) {
-    const call = { getPeer: () => 'somewhere', request: { envelope: wireOf(`stranger${count}`) } };
+    const call = {
+      getPeer: () => 'somewhere',
+      request: { envelope: makeWireEnvelope(`stranger${count}`) },
+    };
     handlers.RequestVote(call as never, error => {
       if (error !== null) answered += 1;
     });

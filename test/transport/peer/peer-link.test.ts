@@ -14,22 +14,26 @@ const host = '127.0.0.1';
 async function silentServer(t: ExecutionContext) {
   const [port = 0] = await freePorts(1);
   const open = new Set<unknown>();
-  const take = (call: ServerDuplexStream<never, never>): void => {
+  const accept = (call: ServerDuplexStream<never, never>): void => {
     call.sendMetadata(new Metadata());
     open.add(call);
     for (const event of ['cancelled', 'error'] as const) call.on(event, () => open.delete(call));
     call.resume();
   };
-  const implementation = { Heartbeat: take, PullEntries: take, UpdatePosition: take } as never;
+  const implementation = {
+    Heartbeat: accept,
+    PullEntries: accept,
+    UpdatePosition: accept,
+  } as never;
   const service = { definition: ServerToServer.service, implementation };
   const server = await startGrpcServer({ host, port }, [service]);
   t.teardown(() => server.close());
-  return { server, open, place: { id: nodeId('n1'), host, port } };
+  return { server, open, address: { id: nodeId('n1'), host, port } };
 }
 
 function linkTo(
   t: ExecutionContext,
-  place: { readonly id: NodeId; readonly host: string; readonly port: number },
+  address: { readonly id: NodeId; readonly host: string; readonly port: number },
   silenceMs: number,
 ): { readonly link: PeerLink; readonly connections: () => number } {
   let connections = 0;
@@ -43,12 +47,12 @@ function linkTo(
     foreign: () => undefined,
     refused: () => undefined,
   };
-  const gatekeeper = {
+  const admission = {
     cluster: () => ({ clusterId, clusterName: 'test' }),
     self: nodeId('n0'),
     isMember: () => true,
   };
-  const link = new PeerLink(place, gatekeeper, listener, silenceMs);
+  const link = new PeerLink(address, admission, listener, silenceMs);
   t.teardown(() => link.close());
   return { link, connections: () => connections };
 }
@@ -56,21 +60,21 @@ function linkTo(
 test('a link reconnects to the peer’s new address first', async t => {
   const [old, moved] = [await silentServer(t), await silentServer(t)];
   // With this long timeout, the link would hang if it tried the old address first.
-  const { link, connections } = linkTo(t, old.place, 3_600_000);
+  const { link, connections } = linkTo(t, old.address, 3_600_000);
   await until('the link is connected', () => connections() === 1);
-  link.moveTo(moved.place);
+  link.moveTo(moved.address);
   await old.server.close();
   await until('the link is connected to the new address', () => connections() === 2);
   t.true(moved.open.size > 0);
 });
 
 test('peer links ignore http_proxy', async t => {
-  const { place } = await silentServer(t);
+  const { address } = await silentServer(t);
   process.env['http_proxy'] = 'http://127.0.0.1:9';
   t.teardown(() => {
     delete process.env['http_proxy'];
   });
-  const { connections } = linkTo(t, place, 3_600_000);
+  const { connections } = linkTo(t, address, 3_600_000);
   await until('the link is connected', () => connections() === 1);
   t.pass();
 });

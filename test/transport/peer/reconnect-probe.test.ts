@@ -1,6 +1,6 @@
 import test from 'ava';
-import type { Knock } from '../../../src/transport/grpc/tcp-probe.ts';
-import { HealWatch } from '../../../src/transport/peer/reconnect-probe.ts';
+import type { ProbeResult } from '../../../src/transport/grpc/tcp-probe.ts';
+import { ReconnectProbe } from '../../../src/transport/peer/reconnect-probe.ts';
 import { until } from '../../fixtures/until.ts';
 
 /**
@@ -9,23 +9,23 @@ import { until } from '../../fixtures/until.ts';
  */
 async function healedAfter(
   t: { teardown(run: () => void): void },
-  answers: readonly Knock[],
+  results: readonly ProbeResult[],
 ): Promise<number | undefined> {
-  let knocks = 0;
+  let probeCount = 0;
   let healedAt: number | undefined;
-  const watch = new HealWatch({
-    place: () => ({ host: '127.0.0.1', port: 1 }),
+  const watch = new ReconnectProbe({
+    address: () => ({ host: '127.0.0.1', port: 1 }),
     silentAfterMs: 2,
-    healed: () => {
-      healedAt ??= knocks;
+    onHealed: () => {
+      healedAt ??= probeCount;
     },
-    knock: () => {
-      knocks += 1;
-      return Promise.resolve(answers[knocks - 1] ?? 'refused');
+    probe: () => {
+      probeCount += 1;
+      return Promise.resolve(results[probeCount - 1] ?? 'refused');
     },
   });
   t.teardown(() => watch.stop());
-  await until('all probe results are consumed', () => knocks > answers.length);
+  await until('all probe results are consumed', () => probeCount > results.length);
   return healedAt;
 }
 

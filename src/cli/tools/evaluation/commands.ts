@@ -1,10 +1,10 @@
 import { type Command, Option } from 'commander';
 import { payloadMaxBytes } from '../../../machines/jobs/job.ts';
-import { wholeNumber } from '../../support/options.ts';
+import { integerParser } from '../../support/options.ts';
 import type { Trial } from './evaluate.ts';
 import type { Load } from './load.ts';
 
-type Common = {
+type CommonOptions = {
   readonly servers: number;
   readonly clients: number;
   readonly workers: number;
@@ -12,22 +12,28 @@ type Common = {
   readonly results: string;
 };
 
-const number = (flag: string, text: string, [least, usual, most]: readonly number[]): Option =>
-  new Option(`${flag} <count>`, text).argParser(wholeNumber(least ?? 0, most)).default(usual);
-const bytes = (flag: string, text: string, usual: number): Option =>
-  number(flag, text, [3, usual, payloadMaxBytes]);
+const integerOption = (
+  flag: string,
+  text: string,
+  [min, defaultValue, max]: readonly number[],
+): Option =>
+  new Option(`${flag} <count>`, text).argParser(integerParser(min ?? 0, max)).default(defaultValue);
+const bytesOption = (flag: string, text: string, defaultValue: number): Option =>
+  integerOption(flag, text, [3, defaultValue, payloadMaxBytes]);
 
-const withCommon = (command: Command): Command =>
+const addCommonOptions = (command: Command): Command =>
   command
-    .addOption(number('--servers', 'servers per cluster', [1, 3, 99]))
-    .addOption(number('--clients', 'number of concurrent submissions', [1, 32, 10_000]))
+    .addOption(integerOption('--servers', 'servers per cluster', [1, 3, 99]))
+    .addOption(integerOption('--clients', 'number of concurrent submissions', [1, 32, 10_000]))
     .addOption(
       new Option(
         '--rate <count>',
         'submit this many jobs per second instead of using --clients',
-      ).argParser(wholeNumber(1, 1_000_000)),
+      ).argParser(integerParser(1, 1_000_000)),
     )
-    .addOption(number('--workers', 'number of workers, each running 10 jobs at once', [1, 4, 1000]))
+    .addOption(
+      integerOption('--workers', 'number of workers, each running 10 jobs at once', [1, 4, 1000]),
+    )
     .option('--results <dir>', 'directory for the report', 'results');
 
 /** Registers `evaluate`. Each subcommand compares scenarios, using a fresh cluster for each. */
@@ -35,43 +41,55 @@ export function addEvaluateCommands(program: Command): void {
   const evaluate = program
     .command('evaluate')
     .description('benchmark temporary local clusters and check for lost or duplicated work');
-  const run = async (title: string, options: Common, trials: readonly Trial[]): Promise<void> => {
+  const run = async (
+    title: string,
+    options: CommonOptions,
+    trials: readonly Trial[],
+  ): Promise<void> => {
     const { evaluate } = await import('./evaluate.ts');
     await evaluate({ title, trials, servers: options.servers, results: options.results });
   };
-  const loadOf = ({ clients, workers, rate }: Common, messages: number, size: number): Load => ({
+  const toLoad = (
+    { clients, workers, rate }: CommonOptions,
+    messages: number,
+    size: number,
+  ): Load => ({
     ...{ messages, payloadBytes: size, clients, workers, rate },
   });
 
-  withCommon(evaluate.command('counts').description('compare a small and a large number of jobs'))
-    .addOption(number('--small', 'number of jobs in the small trial', [1, 200, 10_000_000]))
-    .addOption(number('--large', 'number of jobs in the large trial', [1, 20_000, 10_000_000]))
-    .addOption(bytes('--payload', 'payload size in bytes', 256))
+  addCommonOptions(
+    evaluate.command('counts').description('compare a small and a large number of jobs'),
+  )
+    .addOption(integerOption('--small', 'number of jobs in the small trial', [1, 200, 10_000_000]))
+    .addOption(
+      integerOption('--large', 'number of jobs in the large trial', [1, 20_000, 10_000_000]),
+    )
+    .addOption(bytesOption('--payload', 'payload size in bytes', 256))
     .action(({ small, large, payload, ...options }) =>
       run('Small and large message counts', options, [
-        { name: `${small} messages`, load: loadOf(options, small, payload) },
-        { name: `${large} messages`, load: loadOf(options, large, payload) },
+        { name: `${small} messages`, load: toLoad(options, small, payload) },
+        { name: `${large} messages`, load: toLoad(options, large, payload) },
       ]),
     );
 
-  withCommon(evaluate.command('payload').description('compare small and large payloads'))
-    .addOption(bytes('--small', 'small payload size in bytes', 16))
-    .addOption(bytes('--large', 'large payload size in bytes', 64 * 1024))
-    .addOption(number('--messages', 'number of jobs per trial', [1, 2000, 10_000_000]))
+  addCommonOptions(evaluate.command('payload').description('compare small and large payloads'))
+    .addOption(bytesOption('--small', 'small payload size in bytes', 16))
+    .addOption(bytesOption('--large', 'large payload size in bytes', 64 * 1024))
+    .addOption(integerOption('--messages', 'number of jobs per trial', [1, 2000, 10_000_000]))
     .action(({ small, large, messages, ...options }) =>
       run('Small and large payloads', options, [
-        { name: `${small} bytes`, load: loadOf(options, messages, small) },
-        { name: `${large} bytes`, load: loadOf(options, messages, large) },
+        { name: `${small} bytes`, load: toLoad(options, messages, small) },
+        { name: `${large} bytes`, load: toLoad(options, messages, large) },
       ]),
     );
 
-  withCommon(
+  addCommonOptions(
     evaluate.command('faults').description('compare runs with and without injected faults'),
   )
-    .addOption(number('--messages', 'number of jobs per trial', [1, 5000, 10_000_000]))
-    .addOption(bytes('--payload', 'payload size in bytes', 256))
+    .addOption(integerOption('--messages', 'number of jobs per trial', [1, 5000, 10_000_000]))
+    .addOption(bytesOption('--payload', 'payload size in bytes', 256))
     .action(({ messages, payload, ...options }) => {
-      const load = loadOf(options, messages, payload);
+      const load = toLoad(options, messages, payload);
       return run('With and without injected faults', options, [
         { name: 'quiet', load },
         { name: 'lossy links', load, environment: { RAFT_UNRELIABLE_RPC: '1' } },
@@ -82,10 +100,10 @@ export function addEvaluateCommands(program: Command): void {
   addOrchestration(evaluate);
 }
 
-const counts =
-  (least: number, most: number) =>
+const integerListParser =
+  (min: number, max: number) =>
   (text: string): readonly number[] =>
-    text.split(',').map(wholeNumber(least, most));
+    text.split(',').map(integerParser(min, max));
 
 function addOrchestration(evaluate: Command): void {
   evaluate
@@ -93,15 +111,15 @@ function addOrchestration(evaluate: Command): void {
     .description('measure service deployments at several request rates and gateway counts')
     .addOption(
       new Option('--rates <list>', 'comma-separated rates in requests per second')
-        .argParser(counts(1, 1000))
+        .argParser(integerListParser(1, 1000))
         .default([1, 2, 5, 10], '1,2,5,10'),
     )
     .addOption(
       new Option('--gateways <list>', 'comma-separated gateway counts, each 1 to 3')
-        .argParser(counts(1, 3))
+        .argParser(integerListParser(1, 3))
         .default([1, 2, 3], '1,2,3'),
     )
-    .addOption(number('--requests', 'deployment requests per trial', [1, 100, 5000]))
+    .addOption(integerOption('--requests', 'deployment requests per trial', [1, 100, 5000]))
     .option('--results <dir>', 'directory for the report', 'results')
     .action(async options => {
       const { evaluateOrchestration } = await import('./orchestration.ts');

@@ -2,11 +2,11 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { Presets, SingleBar } from 'cli-progress';
 import { print } from '../../support/print.ts';
-import { ceilingOf, heldBy, type Load, runLoad } from './load.ts';
+import { type Load, listStoredJobs, measureGeneratorLimit, runLoad } from './load.ts';
 import { drawPlots } from './plots.ts';
-import { fileNameOf, writeReport } from './report.ts';
+import { toFileName, writeReport } from './report.ts';
 import { TrialServers } from './trial-servers.ts';
-import { type Verdict, verdictOf } from './verdict.ts';
+import { summarizeTrial, type TrialResult } from './verdict.ts';
 
 export type Trial = {
   readonly name: string;
@@ -25,32 +25,32 @@ export type Evaluation = {
   readonly results: string;
 };
 
-const noteIntervalMs = 250;
+const sampleIntervalMs = 250;
 
 /** Runs the trials in sequence, each on a fresh cluster, and writes a report that compares them. */
 export async function evaluate({ title, trials, servers, results }: Evaluation): Promise<void> {
-  const folder = newFolder(results);
-  const stopping = new AbortController();
-  const interrupt = (): void => stopping.abort();
+  const folder = createReportDirectory(results);
+  const controller = new AbortController();
+  const interrupt = (): void => controller.abort();
   process.once('SIGINT', interrupt);
   process.once('SIGTERM', interrupt);
-  const verdicts: Verdict[] = [];
+  const trialResults: TrialResult[] = [];
   const command = `gossip-raft ${process.argv.slice(2).join(' ')}`;
   try {
     for (const trial of trials) {
-      if (stopping.signal.aborted) break;
-      verdicts.push(await runTrial(trial, { folder, servers, signal: stopping.signal }));
+      if (controller.signal.aborted) break;
+      trialResults.push(await runTrial(trial, { folder, servers, signal: controller.signal }));
     }
   } finally {
     // Write a partial report even after an interrupt or a failure.
-    writeReport(folder, { title, command }, verdicts);
-    await drawPlots(folder, verdicts);
+    writeReport(folder, { title, command }, trialResults);
+    await drawPlots(folder, trialResults);
   }
-  for (const { name, lost, phantoms, doubled } of verdicts) {
+  for (const { name, lost, phantoms, doubled } of trialResults) {
     print(`${name}: ${lost} lost, ${phantoms} phantoms, ${doubled} results accepted twice`);
   }
   print(join(folder, 'summary.md'));
-  if (verdicts.some(({ lost, phantoms, doubled }) => lost + phantoms + doubled > 0)) {
+  if (trialResults.some(({ lost, phantoms, doubled }) => lost + phantoms + doubled > 0)) {
     process.exitCode = 1;
   }
   process.off('SIGINT', interrupt);
@@ -58,7 +58,7 @@ export async function evaluate({ title, trials, servers, results }: Evaluation):
 }
 
 /** Creates a unique, timestamped directory under `results` and returns its path. */
-export function newFolder(results: string): string {
+export function createReportDirectory(results: string): string {
   const folder = resolve(results, new Date().toISOString().replaceAll(':', '-').slice(0, 19));
   mkdirSync(resolve(results), { recursive: true });
   try {
@@ -74,37 +74,40 @@ export function newFolder(results: string): string {
 async function runTrial(
   { name, load, environment = {}, killEveryMs }: Trial,
   options: { readonly folder: string; readonly servers: number; readonly signal: AbortSignal },
-): Promise<Verdict> {
-  const place = join(options.folder, fileNameOf(name));
-  const ceiling = await ceilingOf(load);
+): Promise<TrialResult> {
+  const trialDirectory = join(options.folder, toFileName(name));
+  const ceiling = await measureGeneratorLimit(load);
   const servers = await TrialServers.start({
-    folder: place,
+    folder: trialDirectory,
     count: options.servers,
     environment,
   });
   const format = `${name} {bar} {value}/{total} done, {duration_formatted}`;
   const bar = new SingleBar({ format }, Presets.shades_classic);
   bar.start(load.messages, 0);
-  const noting = setInterval(() => {
-    servers.noteSent().catch(() => undefined);
-  }, noteIntervalMs);
-  const killing = setInterval(() => {
+  const sampleTimer = setInterval(() => {
+    servers.sampleCounters().catch(() => undefined);
+  }, sampleIntervalMs);
+  const killTimer = setInterval(() => {
     if (killEveryMs !== undefined) servers.killLeader().catch(() => undefined);
   }, killEveryMs ?? 1000);
   try {
-    const moved = (done: number): void => bar.update(done);
-    const records = await runLoad(servers.client, load, { signal: options.signal, moved });
-    clearInterval(killing);
+    const onProgress = (done: number): void => bar.update(done);
+    const records = await runLoad(servers.client, load, { signal: options.signal, onProgress });
+    clearInterval(killTimer);
     await servers.leader();
-    await servers.noteSent();
+    await servers.sampleCounters();
     const { sentByKind } = servers;
-    return verdictOf({ name, load, records, sentByKind, ceiling }, await heldBy(servers.client));
+    return summarizeTrial(
+      { name, load, records, sentByKind, ceiling },
+      await listStoredJobs(servers.client),
+    );
   } finally {
-    clearInterval(killing);
-    clearInterval(noting);
+    clearInterval(killTimer);
+    clearInterval(sampleTimer);
     bar.stop();
     await servers.stop();
-    keepLogs(place);
+    keepLogs(trialDirectory);
   }
 }
 

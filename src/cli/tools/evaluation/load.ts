@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
-import type { JobPlace } from '../../../machines/jobs/queue-index.ts';
-import type { QueryAnswer } from '../../../machines/runtime/registry.ts';
+import type { JobCursor } from '../../../machines/jobs/queue-index.ts';
+import type { QueryResult } from '../../../machines/runtime/registry.ts';
 import type { connect } from '../../../sdk/client.ts';
 import { Queue } from '../../../sdk/jobs/queue.ts';
 import { Worker } from '../../../sdk/jobs/worker.ts';
@@ -17,7 +17,7 @@ export type Load = {
 };
 
 /** The outcome of one submitted job. Times are milliseconds since the start of the trial. */
-export type MessageFate = {
+export type MessageRecord = {
   readonly id: string;
   /** Scheduled send time. Latencies are measured from it, to avoid coordinated omission. */
   readonly plannedMs: number;
@@ -34,82 +34,82 @@ type Client = ReturnType<typeof connect>;
 const queueName = 'evaluation';
 const slotsPerWorker = 10;
 /** The trial ends after this long without progress. */
-const patienceMs = 20_000;
+const stallTimeoutMs = 20_000;
 const pollMs = 100;
 
 /** Submits and processes jobs. Resolves when all acknowledged jobs are done or progress stalls. */
 export async function runLoad(
   client: Client,
   load: Load,
-  watch: { readonly signal: AbortSignal; readonly moved: (done: number) => void },
-): Promise<readonly MessageFate[]> {
+  options: { readonly signal: AbortSignal; readonly onProgress: (done: number) => void },
+): Promise<readonly MessageRecord[]> {
   const startedAt = performance.now();
   const nowMs = (): number => performance.now() - startedAt;
   const queue = new Queue(client, queueName);
-  const kept = load.messages + 1;
-  await queue.configure({ keep: { done: kept, dead: kept } });
-  const fates = new Map<string, MessageFate>();
-  let lastMoveMs = 0;
+  const retainedCount = load.messages + 1;
+  await queue.configure({ keep: { done: retainedCount, dead: retainedCount } });
+  const records = new Map<string, MessageRecord>();
+  let lastProgressMs = 0;
   let done = 0;
-  const note = (id: string): MessageFate => fates.get(id) as MessageFate;
-  const workers = Array.from({ length: load.workers }, (_, place) => {
-    const name = `worker-${place}`;
+  const getRecord = (id: string): MessageRecord => records.get(id) as MessageRecord;
+  const workers = Array.from({ length: load.workers }, (_, index) => {
+    const name = `worker-${index}`;
     const handle = ({ id }: { readonly id: string }): void => {
-      note(id).executions += 1;
+      getRecord(id).executions += 1;
     };
     const worker = new Worker(client, queueName, handle, { concurrency: slotsPerWorker, name });
     worker.on('error', () => undefined);
     worker.on('completed', ({ id }) => {
-      const fate = note(id);
-      fate.accepted += 1;
-      fate.doneMs ??= nowMs();
-      lastMoveMs = nowMs();
+      const record = getRecord(id);
+      record.accepted += 1;
+      record.doneMs ??= nowMs();
+      lastProgressMs = nowMs();
       done += 1;
-      watch.moved(done);
+      options.onProgress(done);
     });
     return worker;
   });
   const submit = async (number: number, plannedMs: number): Promise<void> => {
     const id = `m-${number}`;
-    const fate = fateOf(id, plannedMs);
-    fates.set(id, fate);
+    const record = createRecord(id, plannedMs);
+    records.set(id, record);
     try {
-      await queue.add('message', payloadOf(number, load.payloadBytes), { id });
-      fate.outcome = 'acknowledged';
-      fate.committedMs = nowMs();
+      await queue.add('message', createPayload(number, load.payloadBytes), { id });
+      record.outcome = 'acknowledged';
+      record.committedMs = nowMs();
     } catch (error) {
-      const isOpen = !(error instanceof ClusterError) || error.outcome === 'unknown';
-      fate.outcome = isOpen ? 'open' : 'refused';
+      const isUnknown = !(error instanceof ClusterError) || error.outcome === 'unknown';
+      record.outcome = isUnknown ? 'open' : 'refused';
     }
-    lastMoveMs = nowMs();
+    lastProgressMs = nowMs();
   };
   await (load.rate === undefined
-    ? sendInTurn(load, submit, nowMs, watch.signal)
-    : sendAtRate(load.messages, load.rate, submit, nowMs, watch.signal));
-  const isOver = (): boolean =>
-    [...fates.values()].every(
+    ? sendClosedLoop(load, submit, nowMs, options.signal)
+    : sendAtRate(load.messages, load.rate, submit, nowMs, options.signal));
+  const isFinished = (): boolean =>
+    [...records.values()].every(
       ({ outcome, accepted }) => outcome !== 'acknowledged' || accepted > 0,
     );
-  while (!watch.signal.aborted && !isOver() && nowMs() - lastMoveMs < patienceMs)
+  while (!options.signal.aborted && !isFinished() && nowMs() - lastProgressMs < stallTimeoutMs)
     await wait(pollMs);
   await Promise.all(workers.map(worker => worker.close({ graceMs: 1000 })));
   queue.close();
-  return [...fates.values()];
+  return [...records.values()];
 }
 
-const fateOf = (id: string, plannedMs: number): MessageFate => ({
+const createRecord = (id: string, plannedMs: number): MessageRecord => ({
   ...{ id, plannedMs, outcome: 'open', committedMs: undefined, doneMs: undefined },
   ...{ executions: 0, accepted: 0 },
 });
 
 /** Returns a string whose JSON encoding is `bytes` long, or longer if `number` does not fit. */
-const payloadOf = (number: number, bytes: number): string =>
+const createPayload = (number: number, bytes: number): string =>
   String(number).padEnd(Math.max(0, bytes - 2), 'x');
 
 type Submit = (number: number, plannedMs: number) => Promise<void>;
 
 /** Closed loop: each client sends its next message after the previous response. */
-async function sendInTurn(
+async function sendClosedLoop(
   { clients, messages }: Load,
   submit: Submit,
   nowMs: () => number,
@@ -134,38 +134,38 @@ export async function sendAtRate(
   signal: AbortSignal,
 ): Promise<void> {
   const startedMs = nowMs();
-  const underWay: Promise<void>[] = [];
+  const inFlight: Promise<void>[] = [];
   for (let number = 1; number <= messages && !signal.aborted; number += 1) {
     const plannedMs = startedMs + (1000 * (number - 1)) / rate;
     if (plannedMs > nowMs()) await wait(plannedMs - nowMs());
-    underWay.push(submit(number, plannedMs));
+    inFlight.push(submit(number, plannedMs));
   }
-  await Promise.all(underWay);
+  await Promise.all(inFlight);
 }
 
 /** Measures the load generator's own limit in messages per second, without a cluster. */
-export async function ceilingOf(load: Load): Promise<number> {
+export async function measureGeneratorLimit(load: Load): Promise<number> {
   const startedAt = performance.now();
   let sent = 0;
   const submit = async (number: number): Promise<void> => {
-    await Promise.resolve(JSON.stringify(payloadOf(number, load.payloadBytes)));
+    await Promise.resolve(JSON.stringify(createPayload(number, load.payloadBytes)));
     sent += 1;
   };
-  await sendInTurn(load, submit, () => 0, new AbortController().signal);
+  await sendClosedLoop(load, submit, () => 0, new AbortController().signal);
   return (1000 * sent) / (performance.now() - startedAt);
 }
 
 /** Maps the ID of each job in the evaluation queue to whether the job is done. */
-export async function heldBy(client: Client): Promise<ReadonlyMap<string, boolean>> {
-  const held = new Map<string, boolean>();
-  const chosen = { queue: queueName, state: undefined, type: undefined, worker: undefined };
-  const demand = { consistency: 'quorum' } as const;
-  for (let from: JobPlace | undefined = { line: 0, place: 0 }; from !== undefined; ) {
-    const page: QueryAnswer<'jobs.list'> = (
-      await client.query('jobs.list', { ...chosen, limit: 1000, from }, demand, 10_000)
+export async function listStoredJobs(client: Client): Promise<ReadonlyMap<string, boolean>> {
+  const stored = new Map<string, boolean>();
+  const filter = { queue: queueName, state: undefined, type: undefined, worker: undefined };
+  const quorumRead = { consistency: 'quorum' } as const;
+  for (let from: JobCursor | undefined = { line: 0, place: 0 }; from !== undefined; ) {
+    const page: QueryResult<'jobs.list'> = (
+      await client.query('jobs.list', { ...filter, limit: 1000, from }, quorumRead, 10_000)
     ).answer;
-    for (const { name, state } of page.jobs) held.set(name ?? '', state === 'done');
+    for (const { name, state } of page.jobs) stored.set(name ?? '', state === 'done');
     from = page.next;
   }
-  return held;
+  return stored;
 }

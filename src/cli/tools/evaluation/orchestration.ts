@@ -2,19 +2,19 @@ import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Instance } from '../../../machines/services/instance.ts';
-import { hasGroup, recordsIn } from '../../../orchestrator/drivers/process/process-record.ts';
+import { isGroupAlive, readRecords } from '../../../orchestrator/drivers/process/process-record.ts';
 import { print } from '../../support/print.ts';
-import { newFolder } from './evaluate.ts';
+import { createReportDirectory } from './evaluate.ts';
 import { sendAtRate } from './load.ts';
 import { type PhaseRow, type ResourceRow, type Rollout, writeRollouts } from './rollout-report.ts';
 import { TrialServers } from './trial-servers.ts';
 
 const serverCount = 3;
-const patienceMs = 60_000;
+const timeoutMs = 60_000;
 const pollMs = 200;
 /** Servers write their measurements twice a second. */
-const lastRowsMs = 1500;
-const byLease = { consistency: 'lease' } as const;
+const flushWaitMs = 1500;
+const leaseRead = { consistency: 'lease' } as const;
 
 export type OrchestrationOptions = {
   /** Rates to test, in requests per second. */
@@ -28,12 +28,12 @@ export type OrchestrationOptions = {
 /** Runs a deployment trial on a fresh cluster for each combination of rate and gateway count. */
 export async function evaluateOrchestration(options: OrchestrationOptions): Promise<void> {
   const { rates, gateways, requests, results } = options;
-  const folder = newFolder(results);
-  const stopping = new AbortController();
-  const interrupt = (): void => stopping.abort();
+  const folder = createReportDirectory(results);
+  const controller = new AbortController();
+  const interrupt = (): void => controller.abort();
   process.once('SIGINT', interrupt);
   process.once('SIGTERM', interrupt);
-  const { signal } = stopping;
+  const { signal } = controller;
   const rollouts: Rollout[] = [];
   try {
     for (const gatewayCount of gateways) {
@@ -41,8 +41,8 @@ export async function evaluateOrchestration(options: OrchestrationOptions): Prom
         if (signal.aborted) break;
         const rollout = await runRollout({ rate, gatewayCount, requests }, folder, signal);
         const { placed, lost, doubled } = rollout;
-        const where = `rate ${rate}/s, gateways ${gatewayCount}`;
-        print(`${where}: ${placed} placed, ${lost} lost, ${doubled} duplicated`);
+        const label = `rate ${rate}/s, gateways ${gatewayCount}`;
+        print(`${label}: ${placed} placed, ${lost} lost, ${doubled} duplicated`);
         rollouts.push(rollout);
       }
     }
@@ -56,39 +56,43 @@ export async function evaluateOrchestration(options: OrchestrationOptions): Prom
   process.off('SIGTERM', interrupt);
 }
 
-type Wish = Pick<Rollout, 'rate' | 'gatewayCount' | 'requests'>;
+type RolloutOptions = Pick<Rollout, 'rate' | 'gatewayCount' | 'requests'>;
 
-async function runRollout(wish: Wish, folder: string, signal: AbortSignal): Promise<Rollout> {
-  const place = join(folder, `servers-${wish.gatewayCount}-${wish.rate}`);
-  const data = join(place, 'data');
+async function runRollout(
+  options: RolloutOptions,
+  folder: string,
+  signal: AbortSignal,
+): Promise<Rollout> {
+  const trialDirectory = join(folder, `servers-${options.gatewayCount}-${options.rate}`);
+  const data = join(trialDirectory, 'data');
   const servers = await TrialServers.start({
-    folder: place,
+    folder: trialDirectory,
     count: serverCount,
     environment: { TIME: '1', LOG_PATH: `${data}/decisions/` },
     settings: { workloads: { allow: { commands: ['sleep'] } } },
-    hasDoors: true,
+    hasHttp: true,
   });
   try {
-    await allRunServices(servers);
+    await waitForAgents(servers);
     const accepted: string[] = [];
-    const answeredMs: number[] = [];
+    const latenciesMs: number[] = [];
     const startedAt = performance.now();
     const nowMs = (): number => performance.now() - startedAt;
-    const gateways = servers.doors.slice(0, wish.gatewayCount);
+    const gateways = servers.httpPorts.slice(0, options.gatewayCount);
     const submit = async (number: number, plannedMs: number): Promise<void> => {
       const name = `service-${number}`;
       const isAccepted = await deployAt(gateways[number % gateways.length] ?? 0, name);
       if (isAccepted) accepted.push(name);
-      answeredMs.push(nowMs() - plannedMs);
+      latenciesMs.push(nowMs() - plannedMs);
     };
-    await sendAtRate(wish.requests, wish.rate, submit, nowMs, signal);
-    const instances = await settled(servers, accepted, signal);
-    await wait(lastRowsMs);
+    await sendAtRate(options.requests, options.rate, submit, nowMs, signal);
+    const instances = await waitForHealthy(servers, accepted, signal);
+    await wait(flushWaitMs);
     return {
-      ...{ ...wish, answeredMs: answeredMs.sort((a, b) => a - b), accepted: accepted.length },
-      ...countsOf(accepted, instances, runningIn(data)),
-      phases: rowsIn(data, 'times').map(phaseOf),
-      resources: rowsIn(data, 'resources').map(resourceOf),
+      ...{ ...options, latenciesMs: latenciesMs.sort((a, b) => a - b), accepted: accepted.length },
+      ...countOutcomes(accepted, instances, listRunningInstances(data)),
+      phases: readRows(data, 'times').map(toPhaseRow),
+      resources: readRows(data, 'resources').map(toResourceRow),
     };
   } finally {
     await servers.stop();
@@ -99,32 +103,32 @@ async function runRollout(wish: Wish, folder: string, signal: AbortSignal): Prom
 /** Deploys one service through the gateway on `port`. Returns whether it was accepted. */
 async function deployAt(port: number, name: string): Promise<boolean> {
   const services = { [name]: { command: ['sleep', '3600'], stop_grace_period: '1s' } };
-  const answer = await fetch(`http://127.0.0.1:${port}/v1/deployments`, {
+  const response = await fetch(`http://127.0.0.1:${port}/v1/deployments`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({ name, ServiceType: 'Process', services }),
-    signal: AbortSignal.timeout(patienceMs),
+    signal: AbortSignal.timeout(timeoutMs),
   }).catch(() => undefined);
-  await answer?.text().catch(() => undefined);
-  return answer?.ok === true;
+  await response?.text().catch(() => undefined);
+  return response?.ok === true;
 }
 
 async function until(isDone: () => Promise<boolean>, signal?: AbortSignal): Promise<void> {
-  const endsAt = performance.now() + patienceMs;
+  const endsAt = performance.now() + timeoutMs;
   while (performance.now() < endsAt && signal?.aborted !== true) {
     if (await isDone().catch(() => false)) return;
     await wait(pollMs);
   }
 }
 
-const allRunServices = ({ client }: TrialServers): Promise<void> =>
+const waitForAgents = ({ client }: TrialServers): Promise<void> =>
   until(async () => {
-    const { answer } = await client.query('services.nodes', {}, byLease, 5000);
+    const { answer } = await client.query('services.nodes', {}, leaseRead, 5000);
     return answer.nodes.filter(({ standing }) => standing !== undefined).length === serverCount;
   });
 
 /** Returns the instances once all accepted services are healthy, or after the timeout. */
-async function settled(
+async function waitForHealthy(
   { client }: TrialServers,
   accepted: readonly string[],
   signal: AbortSignal,
@@ -132,39 +136,39 @@ async function settled(
   let instances: readonly Instance[] = [];
   await until(async () => {
     const all = { node: undefined };
-    instances = (await client.query('services.instances', all, byLease, 5000)).answer.instances;
+    instances = (await client.query('services.instances', all, leaseRead, 5000)).answer.instances;
     return instances.filter(({ state }) => state === 'healthy').length >= accepted.length;
   }, signal);
   return instances;
 }
 
 /** Lists the instances that have a live process, independently of the replicated state. */
-const runningIn = (data: string): readonly string[] =>
+const listRunningInstances = (data: string): readonly string[] =>
   readdirSync(join(data, 'services')).flatMap(server =>
-    recordsIn(join(data, 'services', server))
-      .filter(hasGroup)
+    readRecords(join(data, 'services', server))
+      .filter(isGroupAlive)
       .map(({ instance }) => instance),
   );
 
-function countsOf(
+function countOutcomes(
   accepted: readonly string[],
   instances: readonly Instance[],
   running: readonly string[],
 ): Pick<Rollout, 'placed' | 'lost' | 'doubled'> {
-  const deploymentOf = new Map(instances.map(({ id, deployment }) => [id, deployment]));
-  const served = running.map(id => deploymentOf.get(id) ?? id);
-  const isServed = new Set(served);
+  const deploymentById = new Map(instances.map(({ id, deployment }) => [id, deployment]));
+  const served = running.map(id => deploymentById.get(id) ?? id);
+  const servedNames = new Set(served);
   return {
-    placed: accepted.filter(name => isServed.has(name)).length,
-    lost: accepted.filter(name => !isServed.has(name)).length,
-    doubled: served.length - isServed.size,
+    placed: accepted.filter(name => servedNames.has(name)).length,
+    lost: accepted.filter(name => !servedNames.has(name)).length,
+    doubled: served.length - servedNames.size,
   };
 }
 
 type Row = readonly string[];
 
 /** Reads the CSV rows of all servers and prefixes each row with the server name. */
-const rowsIn = (data: string, folder: string): readonly Row[] =>
+const readRows = (data: string, folder: string): readonly Row[] =>
   readdirSync(join(data, folder)).flatMap(file =>
     readFileSync(join(data, folder, file), 'utf8')
       .trimEnd()
@@ -173,10 +177,10 @@ const rowsIn = (data: string, folder: string): readonly Row[] =>
       .map(line => [file.replace('.csv', ''), ...line.split(',')]),
   );
 
-const phaseOf = ([server = '', request = '', , phase = '', time]: Row): PhaseRow => ({
+const toPhaseRow = ([server = '', request = '', , phase = '', time]: Row): PhaseRow => ({
   ...{ server, request, phase, microseconds: Number(time) },
 });
 
-const resourceOf = ([server = '', at = '', cpu, memory]: Row): ResourceRow => ({
+const toResourceRow = ([server = '', at = '', cpu, memory]: Row): ResourceRow => ({
   ...{ server, at, cpu: Number(cpu), memory: Number(memory) },
 });

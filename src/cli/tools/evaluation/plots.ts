@@ -1,17 +1,17 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { print } from '../../support/print.ts';
-import { percentile, type Verdict } from './verdict.ts';
+import { percentile, type TrialResult } from './verdict.ts';
 
 const size = { width: 900, height: 420 };
 const pointsPerLine = 200;
-const troubles: ReadonlySet<string> = new Set(['dropped', 'delayed']);
+const faultCounters: ReadonlySet<string> = new Set(['dropped', 'delayed']);
 
 /** Plots the latency distributions and the peer message counts. */
-export const drawPlots = (folder: string, verdicts: readonly Verdict[]): Promise<void> =>
+export const drawPlots = (folder: string, results: readonly TrialResult[]): Promise<void> =>
   drawCharts(folder, {
-    'latencies.svg': latencyChart(verdicts),
-    'messages.svg': messageChart(verdicts),
+    'latencies.svg': latencyChart(results),
+    'messages.svg': messageChart(results),
   });
 
 /** Renders each chart to an SVG file. Prints a notice instead if echarts is not installed. */
@@ -36,37 +36,41 @@ export async function drawCharts(
 
 export const layout = { legend: { top: 45 }, grid: { top: 105, left: 70, right: 30, bottom: 60 } };
 
-const latencyChart = (verdicts: readonly Verdict[]): object => ({
+const latencyChart = (results: readonly TrialResult[]): object => ({
   ...layout,
   title: { text: 'Cumulative distribution of commit and completion latency', left: 'center' },
   xAxis: { type: 'log', name: 'milliseconds', nameLocation: 'middle', nameGap: 30, min: 0.1 },
   yAxis: { type: 'value', name: '%', max: 100 },
-  series: verdicts.flatMap(({ name, toCommit, toDone }) => [
-    lineOf(`${name}: committed`, toCommit, 'solid'),
-    lineOf(`${name}: done`, toDone, 'dashed'),
+  series: results.flatMap(({ name, toCommit, toDone }) => [
+    toLineSeries(`${name}: committed`, toCommit, 'solid'),
+    toLineSeries(`${name}: done`, toDone, 'dashed'),
   ]),
 });
 
-const lineOf = (name: string, sorted: readonly number[], type: 'solid' | 'dashed'): object => ({
+const toLineSeries = (
+  name: string,
+  sorted: readonly number[],
+  type: 'solid' | 'dashed',
+): object => ({
   ...{ name, type: 'line', showSymbol: false, lineStyle: { type, width: 2 } },
-  data: Array.from({ length: pointsPerLine + 1 }, (_, place) => {
-    const percent = (100 * place) / pointsPerLine;
+  data: Array.from({ length: pointsPerLine + 1 }, (_, index) => {
+    const percent = (100 * index) / pointsPerLine;
     return [Math.max(0.1, percentile(sorted, Math.max(percent, 0.01))), percent];
   }),
 });
 
-const messageChart = (verdicts: readonly Verdict[]): object => {
-  const kinds = [...new Set(verdicts.flatMap(({ sentByKind }) => [...sentByKind.keys()]))];
+const messageChart = (results: readonly TrialResult[]): object => {
+  const kinds = [...new Set(results.flatMap(({ sentByKind }) => [...sentByKind.keys()]))];
   return {
     ...layout,
     title: { text: 'Peer messages per acknowledged job', left: 'center' },
-    xAxis: { type: 'category', data: verdicts.map(({ name }) => name) },
+    xAxis: { type: 'category', data: results.map(({ name }) => name) },
     yAxis: { type: 'value' },
     series: kinds
-      .filter(kind => !troubles.has(kind))
+      .filter(kind => !faultCounters.has(kind))
       .map(kind => ({
         ...{ name: kind, type: 'bar', stack: 'all', barMaxWidth: 90 },
-        data: verdicts.map(({ sentByKind, acknowledged }) =>
+        data: results.map(({ sentByKind, acknowledged }) =>
           Number(((sentByKind.get(kind) ?? 0) / Math.max(1, acknowledged)).toFixed(3)),
         ),
       })),

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:net';
 import { StartupError } from '../../../common/errors/startup-error.ts';
-import { listenProblem } from '../../../transport/grpc/check-port.ts';
+import { checkPort } from '../../../transport/grpc/check-port.ts';
 
 const host = '127.0.0.1';
 /** Below the ephemeral range, where an outgoing connection could take a reserved port. */
@@ -24,7 +24,7 @@ export class PortReservations {
       this.#next += 2;
       const lock = await tryListen(port - 1);
       if (lock === undefined) continue;
-      if ((await listenProblem({ host, port })) === undefined) {
+      if ((await checkPort({ host, port })) === undefined) {
         this.#locks.push(lock);
         return port;
       }

@@ -1,14 +1,14 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { percentile, type Verdict } from './verdict.ts';
+import { percentile, type TrialResult } from './verdict.ts';
 
 const round = (value: number, digits = 0): string =>
   value.toLocaleString('en', { maximumFractionDigits: digits });
 
-const latencyText = (sorted: readonly number[]): string =>
+const formatLatencies = (sorted: readonly number[]): string =>
   [50, 95, 99, 100].map(percent => round(percentile(sorted, percent), 1)).join(' / ');
 
-type Row = readonly [label: string, format: (verdict: Verdict) => string];
+type Row = readonly [label: string, format: (result: TrialResult) => string];
 const rows: readonly Row[] = [
   ['messages', ({ load }) => `${round(load.messages)} of ${round(load.payloadBytes)} B`],
   [
@@ -27,8 +27,8 @@ const rows: readonly Row[] = [
   ['**phantoms** (refused but stored)', ({ phantoms }) => `**${round(phantoms)}**`],
   ['**results accepted twice**', ({ doubled }) => `**${round(doubled)}**`],
   ['repeated executions', ({ repeated }) => round(repeated)],
-  ['submit to commit, ms: median / p95 / p99 / max', ({ toCommit }) => latencyText(toCommit)],
-  ['submit to done, ms: median / p95 / p99 / max', ({ toDone }) => latencyText(toDone)],
+  ['submit to commit, ms: median / p95 / p99 / max', ({ toCommit }) => formatLatencies(toCommit)],
+  ['submit to done, ms: median / p95 / p99 / max', ({ toDone }) => formatLatencies(toDone)],
   [
     'messages completed per second',
     ({ toDone, tookMs }) => round((1000 * toDone.length) / Math.max(1, tookMs)),
@@ -42,15 +42,17 @@ const rows: readonly Row[] = [
 ];
 
 /** Fault injection counters. These messages are also counted under their own kind. */
-const troubles: ReadonlySet<string> = new Set(['dropped', 'delayed']);
+const faultCounters: ReadonlySet<string> = new Set(['dropped', 'delayed']);
 
-function sentRows(verdicts: readonly Verdict[]): readonly Row[] {
-  const kinds = new Set(verdicts.flatMap(({ sentByKind }) => [...sentByKind.keys()]));
+function sentRows(results: readonly TrialResult[]): readonly Row[] {
+  const kinds = new Set(results.flatMap(({ sentByKind }) => [...sentByKind.keys()]));
   return [...kinds].map(kind => [
-    troubles.has(kind) ? `${kind} by fault injection` : `\`${kind}\` between servers, per message`,
+    faultCounters.has(kind)
+      ? `${kind} by fault injection`
+      : `\`${kind}\` between servers, per message`,
     ({ sentByKind, acknowledged }) => {
       const count = sentByKind.get(kind) ?? 0;
-      return troubles.has(kind) ? round(count) : round(count / Math.max(1, acknowledged), 2);
+      return faultCounters.has(kind) ? round(count) : round(count / Math.max(1, acknowledged), 2);
     },
   ]);
 }
@@ -59,17 +61,17 @@ function sentRows(verdicts: readonly Verdict[]): readonly Row[] {
 export function writeReport(
   folder: string,
   { title, command }: { readonly title: string; readonly command: string },
-  verdicts: readonly Verdict[],
+  results: readonly TrialResult[],
 ): void {
   const lines = [
     `# ${title}`,
     '',
     `\`${command}\`, Node.js ${process.version}, ${new Date().toISOString().slice(0, 10)}`,
     '',
-    `| | ${verdicts.map(({ name }) => name).join(' | ')} |`,
-    `|---|${verdicts.map(() => '---|').join('')}`,
-    ...[...rows, ...sentRows(verdicts)].map(
-      ([what, told]) => `| ${what} | ${verdicts.map(told).join(' | ')} |`,
+    `| | ${results.map(({ name }) => name).join(' | ')} |`,
+    `|---|${results.map(() => '---|').join('')}`,
+    ...[...rows, ...sentRows(results)].map(
+      ([label, format]) => `| ${label} | ${results.map(format).join(' | ')} |`,
     ),
     '',
     '![Latencies](latencies.svg)',
@@ -78,14 +80,14 @@ export function writeReport(
     '',
   ];
   writeFileSync(join(folder, 'summary.md'), lines.join('\n'));
-  for (const verdict of verdicts) {
-    writeFileSync(join(folder, `${fileNameOf(verdict.name)}.csv`), csvOf(verdict));
+  for (const result of results) {
+    writeFileSync(join(folder, `${toFileName(result.name)}.csv`), toCsv(result));
   }
 }
 
-export const fileNameOf = (name: string): string => name.replaceAll(/[^a-z0-9]+/gi, '-');
+export const toFileName = (name: string): string => name.replaceAll(/[^a-z0-9]+/gi, '-');
 
-const csvOf = ({ records }: Verdict): string =>
+const toCsv = ({ records }: TrialResult): string =>
   [
     'id,planned_ms,committed_ms,done_ms,outcome,executions,accepted',
     ...records.map(({ id, plannedMs, committedMs, doneMs, outcome, executions, accepted }) =>

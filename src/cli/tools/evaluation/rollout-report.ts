@@ -29,7 +29,7 @@ export type Rollout = {
   /** Number of surplus processes. Each service should have exactly one. */
   readonly doubled: number;
   /** Response times, measured from the scheduled send time, in ascending order. */
-  readonly answeredMs: readonly number[];
+  readonly latenciesMs: readonly number[];
   readonly phases: readonly PhaseRow[];
   readonly resources: readonly ResourceRow[];
 };
@@ -46,43 +46,49 @@ const phaseNames = [
   'TransfertReq',
 ] as const;
 
-const text = (value: number): string => value.toLocaleString('en', { maximumFractionDigits: 1 });
+const formatNumber = (value: number): string =>
+  value.toLocaleString('en', { maximumFractionDigits: 1 });
 const ascending = (values: readonly number[]): number[] => values.toSorted((a, b) => a - b);
 
-const medianOf = ({ phases }: Rollout, name: string): number =>
+const medianDuration = ({ phases }: Rollout, name: string): number =>
   percentile(
     ascending(phases.filter(({ phase }) => phase === name).map(({ microseconds }) => microseconds)),
     50,
   );
 
-const meanOf = (values: readonly number[]): number =>
+const mean = (values: readonly number[]): number =>
   values.reduce((sum, value) => sum + value, 0) / Math.max(1, values.length);
 
 type Column = readonly [label: string, format: (rollout: Rollout) => string];
 const columns: readonly Column[] = [
-  ['gateways', ({ gatewayCount }) => text(gatewayCount)],
-  ['requests per second', ({ rate }) => text(rate)],
-  ['accepted', ({ accepted, requests }) => `${text(accepted)} of ${text(requests)}`],
-  ['placed', ({ placed }) => text(placed)],
-  ['**lost**', ({ lost }) => `**${text(lost)}**`],
-  ['**duplicated**', ({ doubled }) => `**${text(doubled)}**`],
+  ['gateways', ({ gatewayCount }) => formatNumber(gatewayCount)],
+  ['requests per second', ({ rate }) => formatNumber(rate)],
+  [
+    'accepted',
+    ({ accepted, requests }) => `${formatNumber(accepted)} of ${formatNumber(requests)}`,
+  ],
+  ['placed', ({ placed }) => formatNumber(placed)],
+  ['**lost**', ({ lost }) => `**${formatNumber(lost)}**`],
+  ['**duplicated**', ({ doubled }) => `**${formatNumber(doubled)}**`],
   [
     'response time, ms: median / p95 / max',
-    ({ answeredMs }) =>
-      [50, 95, 100].map(percent => text(percentile(answeredMs, percent))).join(' / '),
+    ({ latenciesMs }) =>
+      [50, 95, 100].map(percent => formatNumber(percentile(latenciesMs, percent))).join(' / '),
   ],
-  ['CPU, %', ({ resources }) => text(meanOf(resources.map(({ cpu }) => cpu)))],
-  ['memory, %', ({ resources }) => text(meanOf(resources.map(({ memory }) => memory)))],
+  ['CPU, %', ({ resources }) => formatNumber(mean(resources.map(({ cpu }) => cpu)))],
+  ['memory, %', ({ resources }) => formatNumber(mean(resources.map(({ memory }) => memory)))],
 ];
 const phaseColumns: readonly Column[] = [
   ...columns.slice(0, 2),
-  ...phaseNames.map((name): Column => [name, rollout => text(medianOf(rollout, name))]),
+  ...phaseNames.map(
+    (name): Column => [name, rollout => formatNumber(medianDuration(rollout, name))],
+  ),
 ];
 
-const tableOf = (table: readonly Column[], rollouts: readonly Rollout[]): readonly string[] => [
-  `| ${table.map(([what]) => what).join(' | ')} |`,
+const formatTable = (table: readonly Column[], rollouts: readonly Rollout[]): readonly string[] => [
+  `| ${table.map(([label]) => label).join(' | ')} |`,
   `|${'---|'.repeat(table.length)}`,
-  ...rollouts.map(rollout => `| ${table.map(([, told]) => told(rollout)).join(' | ')} |`),
+  ...rollouts.map(rollout => `| ${table.map(([, format]) => format(rollout)).join(' | ')} |`),
 ];
 
 /** Writes `summary.md`, the raw measurements as CSV, and the plots. */
@@ -93,11 +99,11 @@ export async function writeRollouts(folder: string, rollouts: readonly Rollout[]
     '',
     `\`${command}\`, Node.js ${process.version}, ${new Date().toISOString().slice(0, 10)}`,
     '',
-    ...tableOf(columns, rollouts),
+    ...formatTable(columns, rollouts),
     '',
     'Median duration of each phase in microseconds, over all requests and servers:',
     '',
-    ...tableOf(phaseColumns, rollouts),
+    ...formatTable(phaseColumns, rollouts),
     '',
     '![Phases](phases.svg)',
     '',
@@ -105,11 +111,11 @@ export async function writeRollouts(folder: string, rollouts: readonly Rollout[]
     '',
   ];
   writeFileSync(join(folder, 'summary.md'), lines.join('\n'));
-  writeRows(join(folder, 'phases.csv'), 'server,request,phase,microseconds', rollouts, one =>
-    one.phases.map(row => [row.server, row.request, row.phase, row.microseconds]),
+  writeRows(join(folder, 'phases.csv'), 'server,request,phase,microseconds', rollouts, rollout =>
+    rollout.phases.map(row => [row.server, row.request, row.phase, row.microseconds]),
   );
-  writeRows(join(folder, 'resources.csv'), 'server,at,cpu,memory', rollouts, one =>
-    one.resources.map(row => [row.server, row.at, row.cpu, row.memory]),
+  writeRows(join(folder, 'resources.csv'), 'server,at,cpu,memory', rollouts, rollout =>
+    rollout.resources.map(row => [row.server, row.at, row.cpu, row.memory]),
   );
   await drawCharts(folder, {
     'phases.svg': phaseChart(rollouts),
@@ -121,35 +127,35 @@ function writeRows(
   path: string,
   header: string,
   rollouts: readonly Rollout[],
-  rowsOf: (rollout: Rollout) => readonly (readonly (string | number)[])[],
+  getRows: (rollout: Rollout) => readonly (readonly (string | number)[])[],
 ): void {
-  const rows = rollouts.flatMap(one =>
-    rowsOf(one).map(row => [one.gatewayCount, one.rate, ...row].join()),
+  const rows = rollouts.flatMap(rollout =>
+    getRows(rollout).map(row => [rollout.gatewayCount, rollout.rate, ...row].join()),
   );
   writeFileSync(path, `${[`gateways,rate,${header}`, ...rows].join('\n')}\n`);
 }
 
-const nameOf = ({ rate, gatewayCount }: Rollout): string =>
+const formatLabel = ({ rate, gatewayCount }: Rollout): string =>
   `${rate}/s\n${gatewayCount} gateway${gatewayCount === 1 ? '' : 's'}`;
 
 const phaseChart = (rollouts: readonly Rollout[]): object => ({
   ...layout,
   title: { text: 'Median phase duration in microseconds', left: 'center' },
-  xAxis: { type: 'category', data: rollouts.map(nameOf) },
+  xAxis: { type: 'category', data: rollouts.map(formatLabel) },
   yAxis: { type: 'log', min: 1 },
   series: phaseNames.map(name => ({
     ...{ name, type: 'bar' },
-    data: rollouts.map(rollout => Math.max(1, medianOf(rollout, name))),
+    data: rollouts.map(rollout => Math.max(1, medianDuration(rollout, name))),
   })),
 });
 
 const resourceChart = (rollouts: readonly Rollout[]): object => ({
   ...layout,
   title: { text: 'CPU and memory of the machine', left: 'center' },
-  xAxis: { type: 'category', data: rollouts.map(nameOf) },
+  xAxis: { type: 'category', data: rollouts.map(formatLabel) },
   yAxis: { type: 'value', name: '%', max: 100 },
   series: (['cpu', 'memory'] as const).map(kind => ({
     ...{ name: kind, type: 'bar', barMaxWidth: 60 },
-    data: rollouts.map(({ resources }) => Math.round(meanOf(resources.map(row => row[kind])))),
+    data: rollouts.map(({ resources }) => Math.round(mean(resources.map(row => row[kind])))),
   })),
 });

@@ -8,11 +8,11 @@ import { connect } from '../../../sdk/client.ts';
 import { mainPath, nodeFlags } from '../../node-command.ts';
 import { PortReservations } from './port-reservations.ts';
 
-const patienceMs = 30_000;
+const leaderTimeoutMs = 30_000;
 const pollMs = 50;
 
 type Client = ReturnType<typeof connect>;
-type Sent = { startedAtMs: number; readonly byKind: Map<string, number> };
+type MessageCounters = { startedAtMs: number; readonly byKind: Map<string, number> };
 
 /** The server processes of one trial. Their data and output go to one directory. */
 export class TrialServers {
@@ -23,9 +23,9 @@ export class TrialServers {
   readonly #environment: NodeJS.ProcessEnv;
   readonly #children = new Map<string, ChildProcess>();
   /** HTTP port by server name. Empty unless `hasHttp` is set. */
-  readonly #doors = new Map<string, number>();
+  readonly #httpPorts = new Map<string, number>();
   /** Message counters of each process, keyed by server name and start time. */
-  readonly #sent = new Map<string, Sent>();
+  readonly #sent = new Map<string, MessageCounters>();
   /** The kill in progress. Concurrent kills would restart the same server twice. */
   #killing: Promise<void> | undefined;
   #isStopping = false;
@@ -37,21 +37,21 @@ export class TrialServers {
     /** Configuration fields other than `nodes`. */
     readonly settings?: object;
     /** Whether each server also runs an HTTP gateway. Defaults to false. */
-    readonly hasDoors?: boolean;
+    readonly hasHttp?: boolean;
   }): Promise<TrialServers> {
-    const { folder, count, environment, settings, hasDoors = false } = options;
+    const { folder, count, environment, settings, hasHttp = false } = options;
     mkdirSync(folder, { recursive: true });
     const nodes: Record<string, { readonly host: string; readonly port: number }> = {};
     const ports = new PortReservations();
-    for (let place = 0; place < count; place += 1) {
-      nodes[`n${place}`] = { host: '127.0.0.1', port: await ports.reserve() };
+    for (let index = 0; index < count; index += 1) {
+      nodes[`n${index}`] = { host: '127.0.0.1', port: await ports.reserve() };
     }
     const configuration = join(folder, 'cluster-configuration.json');
     writeFileSync(configuration, JSON.stringify({ ...settings, nodes }, null, 2));
     const servers = new TrialServers(folder, configuration, environment, ports);
     try {
       for (const id of Object.keys(nodes)) {
-        if (hasDoors) servers.#doors.set(id, await ports.reserve());
+        if (hasHttp) servers.#httpPorts.set(id, await ports.reserve());
         servers.#startServer(id);
       }
       await servers.leader();
@@ -75,13 +75,13 @@ export class TrialServers {
     this.client = connect({ config: configuration });
   }
 
-  get doors(): readonly number[] {
-    return [...this.#doors.values()];
+  get httpPorts(): readonly number[] {
+    return [...this.#httpPorts.values()];
   }
 
   /** Waits for a leader and returns its name. */
   async leader(): Promise<string> {
-    const endsAt = Date.now() + patienceMs;
+    const endsAt = Date.now() + leaderTimeoutMs;
     while (Date.now() < endsAt) {
       for (const { facts, server } of await this.#describeAll()) {
         if (facts[0]?.fact.role === 'leader') return server;
@@ -93,24 +93,24 @@ export class TrialServers {
 
   /** Kills the leader with SIGKILL and restarts it immediately. */
   killLeader(): Promise<void> {
-    this.#killing ??= this.#killOne().finally(() => {
+    this.#killing ??= this.#killAndRestart().finally(() => {
       this.#killing = undefined;
     });
     return this.#killing;
   }
 
-  async #killOne(): Promise<void> {
+  async #killAndRestart(): Promise<void> {
     const id = await this.leader();
     const child = this.#children.get(id);
     if (child === undefined || this.#isStopping) return;
-    const ended = once(child, 'exit');
+    const exited = once(child, 'exit');
     child.kill('SIGKILL');
-    await ended;
+    await exited;
     if (!this.#isStopping) this.#startServer(id);
   }
 
   /** Samples the message counters. Call it often, because a killed server loses its counters. */
-  async noteSent(): Promise<void> {
+  async sampleCounters(): Promise<void> {
     for (const { server, startedAtWallMs, counters } of await this.#describeAll()) {
       const byKind = new Map(Object.entries(counters?.messagesByKind ?? {}));
       byKind.set('dropped', counters?.messagesDropped ?? 0);
@@ -135,24 +135,24 @@ export class TrialServers {
     await Promise.all(
       [...this.#children.values()].map(async child => {
         if (child.exitCode !== null || child.signalCode !== null) return;
-        const ended = once(child, 'exit');
+        const exited = once(child, 'exit');
         child.kill('SIGTERM');
-        await ended;
+        await exited;
       }),
     );
     this.#ports.close();
   }
 
   async #describeAll() {
-    const asked = this.client.servers.map(({ id }) => this.client.describe(id, 1000));
-    const answers = await Promise.allSettled(asked);
-    return answers.flatMap(answer => (answer.status === 'fulfilled' ? [answer.value] : []));
+    const requests = this.client.servers.map(({ id }) => this.client.describe(id, 1000));
+    const results = await Promise.allSettled(requests);
+    return results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
   }
 
   #startServer(id: string): void {
     const output = openSync(join(this.#folder, `${id}.out`), 'a');
-    const door = this.#doors.get(id);
-    const http = door === undefined ? [] : ['--http', String(door)];
+    const httpPort = this.#httpPorts.get(id);
+    const http = httpPort === undefined ? [] : ['--http', String(httpPort)];
     const flags = ['server', id, '--config', this.configuration, ...http];
     const child = spawn(process.execPath, [...nodeFlags, mainPath, ...flags], {
       // The IPC channel stops the server if this process dies. `detached` shields it from Ctrl-C.

@@ -1,10 +1,10 @@
-import type { Load, MessageFate } from './load.ts';
+import type { Load, MessageRecord } from './load.ts';
 
 /** Results of one trial. Latencies are in milliseconds. */
-export type Verdict = {
+export type TrialResult = {
   readonly name: string;
   readonly load: Load;
-  readonly records: readonly MessageFate[];
+  readonly records: readonly MessageRecord[];
   readonly sentByKind: ReadonlyMap<string, number>;
   /** The load generator's own limit, in messages per second. */
   readonly ceiling: number;
@@ -26,22 +26,23 @@ export type Verdict = {
   readonly toDone: readonly number[];
 };
 
-export function verdictOf(
-  trial: Pick<Verdict, 'name' | 'load' | 'records' | 'sentByKind' | 'ceiling'>,
-  held: ReadonlyMap<string, boolean>,
-): Verdict {
+export function summarizeTrial(
+  trial: Pick<TrialResult, 'name' | 'load' | 'records' | 'sentByKind' | 'ceiling'>,
+  stored: ReadonlyMap<string, boolean>,
+): TrialResult {
   const { records } = trial;
-  const count = (isMeant: (fate: MessageFate) => boolean): number => records.filter(isMeant).length;
-  const acknowledged = ({ outcome }: MessageFate): boolean => outcome === 'acknowledged';
-  const refused = ({ outcome }: MessageFate): boolean => outcome === 'refused';
+  const count = (predicate: (record: MessageRecord) => boolean): number =>
+    records.filter(predicate).length;
+  const acknowledged = ({ outcome }: MessageRecord): boolean => outcome === 'acknowledged';
+  const refused = ({ outcome }: MessageRecord): boolean => outcome === 'refused';
   return {
     ...trial,
     acknowledged: count(acknowledged),
     refused: count(refused),
     open: count(({ outcome }) => outcome === 'open'),
-    lost: count(fate => acknowledged(fate) && !held.has(fate.id)),
-    waiting: count(fate => acknowledged(fate) && held.get(fate.id) === false),
-    phantoms: count(fate => refused(fate) && held.has(fate.id)),
+    lost: count(record => acknowledged(record) && !stored.has(record.id)),
+    waiting: count(record => acknowledged(record) && stored.get(record.id) === false),
+    phantoms: count(record => refused(record) && stored.has(record.id)),
     doubled: count(({ accepted }) => accepted > 1),
     repeated: records.reduce((sum, { executions }) => sum + Math.max(0, executions - 1), 0),
     tookMs: Math.max(0, ...records.map(({ doneMs, committedMs }) => doneMs ?? committedMs ?? 0)),
@@ -51,13 +52,13 @@ export function verdictOf(
 }
 
 const latencies = (
-  records: readonly MessageFate[],
-  endOf: (fate: MessageFate) => number | undefined,
+  records: readonly MessageRecord[],
+  getEndMs: (record: MessageRecord) => number | undefined,
 ): readonly number[] =>
   records
-    .flatMap(fate => {
-      const endMs = endOf(fate);
-      return endMs === undefined ? [] : [endMs - fate.plannedMs];
+    .flatMap(record => {
+      const endMs = getEndMs(record);
+      return endMs === undefined ? [] : [endMs - record.plannedMs];
     })
     .sort((a, b) => a - b);
 

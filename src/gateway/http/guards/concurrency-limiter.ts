@@ -1,34 +1,34 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import type { Exchange } from '../exchange.ts';
-import { leftMs } from '../request-state.ts';
+import { requireTimeLeftMs } from '../request-state.ts';
 
 /** The latency target for admitted writes, well below the default request deadline. */
-const promptMs = 2000;
+const targetLatencyMs = 2000;
 /** The limit can grow while latency is below this value. */
-const quickMs = 500;
+const lowLatencyMs = 500;
 /** The minimum and the initial concurrency limit. */
-const [writesMin, writesFirst] = [16, 1024];
+const [writesMin, initialLimit] = [16, 1024];
 /** Matches the Retry-After header of a rejection. */
 const retryAfterMs = 1000;
 /** The longest delay imposed on a client that keeps retrying too early. */
-const holdMaxMs = 4 * retryAfterMs;
+const backoffMaxMs = 4 * retryAfterMs;
 
 /** Allocated once, because under overload it is thrown thousands of times. */
-const tooMuch = new ClusterError(
+const overloadedError = new ClusterError(
   'overloaded',
   'the gateway is overloaded: too many writes in flight',
 );
 
 /** The state of an admitted write. */
-type Stay = {
+type AdmittedWrite = {
   /** The number of writes in flight at admission, including this one. */
-  readonly besides: number;
+  readonly concurrency: number;
   /** When the latest body chunk arrived. Latency is measured from here to exclude upload time. */
-  wholeAtMs: number;
+  receivedAtMs: number;
   /** Body bytes received so far. */
   bytes: number;
-  isOver: boolean;
+  isReleased: boolean;
 };
 
 /**
@@ -36,7 +36,7 @@ type Stay = {
  * when latency stays above 2 s and grows while busy and below 500 ms. Excess writes are rejected
  * with `overloaded` (HTTP 429).
  */
-export class Turnstile {
+export class ConcurrencyLimiter {
   readonly #writesMax: number;
   readonly #bytesMax: number;
   readonly #hasLeader: () => boolean;
@@ -49,7 +49,7 @@ export class Turnstile {
   /** Body bytes received so far, summed over all writes in flight. */
   #bytes = 0;
   /** The end time and duration of the backoff for each socket that had a write rejected. */
-  readonly #turnedAway = new WeakMap<object, { readonly untilMs: number; readonly ms: number }>();
+  readonly #backoffs = new WeakMap<object, { readonly untilMs: number; readonly ms: number }>();
 
   constructor(options: {
     readonly writesMax: number;
@@ -62,7 +62,7 @@ export class Turnstile {
     this.#bytesMax = options.bytesMax;
     this.#hasLeader = options.hasLeader;
     this.#nowMs = options.nowMs ?? (() => performance.now());
-    this.#limit = Math.min(writesFirst, options.writesMax);
+    this.#limit = Math.min(initialLimit, options.writesMax);
   }
 
   /** The current maximum number of concurrent writes. */
@@ -75,29 +75,33 @@ export class Turnstile {
   }
 
   /** Runs a write, or rejects with `overloaded` if the count or byte limit is reached. */
-  async pass(ctx: Exchange, run: () => Promise<void>): Promise<void> {
+  async run(ctx: Exchange, run: () => Promise<void>): Promise<void> {
     const { req, state } = ctx;
-    const heldMs = await this.#holdHasty(ctx);
-    const announcedBytes = Number(req.headers['content-length'] ?? 0);
-    const isFull = this.#bytes > 0 && this.#bytes + announcedBytes > this.#bytesMax;
+    const backoffMs = await this.#delayEarlyRetry(ctx);
+    const contentLength = Number(req.headers['content-length'] ?? 0);
+    const isFull = this.#bytes > 0 && this.#bytes + contentLength > this.#bytesMax;
     if (isFull || this.#writes >= this.#limit) {
-      const ms = Math.min(Math.max(retryAfterMs, 2 * heldMs), holdMaxMs);
-      this.#turnedAway.set(req.socket, { untilMs: this.#nowMs() + ms, ms });
+      const ms = Math.min(Math.max(retryAfterMs, 2 * backoffMs), backoffMaxMs);
+      this.#backoffs.set(req.socket, { untilMs: this.#nowMs() + ms, ms });
       this.#refusedCount += 1;
-      throw tooMuch;
+      throw overloadedError;
     }
-    const stay = this.#letIn();
-    state.visit = { took: bytes => this.#count(stay, bytes), leave: () => this.#leave(stay) };
-    let isAnswered = false;
+    const write = this.#admit();
+    state.permit = {
+      addBytes: bytes => this.#addBytes(write, bytes),
+      release: () => this.#release(write),
+    };
+    let succeeded = false;
     try {
       await run();
-      isAnswered = true;
+      succeeded = true;
     } finally {
-      const tookMs = this.#nowMs() - stay.wholeAtMs;
+      const latencyMs = this.#nowMs() - write.receivedAtMs;
       // Incomplete uploads, long polls and fast failures do not reflect the cluster's latency.
-      const isTelling = req.complete && !stay.isOver && (isAnswered || tookMs > promptMs);
-      if (isTelling) this.#learn(Math.max(stay.besides, this.#writes), tookMs);
-      this.#leave(stay);
+      const isValidSample =
+        req.complete && !write.isReleased && (succeeded || latencyMs > targetLatencyMs);
+      if (isValidSample) this.#adjustLimit(Math.max(write.concurrency, this.#writes), latencyMs);
+      this.#release(write);
     }
   }
 
@@ -106,48 +110,49 @@ export class Turnstile {
    * take CPU time from other requests. The backoff doubles with each early retry. Returns the
    * backoff that was enforced, or 0.
    */
-  async #holdHasty(ctx: Exchange): Promise<number> {
+  async #delayEarlyRetry(ctx: Exchange): Promise<number> {
     const { socket } = ctx.req;
-    const turned = this.#turnedAway.get(socket);
-    if (turned === undefined) return 0;
-    this.#turnedAway.delete(socket);
-    const holdMs = Math.min(turned.untilMs - this.#nowMs(), leftMs(ctx) / 2);
-    if (holdMs <= 0) return 0;
-    await wait(holdMs);
-    return turned.ms;
+    const backoff = this.#backoffs.get(socket);
+    if (backoff === undefined) return 0;
+    this.#backoffs.delete(socket);
+    const delayMs = Math.min(backoff.untilMs - this.#nowMs(), requireTimeLeftMs(ctx) / 2);
+    if (delayMs <= 0) return 0;
+    await wait(delayMs);
+    return backoff.ms;
   }
 
-  #letIn(): Stay {
+  #admit(): AdmittedWrite {
     this.#writes += 1;
-    return { besides: this.#writes, wholeAtMs: this.#nowMs(), bytes: 0, isOver: false };
+    return { concurrency: this.#writes, receivedAtMs: this.#nowMs(), bytes: 0, isReleased: false };
   }
 
-  #count(stay: Stay, bytes: number): Error | undefined {
-    stay.wholeAtMs = this.#nowMs();
-    stay.bytes += bytes;
+  #addBytes(write: AdmittedWrite, bytes: number): Error | undefined {
+    write.receivedAtMs = this.#nowMs();
+    write.bytes += bytes;
     this.#bytes += bytes;
-    return this.#bytes > this.#bytesMax && this.#bytes > stay.bytes ? tooMuch : undefined;
+    return this.#bytes > this.#bytesMax && this.#bytes > write.bytes ? overloadedError : undefined;
   }
 
-  #leave(stay: Stay): void {
-    if (stay.isOver) return;
-    stay.isOver = true;
+  #release(write: AdmittedWrite): void {
+    if (write.isReleased) return;
+    write.isReleased = true;
     this.#writes -= 1;
-    this.#bytes -= stay.bytes;
+    this.#bytes -= write.bytes;
   }
 
-  #learn(besides: number, tookMs: number): void {
+  #adjustLimit(concurrency: number, latencyMs: number): void {
     const nowMs = this.#nowMs();
-    if (tookMs > promptMs) {
+    if (latencyMs > targetLatencyMs) {
       this.#lateSinceMs ??= nowMs;
       // A leader change delays all writes once, so only sustained latency reduces the limit.
-      if (nowMs - this.#lateSinceMs < promptMs || !this.#hasLeader()) return;
-      const fitting = Math.floor((besides * promptMs) / tookMs);
-      this.#limit = Math.max(writesMin, Math.min(this.#limit, fitting));
+      if (nowMs - this.#lateSinceMs < targetLatencyMs || !this.#hasLeader()) return;
+      const sustainable = Math.floor((concurrency * targetLatencyMs) / latencyMs);
+      this.#limit = Math.max(writesMin, Math.min(this.#limit, sustainable));
       return;
     }
     this.#lateSinceMs = undefined;
-    const isWanted = 2 * besides > this.#limit;
-    if (isWanted && tookMs < quickMs) this.#limit = Math.min(this.#writesMax, this.#limit + 1);
+    const isBusy = 2 * concurrency > this.#limit;
+    if (isBusy && latencyMs < lowLatencyMs)
+      this.#limit = Math.min(this.#writesMax, this.#limit + 1);
   }
 }

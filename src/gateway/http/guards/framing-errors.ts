@@ -1,12 +1,12 @@
 import { randomUUID } from 'node:crypto';
 import { type Server, STATUS_CODES } from 'node:http';
-import { type Problem, problemOf, type RequestProblemCode } from '../../../api/core/problem.ts';
-import { answerHeaders } from './origin-check.ts';
-import type { NewestAnswers } from './pipelining.ts';
+import { createProblem, type Problem, type RequestProblemCode } from '../../../api/core/problem.ts';
+import { securityHeaders } from './origin-check.ts';
+import type { LastResponses } from './pipelining.ts';
 
 type FramingError = Error & { readonly code?: string; readonly reason?: string };
 
-const words: Readonly<Record<string, readonly [RequestProblemCode, string, string]>> = {
+const problemsByCode: Readonly<Record<string, readonly [RequestProblemCode, string, string]>> = {
   HPE_HEADER_OVERFLOW: [
     'headersTooLarge',
     'the request headers exceed 16 KiB',
@@ -25,40 +25,40 @@ const words: Readonly<Record<string, readonly [RequestProblemCode, string, strin
 };
 
 /** Responds to malformed or incomplete HTTP requests in the standard error format. */
-export function answerFramingErrors(server: Server, newest: NewestAnswers): void {
+export function handleFramingErrors(server: Server, lastResponses: LastResponses): void {
   server.on('clientError', (error: FramingError, socket) => {
-    const response = newest.get(socket);
-    const isUnderWay = response !== undefined && !response.writableFinished;
+    const response = lastResponses.get(socket);
+    const isInFlight = response !== undefined && !response.writableFinished;
     if (error.code === 'ECONNRESET' || !socket.writable) {
       socket.destroy();
-    } else if (isUnderWay && response.req.complete) {
+    } else if (isInFlight && response.req.complete) {
       // The bad bytes follow a complete request, which may take effect and needs its response.
       response.shouldKeepAlive = false;
       response.once('finish', () => socket.end());
-    } else if (isUnderWay && (response.headersSent || response.socket === null)) {
+    } else if (isInFlight && (response.headersSent || response.socket === null)) {
       // An error cannot be sent in the middle of a response, or while an earlier pipelined request
       // is pending. The client would read it as the rejection of that request, which may commit.
       socket.destroy();
     } else {
-      socket.end(answerText(problemFor(error)));
+      socket.end(formatRawResponse(toProblem(error)));
     }
   });
 }
 
-function problemFor({ code = '', reason, message }: FramingError): Problem {
-  const [name, detail, hint] = words[code] ?? [
+function toProblem({ code = '', reason, message }: FramingError): Problem {
+  const [name, detail, hint] = problemsByCode[code] ?? [
     'badRequest',
     `the request is not valid HTTP (${reason ?? message})`,
     'Use plain HTTP/1.1. The gateway does not support HTTPS.',
   ];
-  return problemOf({ code: name, detail, hint, outcome: 'rejected', request: randomUUID() });
+  return createProblem({ code: name, detail, hint, outcome: 'rejected', request: randomUUID() });
 }
 
 /** Formats a raw HTTP response, because a parse error has no ServerResponse to write to. */
-function answerText(problem: Problem): string {
+function formatRawResponse(problem: Problem): string {
   const body = JSON.stringify(problem);
   const headers = {
-    ...answerHeaders,
+    ...securityHeaders,
     'Content-Type': 'application/problem+json',
     'Content-Length': String(Buffer.byteLength(body)),
     Connection: 'close',

@@ -8,19 +8,19 @@ const hostHeader = /^(?:\[([0-9A-Fa-f:.]+)\]|([^[\]:@/\\?#\s]+))(?::\d{1,5})?$/;
  * 127.0.0.1 to gain same-origin access. IP addresses, localhost and the allowed names are safe
  * because an attacker cannot rebind them.
  */
-export function isKnownHost(header: string, allowed: readonly string[]): boolean {
+export function isAllowedHost(header: string, allowed: readonly string[]): boolean {
   const [, bracketed, plain] = hostHeader.exec(header) ?? [];
   if (bracketed !== undefined) return isIPv6(bracketed);
   if (plain === undefined) return false;
-  const name = withoutDot(plain);
+  const name = normalizeHost(plain);
   if (isIPv4(name) || name === 'localhost') return true;
-  return allowed.some(other => withoutDot(other) === name);
+  return allowed.some(other => normalizeHost(other) === name);
 }
 
-const withoutDot = (name: string): string => name.toLowerCase().replace(/\.$/, '');
+const normalizeHost = (name: string): string => name.toLowerCase().replace(/\.$/, '');
 
 /** Returns a security warning if `host` is not a loopback address. */
-export function exposureOf(host: string): string | undefined {
+export function getExposureWarning(host: string): string | undefined {
   if (isLoopback(host)) return undefined;
   const where = isWildcard(host) ? 'all addresses of this machine' : host;
   return (
@@ -30,7 +30,7 @@ export function exposureOf(host: string): string | undefined {
 }
 
 /** Returns the host names in `hosts`, omitting IP addresses and invalid entries. */
-export const namesIn = (hosts: readonly string[]): string[] =>
+export const extractHostNames = (hosts: readonly string[]): string[] =>
   hosts.flatMap(host => parseAllowedHost(host) ?? []).filter(host => isIP(host) === 0);
 
 /** Extracts the host from a host name, address or URL. Returns undefined for other input. */

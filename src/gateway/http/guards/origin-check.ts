@@ -1,6 +1,6 @@
 import { RequestProblem } from '../../../api/core/problem.ts';
 import type { Exchange } from '../exchange.ts';
-import { isKnownHost } from './host-check.ts';
+import { isAllowedHost } from './host-check.ts';
 
 /*
  * CSRF protection. Any page in an operator's browser can send requests to 127.0.0.1. Without a CORS
@@ -15,31 +15,31 @@ import { isKnownHost } from './host-check.ts';
 /** Paths that expose no stored values and can be read from any origin. */
 const publicPaths: ReadonlySet<string> = new Set(['/livez', '/readyz', '/metrics']);
 /** Sec-Fetch-Site values of requests that are same-origin or not initiated by a page. */
-const ownSites: ReadonlySet<string> = new Set(['', 'same-origin', 'none']);
-const deliberateHeader = 'X-Gossip-Raft';
+const trustedFetchSites: ReadonlySet<string> = new Set(['', 'same-origin', 'none']);
+const csrfHeader = 'X-Gossip-Raft';
 export const jsonType = /^application\/(json|[\w.+-]+\+json)$/;
 
 /** Sent with every response to disable MIME sniffing and cross-origin embedding. */
-export const answerHeaders: Readonly<Record<string, string>> = {
+export const securityHeaders: Readonly<Record<string, string>> = {
   'X-Content-Type-Options': 'nosniff',
   'Cross-Origin-Resource-Policy': 'same-origin',
 };
-const labels = Object.entries(answerHeaders);
+const securityHeaderEntries = Object.entries(securityHeaders);
 /** A stored value may be HTML with scripts. This policy sandboxes it when a browser opens it. */
-export const valuePolicy = "default-src 'none'; sandbox; frame-ancestors 'none'";
+export const storedValueCsp = "default-src 'none'; sandbox; frame-ancestors 'none'";
 
-export function labelAnswer(ctx: Exchange): void {
-  for (const [name, value] of labels) ctx.set(name, value);
+export function setSecurityHeaders(ctx: Exchange): void {
+  for (const [name, value] of securityHeaderEntries) ctx.set(name, value);
 }
 
 /** Rejects cross-origin requests and requests whose Host header is not allowed. */
-export function refuseForeignPages(ctx: Exchange, allowedHosts: readonly string[]): void {
+export function checkHostAndOrigin(ctx: Exchange, allowedHosts: readonly string[]): void {
   requireHost(ctx);
   const isPublicRead = (ctx.method === 'GET' || ctx.method === 'HEAD') && publicPaths.has(ctx.path);
   // Probes and metrics scrapers use whichever name service discovery gave them.
   if (isPublicRead) return;
-  refuseForeignHost(ctx, allowedHosts);
-  refuseForeignOrigin(ctx);
+  requireAllowedHost(ctx, allowedHosts);
+  requireSameOrigin(ctx);
 }
 
 const isFromBrowser = ({ req: { headers } }: Exchange): boolean =>
@@ -51,10 +51,10 @@ function requireHost(ctx: Exchange): void {
   }
 }
 
-function refuseForeignHost(ctx: Exchange, allowedHosts: readonly string[]): void {
+function requireAllowedHost(ctx: Exchange, allowedHosts: readonly string[]): void {
   const { host } = ctx.req.headers;
   // HTTP/1.0 clients may omit Host. That is safe because browsers always send it.
-  if (host === undefined || isKnownHost(host, allowedHosts)) return;
+  if (host === undefined || isAllowedHost(host, allowedHosts)) return;
   const name = JSON.stringify(host.slice(0, 100));
   const hint =
     'Use an IP address or localhost, or add the name to --allowed-hosts or to ' +
@@ -63,21 +63,21 @@ function refuseForeignHost(ctx: Exchange, allowedHosts: readonly string[]): void
   throw new RequestProblem('foreignHost', detail, hint);
 }
 
-function refuseForeignOrigin(ctx: Exchange): void {
+function requireSameOrigin(ctx: Exchange): void {
   const origin = ctx.get('Origin');
   const site = ctx.get('Sec-Fetch-Site');
-  if ((origin === '' || isOwn(origin, ctx)) && ownSites.has(site)) return;
-  const page = origin === '' ? 'another site' : `${origin.slice(0, 100)}`;
-  const open = [...publicPaths].join(', ');
-  const hint = `Use a non-browser client or open the URL directly. Exempt paths: ${open}.`;
+  if ((origin === '' || isSameOrigin(origin, ctx)) && trustedFetchSites.has(site)) return;
+  const source = origin === '' ? 'another site' : `${origin.slice(0, 100)}`;
+  const exempt = [...publicPaths].join(', ');
+  const hint = `Use a non-browser client or open the URL directly. Exempt paths: ${exempt}.`;
   throw new RequestProblem(
     'foreignOrigin',
-    `cross-origin request from ${page} is not allowed`,
+    `cross-origin request from ${source} is not allowed`,
     hint,
   );
 }
 
-function isOwn(origin: string, ctx: Exchange): boolean {
+function isSameOrigin(origin: string, ctx: Exchange): boolean {
   try {
     return new URL(origin).host === ctx.req.headers.host?.toLowerCase();
   } catch {
@@ -86,11 +86,11 @@ function isOwn(origin: string, ctx: Exchange): boolean {
 }
 
 /** Rejects a browser POST that an HTML form could have sent. */
-export function requireDeliberate(ctx: Exchange): void {
-  if (ctx.method !== 'POST' || !isFromBrowser(ctx) || ctx.get(deliberateHeader) !== '') return;
-  if (jsonType.test(typeOf(ctx))) return;
-  const detail = `the header ${deliberateHeader} is missing: browsers must send it to prevent CSRF`;
-  const hint = `Add the header: ${curlLine(ctx, `-H '${deliberateHeader}: 1'`)}`;
+export function checkCsrf(ctx: Exchange): void {
+  if (ctx.method !== 'POST' || !isFromBrowser(ctx) || ctx.get(csrfHeader) !== '') return;
+  if (jsonType.test(getMediaType(ctx))) return;
+  const detail = `the header ${csrfHeader} is missing: browsers must send it to prevent CSRF`;
+  const hint = `Add the header: ${formatCurl(ctx, `-H '${csrfHeader}: 1'`)}`;
   throw new RequestProblem('missingHeader', detail, hint);
 }
 
@@ -106,26 +106,26 @@ export function requireType(
   curlFlags: string,
 ): void {
   if (!isFromBrowser(ctx)) return;
-  const type = typeOf(ctx);
-  if (types.some(one => one.test(type))) return;
+  const type = getMediaType(ctx);
+  if (types.some(pattern => pattern.test(type))) return;
   const detail =
     type === '' ? 'the content type is missing' : `the content type "${type}" is not ${name}`;
   throw new RequestProblem(
     'wrongContentType',
     detail,
-    `Send the body as ${name}: ${curlLine(ctx, curlFlags)}`,
+    `Send the body as ${name}: ${formatCurl(ctx, curlFlags)}`,
   );
 }
 
 /** Returns the request's Content-Type in lowercase, without parameters. */
-export function typeOf(ctx: Exchange): string {
+export function getMediaType(ctx: Exchange): string {
   const header = ctx.get('Content-Type');
   const end = header.indexOf(';');
   return (end < 0 ? header : header.slice(0, end)).trim().toLowerCase();
 }
 
 /** Formats a curl command for the corrected request, for use in a hint. */
-function curlLine(ctx: Exchange, flags: string): string {
+function formatCurl(ctx: Exchange, flags: string): string {
   const { host = 'localhost' } = ctx.req.headers;
   const url = `http://${host}${ctx.url}`.replaceAll("'", '%27');
   return `curl -X ${ctx.method} '${url}' ${flags}`;

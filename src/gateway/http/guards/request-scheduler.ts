@@ -1,13 +1,13 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'node:http';
 
 /** The time budget for starting requests in one event-loop iteration. */
-const turnMs = 2;
+const timeSliceMs = 2;
 
 const arrival = Symbol('request arrival time');
-type Arrived = IncomingMessage & { [arrival]?: number };
+type TimedRequest = IncomingMessage & { [arrival]?: number };
 
 /** Returns the `performance.now()` time at which the headers arrived, before any queueing. */
-export const arrivedAtMs = (request: Arrived): number => request[arrival] ?? performance.now();
+export const arrivedAtMs = (request: TimedRequest): number => request[arrival] ?? performance.now();
 
 /**
  * Spreads request handling over short event-loop iterations.
@@ -20,31 +20,31 @@ export const arrivedAtMs = (request: Arrived): number => request[arrival] ?? per
  * A request never starts inside the parser callback. Only the headers are parsed at that point, so
  * even a body from the same packet would need a timer and listeners.
  */
-export function inShortTurns(server: Server, handle: RequestListener): RequestListener {
+export function scheduleRequests(server: Server, handle: RequestListener): RequestListener {
   const waiting: (readonly [IncomingMessage, ServerResponse])[] = [];
-  let isNextPlanned = false;
-  let hasNewcomer = false;
-  const planNext = (): void => {
-    if (!isNextPlanned) setImmediate(beginTurn);
-    isNextPlanned = true;
+  let isScheduled = false;
+  let hasNewConnection = false;
+  const scheduleSlice = (): void => {
+    if (!isScheduled) setImmediate(runSlice);
+    isScheduled = true;
   };
-  const beginTurn = (): void => {
-    const endsAtMs = hasNewcomer ? 0 : performance.now() + turnMs;
-    [isNextPlanned, hasNewcomer] = [false, false];
+  const runSlice = (): void => {
+    const endsAtMs = hasNewConnection ? 0 : performance.now() + timeSliceMs;
+    [isScheduled, hasNewConnection] = [false, false];
     do {
       const next = waiting.shift();
       if (next === undefined) return;
       handle(...next);
     } while (performance.now() < endsAtMs);
-    planNext();
+    scheduleSlice();
   };
   server.on('connection', () => {
-    hasNewcomer = true;
-    planNext();
+    hasNewConnection = true;
+    scheduleSlice();
   });
-  return (request: Arrived, response) => {
+  return (request: TimedRequest, response) => {
     request[arrival] = performance.now();
     waiting.push([request, response]);
-    planNext();
+    scheduleSlice();
   };
 }

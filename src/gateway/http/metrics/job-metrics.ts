@@ -11,10 +11,10 @@ type Activity = ClusterView['queues'][number];
 /** Queue gauges from the replicated state, and job counters since the reporting server started. */
 export class JobMetrics {
   readonly #depth: Gauge;
-  readonly #oldest: Gauge;
-  readonly #marks: Counter;
+  readonly #oldestReadyAge: Gauge;
+  readonly #events: Counter;
   readonly #waiting: Gauge;
-  readonly #stale: Counter;
+  readonly #staleTokens: Counter;
   readonly #omitted: Gauge;
   readonly #durations: Readonly<Record<'toStart' | 'toDone', RemoteHistogram>>;
 
@@ -27,18 +27,21 @@ export class JobMetrics {
       new RemoteHistogram(registry, `gossip_raft_${name}`, help, boundsSeconds);
     this.#omitted = gauge('queues_omitted', 'Queues without series because of the reporting limit');
     this.#depth = gauge('queue_jobs', 'Jobs in each state', ['queue', 'state']);
-    this.#oldest = gauge(
+    this.#oldestReadyAge = gauge(
       'queue_oldest_ready_seconds',
       'Time the oldest ready job has been waiting to be claimed',
       ['queue'],
     );
-    this.#marks = counter(
+    this.#events = counter(
       'queue_events_total',
       "Jobs added and job state transitions since the leader's process started",
       ['queue', 'event'],
     );
     this.#waiting = gauge('queue_waiting_workers', 'Claim requests waiting for jobs', ['queue']);
-    this.#stale = counter('job_stale_tokens_total', 'Worker requests rejected for a stale token');
+    this.#staleTokens = counter(
+      'job_stale_tokens_total',
+      'Worker requests rejected for a stale token',
+    );
     this.#durations = {
       toStart: histogram('job_start_seconds', 'Time from adding a job to its first claim'),
       toDone: histogram('job_done_seconds', 'Time from claiming a job to its completion'),
@@ -47,11 +50,17 @@ export class JobMetrics {
 
   observe({ queues, staleJobTokens, omittedQueues = 0 }: ClusterView): void {
     this.#omitted.set(omittedQueues);
-    this.#stale.reset();
-    this.#stale.inc(staleJobTokens);
+    this.#staleTokens.reset();
+    this.#staleTokens.inc(staleJobTokens);
     // Reset to drop the series of removed queues and the values from a previous leader.
     const durations = Object.values(this.#durations);
-    for (const gauge of [this.#depth, this.#oldest, this.#marks, this.#waiting, ...durations]) {
+    for (const gauge of [
+      this.#depth,
+      this.#oldestReadyAge,
+      this.#events,
+      this.#waiting,
+      ...durations,
+    ]) {
       gauge.reset();
     }
     for (const activity of queues) this.#observeQueue(activity);
@@ -59,9 +68,9 @@ export class JobMetrics {
 
   #observeQueue({ queue, depths, marks, waitingWorkers, ...activity }: Activity): void {
     for (const [state, count] of Object.entries(depths)) this.#depth.set({ queue, state }, count);
-    for (const [event, count] of Object.entries(marks)) this.#marks.inc({ queue, event }, count);
+    for (const [event, count] of Object.entries(marks)) this.#events.inc({ queue, event }, count);
     this.#waiting.set({ queue }, waitingWorkers);
-    this.#oldest.set({ queue }, activity.oldestReadyAgeMs / 1000);
+    this.#oldestReadyAge.set({ queue }, activity.oldestReadyAgeMs / 1000);
     for (const kind of ['toStart', 'toDone'] as const) {
       const durations = activity[kind];
       if (durations === null) continue;

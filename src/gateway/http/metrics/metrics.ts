@@ -4,22 +4,22 @@ import type { Health } from '../../../client/cluster/health.ts';
 import type { MemberView } from '../../../client/cluster/member-view.ts';
 import type { ClusterClient } from '../../../client/cluster-client.ts';
 import type { JobClaims } from '../../../client/jobs/claims.ts';
-import type { LockLine } from '../../../client/kv/lock-waiters.ts';
+import type { LockWaiters } from '../../../client/kv/lock-waiters.ts';
 import type { WatchHub } from '../../watch/watch-hub.ts';
 import type { Exchange } from '../exchange.ts';
-import type { Turnstile } from '../guards/concurrency-limiter.ts';
+import type { ConcurrencyLimiter } from '../guards/concurrency-limiter.ts';
 import { JobMetrics } from './job-metrics.ts';
 import { MemoryMetrics } from './memory-metrics.ts';
 import { registerProcessMetrics } from './metric-types.ts';
 
 const healthValues: Readonly<Record<Health, number>> = { GREEN: 2, YELLOW: 1, RED: 0 };
 
-type Observed = {
+type MetricSources = {
   readonly client: ClusterClient;
   readonly watches: WatchHub;
-  readonly lockWaiters: LockLine;
+  readonly lockWaiters: LockWaiters;
   readonly claims: JobClaims;
-  readonly turnstile: Turnstile;
+  readonly limiter: ConcurrencyLimiter;
 };
 
 /** Prometheus metrics for the gateway and for its view of the cluster. */
@@ -27,25 +27,25 @@ export class GatewayMetrics {
   readonly #registry = new Registry();
   readonly #durations: Histogram;
   readonly #health: Gauge;
-  readonly #survives: Gauge;
+  readonly #faultTolerance: Gauge;
   readonly #term: Gauge;
   readonly #up: Gauge;
-  readonly #leads: Gauge;
+  readonly #isLeader: Gauge;
   readonly #indexes: Gauge;
   readonly #lease: Gauge;
   readonly #reads: Counter;
   readonly #readRounds: Counter;
   readonly #messages: Counter;
   readonly #syncs: Counter;
-  readonly #troubles: Readonly<Record<'each' | 'all', Counter>>;
-  readonly #figures: Gauge;
+  readonly #injectedFaults: Readonly<Record<'each' | 'all', Counter>>;
+  readonly #machineStats: Gauge;
   /** The metrics that have a `server` label. */
-  readonly #ofServers: (Gauge | Counter)[] = [];
+  readonly #perServer: (Gauge | Counter)[] = [];
   readonly #jobs: JobMetrics;
   readonly #memory = new MemoryMetrics(this.#registry);
   readonly #idempotency: Readonly<Record<'keys' | 'bytes' | 'window', Gauge>>;
 
-  constructor(observed: Observed) {
+  constructor(sources: MetricSources) {
     const registers = [this.#registry];
     registerProcessMetrics(this.#registry);
     this.#durations = new Histogram({
@@ -56,15 +56,18 @@ export class GatewayMetrics {
       registers,
     });
     const gauge = (name: string, help: string, labelNames: string[] = []): Gauge => {
-      const made = new Gauge({ name: `gossip_raft_${name}`, help, labelNames, registers });
-      if (labelNames.includes('server')) this.#ofServers.push(made);
-      return made;
+      const metric = new Gauge({ name: `gossip_raft_${name}`, help, labelNames, registers });
+      if (labelNames.includes('server')) this.#perServer.push(metric);
+      return metric;
     };
     this.#health = gauge('health', '2 green, 1 yellow, 0 red');
-    this.#survives = gauge('survives', 'Number of additional voter failures the cluster tolerates');
+    this.#faultTolerance = gauge(
+      'survives',
+      'Number of additional voter failures the cluster tolerates',
+    );
     this.#term = gauge('term', 'Highest term reported by any server');
     this.#up = gauge('server_up', '1 if the server is reachable', ['server']);
-    this.#leads = gauge('server_leads', '1 if the server is the leader', ['server']);
+    this.#isLeader = gauge('server_leads', '1 if the server is the leader', ['server']);
     this.#indexes = gauge('server_index', 'Log indexes of the server', ['server', 'kind']);
     this.#lease = gauge('server_lease_remaining_seconds', 'Time left on the leader lease', [
       'server',
@@ -84,7 +87,7 @@ export class GatewayMetrics {
       'kind',
     ]);
     this.#syncs = this.#counter('server_log_syncs_total', 'Log batches synced to disk', ['server']);
-    this.#troubles = {
+    this.#injectedFaults = {
       each: this.#counter(
         'server_troubled_messages_total',
         'Messages dropped or delayed by fault injection',
@@ -96,7 +99,7 @@ export class GatewayMetrics {
         ['how'],
       ),
     };
-    this.#figures = gauge(
+    this.#machineStats = gauge(
       'server_machine',
       "State machine statistics at the server's applied index",
       ['server', 'machine', 'figure'],
@@ -111,35 +114,35 @@ export class GatewayMetrics {
         ['server'],
       ),
     };
-    this.#showNow(observed);
+    this.#registerLocal(sources);
   }
 
   /** Creates a counter that mirrors a server's count: each scrape resets and increments it. */
   #counter(name: string, help: string, labelNames: string[]): Counter {
     const registers = [this.#registry];
     const counter = new Counter({ name: `gossip_raft_${name}`, help, labelNames, registers });
-    if (labelNames.includes('server')) this.#ofServers.push(counter);
+    if (labelNames.includes('server')) this.#perServer.push(counter);
     return counter;
   }
 
   /** Registers the gateway's own metrics, which are read at each scrape. */
-  #showNow({ client, watches, lockWaiters, claims, turnstile }: Observed): void {
-    const now = (name: string, help: string, read: () => number): void => {
-      this.#registry.registerMetric(collected(`gossip_raft_${name}`, help, read));
+  #registerLocal({ client, watches, lockWaiters, claims, limiter }: MetricSources): void {
+    const register = (name: string, help: string, read: () => number): void => {
+      this.#registry.registerMetric(createScrapedMetric(`gossip_raft_${name}`, help, read));
     };
     const pending = 'Bytes of writes awaiting commit at this gateway';
-    now('pending_bytes', pending, () => client.pendingBytes);
-    now('commands_sent_total', 'Writes sent to leaders', () => client.sent.commands);
-    now('command_messages_total', 'Write batches sent to leaders', () => client.sent.messages);
-    now('writes_at_once_max', 'Current limit on concurrent writes', () => turnstile.limit);
-    now('writes_refused_total', 'Writes rejected due to overload', () => turnstile.refusedCount);
-    now('watches', 'Upstream watches open from this gateway', () => watches.upstreamCount);
-    now(
+    register('pending_bytes', pending, () => client.pendingBytes);
+    register('commands_sent_total', 'Writes sent to leaders', () => client.sent.commands);
+    register('command_messages_total', 'Write batches sent to leaders', () => client.sent.messages);
+    register('writes_at_once_max', 'Current limit on concurrent writes', () => limiter.limit);
+    register('writes_refused_total', 'Writes rejected due to overload', () => limiter.refusedCount);
+    register('watches', 'Upstream watches open from this gateway', () => watches.upstreamCount);
+    register(
       'lock_waiters',
       'Requests waiting for a lock at this gateway',
       () => lockWaiters.waiterCount,
     );
-    now('job_waiters', 'Requests waiting for jobs at this gateway', () => claims.waitingCount);
+    register('job_waiters', 'Requests waiting for jobs at this gateway', () => claims.waitingCount);
   }
 
   /** The registered metrics, from which the reference page is generated. */
@@ -156,10 +159,12 @@ export class GatewayMetrics {
   }
 
   /** Returns a callback that records a request's duration from its `performance.now()` start. */
-  begin(beganAtMs: number): (answered: Pick<Exchange, 'method' | 'status'>, route: string) => void {
+  begin(
+    startedAtMs: number,
+  ): (response: Pick<Exchange, 'method' | 'status'>, route: string) => void {
     return ({ method, status }, route) => {
       const labels = { method, route, status: `${Math.floor(status / 100)}xx` };
-      this.#durations.observe(labels, (performance.now() - beganAtMs) / 1000);
+      this.#durations.observe(labels, (performance.now() - startedAtMs) / 1000);
     };
   }
 
@@ -167,22 +172,22 @@ export class GatewayMetrics {
     const { health, survives, term, leader, members } = view;
     this.#jobs.observe(view);
     this.#memory.observe(members);
-    this.#survives.set(survives);
+    this.#faultTolerance.set(survives);
     this.#health.set(healthValues[health]);
     this.#term.set(term);
-    const troubled = (count: 'messagesDropped' | 'messagesDelayed'): number =>
+    const sumFaults = (count: 'messagesDropped' | 'messagesDelayed'): number =>
       members.reduce((sum, { counters }) => sum + (counters?.[count] ?? 0), 0);
-    this.#troubles.all.reset();
-    this.#troubles.all.inc({ how: 'dropped' }, troubled('messagesDropped'));
-    this.#troubles.all.inc({ how: 'delayed' }, troubled('messagesDelayed'));
+    this.#injectedFaults.all.reset();
+    this.#injectedFaults.all.inc({ how: 'dropped' }, sumFaults('messagesDropped'));
+    this.#injectedFaults.all.inc({ how: 'delayed' }, sumFaults('messagesDelayed'));
     // Reset to drop the series of removed members.
-    for (const gauge of this.#ofServers) gauge.reset();
+    for (const gauge of this.#perServer) gauge.reset();
     for (const { id: server, reachable, fact, counters, figures, ...member } of members) {
       this.#up.set({ server }, reachable ? 1 : 0);
-      this.#leads.set({ server }, server === leader ? 1 : 0);
+      this.#isLeader.set({ server }, server === leader ? 1 : 0);
       this.#lease.set({ server }, member.leaseRemainingMs / 1000);
       for (const { machine, name, value } of figures) {
-        this.#figures.set({ server, machine, figure: inSnakeCase(name) }, value);
+        this.#machineStats.set({ server, machine, figure: toSnakeCase(name) }, value);
       }
       if (counters !== undefined) this.#observeReads(server, counters);
       if (fact === undefined) continue;
@@ -204,8 +209,8 @@ export class GatewayMetrics {
     for (const [kind, count] of Object.entries(counters.messagesByKind)) {
       this.#messages.inc({ server, kind }, count);
     }
-    this.#troubles.each.inc({ server, how: 'dropped' }, counters.messagesDropped);
-    this.#troubles.each.inc({ server, how: 'delayed' }, counters.messagesDelayed);
+    this.#injectedFaults.each.inc({ server, how: 'dropped' }, counters.messagesDropped);
+    this.#injectedFaults.each.inc({ server, how: 'delayed' }, counters.messagesDelayed);
     const { keys, bytes, window } = this.#idempotency;
     keys.set({ server }, counters.idempotencyKeys);
     bytes.set({ server }, counters.idempotencyBytes);
@@ -214,7 +219,7 @@ export class GatewayMetrics {
 }
 
 /** Creates a metric that is read at each scrape: a counter if its name ends in `_total`. */
-function collected(name: string, help: string, read: () => number): Gauge | Counter {
+function createScrapedMetric(name: string, help: string, read: () => number): Gauge | Counter {
   const collect = (): void => {
     metric.reset();
     metric.inc(read());
@@ -224,5 +229,5 @@ function collected(name: string, help: string, read: () => number): Gauge | Coun
   return metric;
 }
 
-const inSnakeCase = (name: string): string =>
+const toSnakeCase = (name: string): string =>
   name.replaceAll(/[A-Z]/g, letter => `_${letter.toLowerCase()}`);

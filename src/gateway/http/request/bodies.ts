@@ -1,41 +1,41 @@
 import { z } from 'zod';
 import { RequestProblem } from '../../../api/core/problem.ts';
-import { shapedBy } from '../../../api/core/validate.ts';
+import { validateInput } from '../../../api/core/validate.ts';
 import type { Exchange } from '../exchange.ts';
-import { requireDeliberate, requireJson } from '../guards/origin-check.ts';
+import { checkCsrf, requireJson } from '../guards/origin-check.ts';
 import { countObjects, type ParsedBody, parseJsonBody, requireObject } from './parse-json.ts';
 import { type BodyLimit, readBody } from './read-body.ts';
 
 /** A parsed request body and its raw bytes. */
-export type Sent<Body> = { readonly value: Body; readonly bytes: Uint8Array };
+export type ReceivedBody<Body> = { readonly value: Body; readonly bytes: Uint8Array };
 
 /** Reads and validates the request body of a route. */
-export type BodyRule<Body> = {
+export type BodyReader<Body> = {
   /** The schema, for describing the API. Undefined for an empty or raw body. */
-  readonly shape: z.ZodType | undefined;
-  read(ctx: Exchange, bodyMaxBytes: number): Promise<Sent<Body>>;
+  readonly schema: z.ZodType | undefined;
+  read(ctx: Exchange, bodyMaxBytes: number): Promise<ReceivedBody<Body>>;
 };
 
 const noBytes = Buffer.alloc(0);
 
 /** The fixed limit for bodies with only a few fields, independent of `bodyMaxBytes`. */
-const smallBody: BodyLimit = {
+const smallBodyLimit: BodyLimit = {
   maxBytes: 16 * 1024,
   hint: 'Send only the fields listed in docs/reference/http-api.md.',
 };
-export const largeBody = (maxBytes: number): BodyLimit => ({
+export const largeBodyLimit = (maxBytes: number): BodyLimit => ({
   maxBytes,
   hint: 'Send smaller batches, or raise limits.bodyMaxBytes in the configuration.',
 });
 /** Formats the curl flags that send `example` as JSON. */
-export const flagsOf = (example: string): string =>
+export const formatCurlFlags = (example: string): string =>
   `-H 'content-type: application/json' -d '${example}'`;
 
 /** Rejects any non-empty body, because the client would assume that it had an effect. */
-export const noBody: BodyRule<undefined> = {
-  shape: undefined,
+export const noBody: BodyReader<undefined> = {
+  schema: undefined,
   async read(ctx) {
-    requireDeliberate(ctx);
+    checkCsrf(ctx);
     const hasBody = Number(ctx.get('Content-Length')) > 0 || ctx.get('Transfer-Encoding') !== '';
     if (!hasBody || (await isEmptyBody(ctx))) return { value: undefined, bytes: noBytes };
     const detail = `${ctx.method} ${ctx.path} does not accept a body`;
@@ -46,7 +46,7 @@ export const noBody: BodyRule<undefined> = {
 /** Reads the body. `{}` counts as empty, because many HTTP clients send it by default. */
 async function isEmptyBody(ctx: Exchange): Promise<boolean> {
   try {
-    const text = (await readBody(ctx, smallBody)).toString().trim();
+    const text = (await readBody(ctx, smallBodyLimit)).toString().trim();
     return text === '' || /^\{\s*\}$/.test(text);
   } catch (error) {
     if (error instanceof RequestProblem && error.code === 'tooLarge') return false;
@@ -55,40 +55,40 @@ async function isEmptyBody(ctx: Exchange): Promise<boolean> {
 }
 
 /** Accepts any body and returns its bytes unchanged. */
-export const anyBytes: BodyRule<Buffer> = {
-  shape: undefined,
+export const binaryBody: BodyReader<Buffer> = {
+  schema: undefined,
   async read(ctx, bodyMaxBytes) {
-    const bytes = await readBody(ctx, largeBody(bodyMaxBytes));
+    const bytes = await readBody(ctx, largeBodyLimit(bodyMaxBytes));
     return { value: bytes, bytes };
   },
 };
 
 /** Reads a JSON body that matches the schema. `isLarge` raises the limit to `bodyMaxBytes`. */
-export const jsonBody = <Shape extends z.ZodType>(
-  shape: Shape,
+export const jsonBody = <Schema extends z.ZodType>(
+  schema: Schema,
   example: string,
   { isLarge = false } = {},
-): BodyRule<z.output<Shape>> => ({
-  shape,
+): BodyReader<z.output<Schema>> => ({
+  schema,
   async read(ctx, bodyMaxBytes) {
-    requireJson(ctx, flagsOf(example));
-    const body = await readBody(ctx, isLarge ? largeBody(bodyMaxBytes) : smallBody);
+    requireJson(ctx, formatCurlFlags(example));
+    const body = await readBody(ctx, isLarge ? largeBodyLimit(bodyMaxBytes) : smallBodyLimit);
     const { value, bytes } = parseJsonBody(body);
-    return { value: shapedBy(shape, value), bytes };
+    return { value: validateInput(schema, value), bytes };
   },
 });
 
 /** Like `jsonBody`, but treats an empty body as `{}`. */
-export const optionalJsonBody = <Shape extends z.ZodType>(
-  shape: Shape,
+export const optionalJsonBody = <Schema extends z.ZodType>(
+  schema: Schema,
   example: string,
-): BodyRule<z.output<Shape>> => ({
-  shape,
+): BodyReader<z.output<Schema>> => ({
+  schema,
   async read(ctx) {
-    requireDeliberate(ctx);
-    const bytes = await readBody(ctx, smallBody);
-    if (bytes.length > 0) requireJson(ctx, flagsOf(example));
-    const value = shapedBy(shape, bytes.length === 0 ? {} : parseJsonBody(bytes).value);
+    checkCsrf(ctx);
+    const bytes = await readBody(ctx, smallBodyLimit);
+    if (bytes.length > 0) requireJson(ctx, formatCurlFlags(example));
+    const value = validateInput(schema, bytes.length === 0 ? {} : parseJsonBody(bytes).value);
     return { value, bytes };
   },
 });
@@ -97,37 +97,37 @@ export type Batch = {
   readonly count: number;
   /** A JSON array with the entries exactly as the client sent them. */
   readonly data: Uint8Array;
-  readonly wasMended: boolean;
+  readonly wasRepaired: boolean;
 };
 
 const anyObject = z.looseObject({});
 
 /** Reads journal entries. Skips zod because batches can be large and only the bytes are stored. */
 const batchBody = (
-  shape: z.ZodType,
+  schema: z.ZodType,
   example: string,
-  batchOf: (body: ParsedBody) => Batch,
-): BodyRule<Batch> => ({
-  shape,
+  toBatch: (body: ParsedBody) => Batch,
+): BodyReader<Batch> => ({
+  schema,
   async read(ctx, bodyMaxBytes) {
-    requireJson(ctx, flagsOf(example));
-    const bytes = await readBody(ctx, largeBody(bodyMaxBytes));
-    return { value: batchOf(parseJsonBody(bytes)), bytes };
+    requireJson(ctx, formatCurlFlags(example));
+    const bytes = await readBody(ctx, largeBodyLimit(bodyMaxBytes));
+    return { value: toBatch(parseJsonBody(bytes)), bytes };
   },
 });
 
-export const manyObjects = batchBody(
+export const objectArrayBody = batchBody(
   z.array(anyObject).min(1),
   '[{"hello":"world"}]',
-  ({ bytes, value, wasMended }) => ({ count: countObjects(value), data: bytes, wasMended }),
+  ({ bytes, value, wasRepaired }) => ({ count: countObjects(value), data: bytes, wasRepaired }),
 );
 
-export const oneObject = batchBody(
+export const singleObjectBody = batchBody(
   anyObject,
   '{"hello":"world"}',
-  ({ bytes, value, wasMended }) => {
+  ({ bytes, value, wasRepaired }) => {
     requireObject(value);
     const data = Buffer.concat([Buffer.from('['), bytes, Buffer.from(']')]);
-    return { count: 1, data, wasMended };
+    return { count: 1, data, wasRepaired };
   },
 );

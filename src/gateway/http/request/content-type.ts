@@ -1,17 +1,22 @@
 import { z } from 'zod';
-import { inHeader, isContentType, typeMaxLength } from '../../../machines/contract/input-rules.ts';
+import {
+  headerValuePattern,
+  isContentType,
+  typeMaxLength,
+} from '../../../machines/contract/input-rules.ts';
 
 /*
  * A value's content type is returned in a response header, so a type that is invalid in a header
  * would make the key unreadable.
  */
 
-const unknownType = 'application/octet-stream';
+const fallbackType = 'application/octet-stream';
 
 export const contentType = z
   .string({ error: 'expected a content type, such as "text/plain"' })
   .max(typeMaxLength, { error: `expected a content type of at most ${typeMaxLength} characters` })
-  .regex(inHeader, { error: 'expected a content type that is valid in an HTTP header' });
+  .regex(headerValuePattern, { error: 'expected a content type that is valid in an HTTP header' });
 
 /** Returns the Content-Type to serve. An invalid type may have been stored through another API. */
-export const servedType = (type: string): string => (isContentType(type) ? type : unknownType);
+export const toSafeContentType = (type: string): string =>
+  isContentType(type) ? type : fallbackType;

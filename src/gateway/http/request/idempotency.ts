@@ -1,19 +1,19 @@
 import { createHash } from 'node:crypto';
 import type { Idempotency } from '../../../machines/runtime/command.ts';
 import type { Exchange } from '../exchange.ts';
-import { idempotencyKeyOf } from './parameters.ts';
+import { readIdempotencyKey } from './parameters.ts';
 
 /**
  * Returns the write's idempotency key, if any, with a fingerprint of the request. A retry gets the
  * original response, and a different request with the same key is rejected. The fingerprint covers
  * everything that affects the write, but not the deadline.
  */
-export function idempotencyOf(
+export function readIdempotency(
   ctx: Exchange,
   headerNames: readonly string[],
   body: Uint8Array,
 ): Idempotency | undefined {
-  const key = idempotencyKeyOf(ctx);
+  const key = readIdempotencyKey(ctx);
   if (key === undefined) return undefined;
   // Content-Type affects the write because it is stored with the value.
   const headers = [...headerNames, 'Content-Type'].map(name => ctx.get(name));

@@ -14,7 +14,7 @@ export type ParsedBody = {
   readonly bytes: Uint8Array;
   readonly value: unknown;
   /** True if trailing commas were removed from `bytes`. */
-  readonly wasMended: boolean;
+  readonly wasRepaired: boolean;
 };
 
 /** Parses a JSON body. Valid JSON keeps its exact bytes; trailing commas are removed. */
@@ -23,11 +23,11 @@ export function parseJsonBody(body: Uint8Array): ParsedBody {
   if (text.trim() === '') {
     throw new RequestProblem('badJson', 'the body is empty', 'Send a JSON body.');
   }
-  refuseDepth(body);
+  checkDepth(body);
   try {
-    return { bytes: body, value: JSON.parse(text), wasMended: false };
+    return { bytes: body, value: JSON.parse(text), wasRepaired: false };
   } catch (error) {
-    return withoutTrailingCommas(text, error as Error);
+    return parseLeniently(text, error as Error);
   }
 }
 
@@ -41,11 +41,11 @@ function decode(body: Uint8Array): string {
   }
 }
 
-function withoutTrailingCommas(text: string, strictError: Error): ParsedBody {
-  const mended = dropTrailingCommas(text);
+function parseLeniently(text: string, strictError: Error): ParsedBody {
+  const repaired = dropTrailingCommas(text);
   try {
-    if (mended !== undefined) {
-      return { bytes: Buffer.from(mended), value: JSON.parse(mended), wasMended: true };
+    if (repaired !== undefined) {
+      return { bytes: Buffer.from(repaired), value: JSON.parse(repaired), wasRepaired: true };
     }
   } catch {
     // Report the first error, because its position refers to the text that the client sent.
@@ -89,11 +89,11 @@ function dropTrailingCommas(text: string): string | undefined {
 }
 
 /** Rejects deeply nested JSON, which would burden every future reader of the entry. */
-function refuseDepth(body: Uint8Array): void {
+function checkDepth(body: Uint8Array): void {
   let depth = 0;
-  for (let place = 0; place < body.length; place += 1) {
-    const byte = body[place];
-    if (byte === quote) place = endOfString(body, place);
+  for (let index = 0; index < body.length; index += 1) {
+    const byte = body[index];
+    if (byte === quote) index = endOfString(body, index);
     else if (byte === openBrace || byte === openBracket) depth += 1;
     else if (byte === closeBrace || byte === closeBracket) depth -= 1;
     if (depth <= jsonDepthMax) continue;
@@ -105,7 +105,7 @@ function refuseDepth(body: Uint8Array): void {
 const isObject = (value: unknown): boolean =>
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
-const kindOf = (value: unknown): string => {
+const describeType = (value: unknown): string => {
   if (value === null) return 'null';
   if (Array.isArray(value)) return 'an array';
   return typeof value === 'object' ? 'an object' : `a ${typeof value}`;
@@ -115,14 +115,14 @@ const kindOf = (value: unknown): string => {
 export function countObjects(value: unknown): number {
   const hint = 'Send a JSON array of objects, for example [{"hello":"world"}].';
   if (!Array.isArray(value)) {
-    throw new RequestProblem('wrongShape', `expected an array, got ${kindOf(value)}`, hint);
+    throw new RequestProblem('wrongShape', `expected an array, got ${describeType(value)}`, hint);
   }
   if (value.length === 0) {
     throw new RequestProblem('wrongShape', 'the array is empty; send at least one object', hint);
   }
-  const place = value.findIndex(element => !isObject(element));
-  if (place >= 0) {
-    const detail = `element ${place} (counted from 0) is ${kindOf(value[place])}, not an object`;
+  const index = value.findIndex(element => !isObject(element));
+  if (index >= 0) {
+    const detail = `element ${index} (counted from 0) is ${describeType(value[index])}, not an object`;
     throw new RequestProblem('wrongShape', detail, hint);
   }
   return value.length;
@@ -132,7 +132,7 @@ export function requireObject(value: unknown): void {
   if (isObject(value)) return;
   throw new RequestProblem(
     'wrongShape',
-    `expected one object, got ${kindOf(value)}`,
+    `expected one object, got ${describeType(value)}`,
     'Send one JSON object, for example {"hello":"world"}; arrays go to /put_all.',
   );
 }

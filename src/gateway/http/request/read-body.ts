@@ -5,7 +5,7 @@ import rawBody from 'raw-body';
 import { RequestProblem } from '../../../api/core/problem.ts';
 import { ClusterError } from '../../../common/errors/cluster-error.ts';
 import type { Exchange } from '../exchange.ts';
-import { type GatewayState, leftMs } from '../request-state.ts';
+import { type GatewayState, requireTimeLeftMs } from '../request-state.ts';
 
 /** After an error, at most this multiple of the body limit is read and discarded. */
 const discardFactor = 8;
@@ -35,24 +35,24 @@ export async function readBody(ctx: Exchange, limit: BodyLimit): Promise<Buffer>
   const isGzip = encoding === 'gzip';
   const length = isGzip ? null : (request.headers['content-length'] ?? null);
   try {
-    if (isGzip) return await unpack(request, state, maxBytes);
-    const bytes = takeAll(request, state, maxBytes);
-    return bytes ?? (await readWhole(request, state, { limit: maxBytes, length }));
+    if (isGzip) return await readGzip(request, state, maxBytes);
+    const bytes = readBuffered(request, state, maxBytes);
+    return bytes ?? (await readToEnd(request, state, { limit: maxBytes, length }));
   } catch (error) {
     discardRest(request, discardFactor * maxBytes);
-    throw bodyProblem(error, limit);
+    throw toBodyError(error, limit);
   }
 }
 
 /** Returns the body synchronously if it is already fully buffered, which is the common case. */
-function takeAll(
+function readBuffered(
   request: IncomingMessage,
-  { visit }: GatewayState,
+  { permit }: GatewayState,
   maxBytes: number,
 ): Buffer | undefined {
   if (!request.complete || request.destroyed || request.readableLength > maxBytes) return undefined;
   const bytes: Buffer = request.read() ?? Buffer.alloc(0);
-  const problem = visit?.took(bytes.length);
+  const problem = permit?.addBytes(bytes.length);
   if (problem !== undefined) throw problem;
   return bytes;
 }
@@ -70,7 +70,7 @@ function discardRest(request: IncomingMessage, limitBytes: number): void {
   request.resume();
 }
 
-async function readWhole(
+async function readToEnd(
   stream: Readable,
   state: GatewayState,
   options: { readonly limit: number; readonly length?: string | null },
@@ -79,10 +79,10 @@ async function readWhole(
   const stop = (error: Error): unknown => stream.emit('error', error);
   const ignore = (): void => undefined;
   const count = ({ length }: Buffer): void => {
-    const problem = state.visit?.took(length);
+    const problem = state.permit?.addBytes(length);
     if (problem !== undefined) stop(problem);
   };
-  const timer = setTimeout(() => stop(lateBody), leftMs({ state }));
+  const timer = setTimeout(() => stop(bodyTimeoutError), requireTimeLeftMs({ state }));
   stream.on('error', ignore).on('data', count);
   try {
     return await rawBody(stream, options);
@@ -92,13 +92,13 @@ async function readWhole(
   }
 }
 
-const lateBody = new RequestProblem(
+const bodyTimeoutError = new RequestProblem(
   'requestTimeout',
   'the request deadline passed before the complete body arrived',
   'Send the body faster, or allow more time with X-Deadline-Ms.',
 );
 
-async function unpack(
+async function readGzip(
   request: IncomingMessage,
   state: GatewayState,
   limitBytes: number,
@@ -108,14 +108,14 @@ async function unpack(
   const gunzip = createGunzip();
   request.on('error', error => gunzip.destroy(error));
   try {
-    return await readWhole(request.pipe(gunzip), state, { limit: limitBytes });
+    return await readToEnd(request.pipe(gunzip), state, { limit: limitBytes });
   } finally {
     request.unpipe(gunzip);
     gunzip.destroy();
   }
 }
 
-function bodyProblem(error: unknown, { maxBytes, hint }: BodyLimit): Error {
+function toBodyError(error: unknown, { maxBytes, hint }: BodyLimit): Error {
   if (error instanceof RequestProblem || error instanceof ClusterError) return error;
   const { type, code, message } = error as { type?: string; code?: string; message?: string };
   if (type === 'entity.too.large') {

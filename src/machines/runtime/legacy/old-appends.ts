@@ -1,25 +1,25 @@
-import { bytesOf } from '../../../common/codec/byte-string.ts';
-import { PlaceTable } from '../../journal/position-table.ts';
-import { decodeOldCommand } from './old-command.ts';
-import type { OldCheckpoint, OldJournal } from './old-journal.ts';
+import { toBuffer } from '../../../common/codec/byte-string.ts';
+import { PositionTable } from '../../journal/position-table.ts';
+import { decodeLegacyCommand } from './old-command.ts';
+import type { LegacyCheckpoint, LegacyJournal } from './old-journal.ts';
 
 /** Returns the journal entries that a legacy log entry appended, as a JSON array, if any. */
-export function oldAppend(
+export function decodeLegacyAppend(
   payload: Uint8Array,
   isOfFailure: boolean,
 ): { readonly count: number; readonly data: Uint8Array } | undefined {
-  const command = decodeOldCommand(payload);
+  const command = decodeLegacyCommand(payload);
   if (command?.kind === 'put') return { count: command.count, data: command.data };
   if (command?.kind !== 'transact') return undefined;
   const append = (isOfFailure ? command.failure : command.success).find(
     ({ op }) => op === 'append',
   );
   if (append?.op !== 'append') return undefined;
-  return { count: append.count, data: bytesOf(append.data) };
+  return { count: append.count, data: toBuffer(append.data) };
 }
 
 /** The end of the journal archive and the first index still in the log. */
-export type OldGap = {
+export type UnarchivedRange = {
   readonly archive: { readonly lastSeq: number; readonly throughIndex: number };
   readonly firstIndex: number;
 };
@@ -28,17 +28,17 @@ export type OldGap = {
  * Recovers the log positions of journal entries that a legacy snapshot covers but that are not yet
  * archived, by scanning the log up to the snapshot.
  */
-export class OldPlaces {
-  readonly #journal: OldJournal;
+export class LegacyPositionScanner {
+  readonly #journal: LegacyJournal;
   readonly #withoutEffect: ReadonlySet<number>;
   readonly #failureTaken: ReadonlySet<number>;
-  readonly #checkpoints: ReadonlyMap<number, OldCheckpoint>;
-  readonly #found = new PlaceTable();
+  readonly #checkpoints: ReadonlyMap<number, LegacyCheckpoint>;
+  readonly #found = new PositionTable();
   #next: number;
   /** The log index at which to start scanning. Undefined if no scan is needed. */
   readonly fromIndex: number | undefined;
 
-  constructor(journal: OldJournal, { archive, firstIndex }: OldGap) {
+  constructor(journal: LegacyJournal, { archive, firstIndex }: UnarchivedRange) {
     const { checkpoints, withoutEffect, failureTaken } = journal.counting;
     this.#journal = journal;
     this.#withoutEffect = new Set(withoutEffect);
@@ -57,7 +57,7 @@ export class OldPlaces {
     this.#next = this.#checkpoints.get(index)?.first ?? this.#next;
     if (kind !== 'command' || this.#withoutEffect.has(index)) return;
     const isOfFailure = this.#failureTaken.has(index);
-    const append = oldAppend(payload, isOfFailure);
+    const append = decodeLegacyAppend(payload, isOfFailure);
     if (append === undefined) return;
     this.#found.add({ first: this.#next, index, item: 0, isOfFailure });
     this.#next += append.count;
@@ -65,7 +65,7 @@ export class OldPlaces {
 
   /** Prepends the recovered positions to those recorded after the snapshot. */
   finish(): void {
-    for (const place of this.#journal.places.capture()) this.#found.add(place);
+    for (const position of this.#journal.places.capture()) this.#found.add(position);
     this.#journal.places = this.#found;
   }
 }

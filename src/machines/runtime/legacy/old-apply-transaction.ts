@@ -1,24 +1,24 @@
 import type { ByteString } from '../../../common/codec/byte-string.ts';
-import { appendOld, type OldJournal } from './old-journal.ts';
+import { appendToLegacyJournal, type LegacyJournal } from './old-journal.ts';
 import {
   keyAt,
+  type LegacyContents,
+  type LegacyLock,
+  type LegacyRecord,
   lockAt,
-  type OldContents,
-  type OldLock,
-  type OldRecord,
   withLock,
   withRecord,
 } from './old-key-values.ts';
-import type { AbortReason, OldAnswer, RecordView } from './old-result.ts';
+import type { AbortReason, LegacyOperationResult, RecordView } from './old-result.ts';
 import type {
-  OldComparison,
-  OldOperation,
-  OldRelation,
-  OldTransaction,
+  LegacyComparison,
+  LegacyOperation,
+  LegacyRelation,
+  LegacyTransaction,
 } from './old-transaction.ts';
 
 /** Limit on the values that one transaction returns, because results are cached for retries. */
-const gotMaxBytes = 64 * 1024;
+const resultMaxBytes = 64 * 1024;
 const integerMax = 2n ** 63n - 1n;
 const integerMin = -(2n ** 63n);
 const integer = /^-?\d{1,19}$/;
@@ -30,19 +30,19 @@ export type TransactionEntry = {
   readonly nowMs: number;
 };
 
-type OldDraft = {
-  contents: OldContents;
+type LegacyDraft = {
+  contents: LegacyContents;
   readonly entry: TransactionEntry;
-  gotBytes: number;
-  append: Extract<OldOperation, { op: 'append' }> | undefined;
+  resultBytes: number;
+  append: Extract<LegacyOperation, { op: 'append' }> | undefined;
 };
 
 export type TransactionOutcome =
   | {
       readonly type: 'done';
       readonly succeeded: boolean;
-      readonly answers: readonly OldAnswer[];
-      readonly contents: OldContents;
+      readonly answers: readonly LegacyOperationResult[];
+      readonly contents: LegacyContents;
     }
   /** The transaction had no effect, because the operation at index `place` failed. */
   | { readonly type: 'aborted'; readonly place: number; readonly reason: AbortReason };
@@ -59,22 +59,22 @@ class Abort extends Error {
 
 /** Applies a legacy transaction and returns its results and the new contents. */
 export function applyTransaction(
-  contents: OldContents,
-  journal: OldJournal,
-  { compare, success, failure }: OldTransaction,
+  contents: LegacyContents,
+  journal: LegacyJournal,
+  { compare, success, failure }: LegacyTransaction,
   entry: TransactionEntry,
 ): TransactionOutcome {
-  const draft: OldDraft = {
+  const draft: LegacyDraft = {
     contents,
     entry,
-    gotBytes: 0,
+    resultBytes: 0,
     append: undefined,
   };
-  const succeeded = compare.every(comparison => doesHold(draft, comparison));
-  const answers: OldAnswer[] = [];
+  const succeeded = compare.every(comparison => evaluateComparison(draft, comparison));
+  const answers: LegacyOperationResult[] = [];
   for (const operation of succeeded ? success : failure) {
     try {
-      answers.push(operate(draft, operation));
+      answers.push(applyOperation(draft, operation));
     } catch (error) {
       if (!(error instanceof Abort)) throw error;
       return { type: 'aborted', place: answers.length, reason: error.reason };
@@ -82,7 +82,9 @@ export function applyTransaction(
   }
   // The journal is mutable, so append only once the transaction can no longer abort.
   const placement =
-    draft.append === undefined ? undefined : appendOld(journal, draft.append, entry, !succeeded);
+    draft.append === undefined
+      ? undefined
+      : appendToLegacyJournal(journal, draft.append, entry, !succeeded);
   const done = answers.map(answer =>
     answer.op === 'appended' && placement !== undefined ? { ...answer, placement } : answer,
   );
@@ -94,45 +96,45 @@ export function applyTransaction(
   };
 }
 
-const found = ({ contents, entry }: OldDraft, key: ByteString): OldRecord | undefined =>
+const findKey = ({ contents, entry }: LegacyDraft, key: ByteString): LegacyRecord | undefined =>
   keyAt(contents, key, entry.nowMs);
-const heldLock = ({ contents, entry }: OldDraft, name: string): OldLock | undefined =>
+const findLock = ({ contents, entry }: LegacyDraft, name: string): LegacyLock | undefined =>
   lockAt(contents, name, entry.nowMs);
 
-function doesHold(draft: OldDraft, comparison: OldComparison): boolean {
+function evaluateComparison(draft: LegacyDraft, comparison: LegacyComparison): boolean {
   if (comparison.what === 'token') {
-    return heldLock(draft, comparison.lock)?.token === comparison.token;
+    return findLock(draft, comparison.lock)?.token === comparison.token;
   }
-  const record = found(draft, comparison.key);
+  const record = findKey(draft, comparison.key);
   if (comparison.what === 'value') {
     if (record === undefined) return comparison.is === '!=';
-    return isRelated(record.value, comparison.is, comparison.value);
+    return compareValues(record.value, comparison.is, comparison.value);
   }
-  return isRelated(record?.[comparison.what] ?? 0, comparison.is, comparison.number);
+  return compareValues(record?.[comparison.what] ?? 0, comparison.is, comparison.number);
 }
 
-function isRelated<T extends string | number>(left: T, is: OldRelation, right: T): boolean {
+function compareValues<T extends string | number>(left: T, is: LegacyRelation, right: T): boolean {
   if (is === '=') return left === right;
   if (is === '!=') return left !== right;
   return is === '<' ? left < right : left > right;
 }
 
-function operate(draft: OldDraft, operation: OldOperation): OldAnswer {
+function applyOperation(draft: LegacyDraft, operation: LegacyOperation): LegacyOperationResult {
   switch (operation.op) {
     case 'set': {
       const { key, value, type, ttlMs } = operation;
-      return { op: 'set', record: viewOf(write(draft, key, { value, type, ttlMs })) };
+      return { op: 'set', record: toView(write(draft, key, { value, type, ttlMs })) };
     }
     case 'delete': {
-      const existed = found(draft, operation.key) !== undefined;
+      const existed = findKey(draft, operation.key) !== undefined;
       if (existed) change(draft, operation.key, undefined);
       return { op: 'deleted', existed };
     }
     case 'get':
       return get(draft, operation.key);
     case 'look': {
-      const record = found(draft, operation.key);
-      return { op: 'looked', record: record === undefined ? undefined : viewOf(record) };
+      const record = findKey(draft, operation.key);
+      return { op: 'looked', record: record === undefined ? undefined : toView(record) };
     }
     case 'add':
       return add(draft, operation.key, operation.by);
@@ -140,14 +142,20 @@ function operate(draft: OldDraft, operation: OldOperation): OldAnswer {
       draft.append = operation;
       return { op: 'appended', placement: undefined };
     default:
-      return operateLock(draft, operation);
+      return applyLockOperation(draft, operation);
   }
 }
 
-type OldLockOperation = Extract<OldOperation, { op: 'acquire' | 'renew' | 'release' | 'guard' }>;
+type LegacyLockOperation = Extract<
+  LegacyOperation,
+  { op: 'acquire' | 'renew' | 'release' | 'guard' }
+>;
 
-function operateLock(draft: OldDraft, operation: OldLockOperation): OldAnswer {
-  const held = heldLock(draft, operation.lock);
+function applyLockOperation(
+  draft: LegacyDraft,
+  operation: LegacyLockOperation,
+): LegacyOperationResult {
+  const held = findLock(draft, operation.lock);
   if (operation.op === 'acquire') {
     if (held !== undefined && held.holder !== operation.holder) throw new Abort('lockHeld');
     // The log index serves as the fencing token, because it exceeds all earlier tokens.
@@ -170,13 +178,13 @@ function operateLock(draft: OldDraft, operation: OldLockOperation): OldAnswer {
 }
 
 function write(
-  draft: OldDraft,
+  draft: LegacyDraft,
   key: ByteString,
   { value, type, ttlMs }: { value: ByteString; type: string; ttlMs: number | undefined },
-): OldRecord {
-  const before = found(draft, key);
+): LegacyRecord {
+  const before = findKey(draft, key);
   const { index } = draft.entry;
-  const record: OldRecord = {
+  const record: LegacyRecord = {
     value,
     type,
     version: (before?.version ?? 0) + 1,
@@ -188,21 +196,21 @@ function write(
   return record;
 }
 
-function change(draft: OldDraft, key: ByteString, record: OldRecord | undefined): void {
+function change(draft: LegacyDraft, key: ByteString, record: LegacyRecord | undefined): void {
   draft.contents = withRecord(draft.contents, key, record);
 }
 
-function get(draft: OldDraft, key: ByteString): OldAnswer {
-  const record = found(draft, key);
+function get(draft: LegacyDraft, key: ByteString): LegacyOperationResult {
+  const record = findKey(draft, key);
   if (record === undefined) return { op: 'got', record: undefined, value: undefined };
-  draft.gotBytes += record.value.length;
-  if (draft.gotBytes > gotMaxBytes) throw new Abort('answerTooLarge');
-  return { op: 'got', record: viewOf(record), value: record.value };
+  draft.resultBytes += record.value.length;
+  if (draft.resultBytes > resultMaxBytes) throw new Abort('answerTooLarge');
+  return { op: 'got', record: toView(record), value: record.value };
 }
 
 /** Increments a key and preserves its expiry time. */
-function add(draft: OldDraft, key: ByteString, by: number): OldAnswer {
-  const before = found(draft, key);
+function add(draft: LegacyDraft, key: ByteString, by: number): LegacyOperationResult {
+  const before = findKey(draft, key);
   const text = before?.value ?? '0';
   if (!integer.test(text)) throw new Abort('notANumber');
   const sum = BigInt(text) + BigInt(by);
@@ -211,10 +219,10 @@ function add(draft: OldDraft, key: ByteString, by: number): OldAnswer {
   const expiresAtMs = before?.expiresAtMs;
   const ttlMs = expiresAtMs === undefined ? undefined : expiresAtMs - draft.entry.nowMs;
   const record = write(draft, key, { value, type: before?.type ?? 'text/plain', ttlMs });
-  return { op: 'added', record: viewOf(record), value };
+  return { op: 'added', record: toView(record), value };
 }
 
-const viewOf = ({ value, ...record }: OldRecord): RecordView => ({
+const toView = ({ value, ...record }: LegacyRecord): RecordView => ({
   ...record,
   bytes: value.length,
 });

@@ -1,5 +1,5 @@
-import { type ByteString, byteStringOf } from '../../../common/codec/byte-string.ts';
-import { isCount, isTransaction, type OldTransaction } from './old-transaction.ts';
+import { type ByteString, toByteString } from '../../../common/codec/byte-string.ts';
+import { isCount, isTransaction, type LegacyTransaction } from './old-transaction.ts';
 
 /*
  * Decodes the command format of version 0.1: a 4-byte length, a JSON header of that length, then
@@ -7,7 +7,7 @@ import { isCount, isTransaction, type OldTransaction } from './old-transaction.t
  */
 
 /** A legacy command starts with the zero high byte of its length. No current command has code 0. */
-export const isOldCommand = (payload: Uint8Array): boolean => payload[0] === 0;
+export const isLegacyCommand = (payload: Uint8Array): boolean => payload[0] === 0;
 
 /** Starts a session. Its id is the index of the log entry that holds this command. */
 type OpenSession = { readonly kind: 'openSession'; readonly nonce: string };
@@ -20,7 +20,7 @@ type Tick = {
 };
 
 /** The session fields that deduplicate a retried command. */
-type SessionFrame = {
+type SessionFields = {
   readonly session: number;
   /** The command's sequence number within its session. A retry reuses the number. */
   readonly sequence: number;
@@ -41,30 +41,30 @@ type PutRequest = {
   /** A JSON array of objects, exactly as submitted. */
   readonly data: Uint8Array;
 };
-export type OldPut = PutRequest & SessionFrame;
+export type LegacyPut = PutRequest & SessionFields;
 
 /** An atomic transaction over keys, locks and the journal. */
-type OldTransactRequest = { readonly kind: 'transact' } & OldTransaction;
-export type OldTransact = OldTransactRequest & SessionFrame;
+type LegacyTransactRequest = { readonly kind: 'transact' } & LegacyTransaction;
+export type LegacyTransact = LegacyTransactRequest & SessionFields;
 
 /** A client request together with its session fields. */
-export type OldSessionCommand = OldPut | OldTransact;
-export type OldCommand = OpenSession | Tick | OldSessionCommand;
+export type LegacySessionCommand = LegacyPut | LegacyTransact;
+export type LegacyCommand = OpenSession | Tick | LegacySessionCommand;
 
 const textMaxLength = 256;
 const decoder = new TextDecoder('utf-8', { fatal: true });
 
 /** The binary field of each comparison or operation. The header stores only its length. */
 const bytesFields = { value: 'value', set: 'value', append: 'data' } as const;
-type OldPart = Readonly<Record<string, unknown>>;
-const bytesFieldOf = (part: OldPart): 'value' | 'data' | undefined =>
+type LegacyPart = Readonly<Record<string, unknown>>;
+const getBinaryField = (part: LegacyPart): 'value' | 'data' | undefined =>
   bytesFields[String(part['what'] ?? part['op']) as keyof typeof bytesFields];
 
 /**
  * Decodes a legacy command, or returns undefined if it is malformed. Committed entries cannot be
  * removed, so decoding must never throw and must give the same result on every server.
  */
-export function decodeOldCommand(bytes: Uint8Array): OldCommand | undefined {
+export function decodeLegacyCommand(bytes: Uint8Array): LegacyCommand | undefined {
   if (bytes.length < 4) return undefined;
   const headerEnd = 4 + new DataView(bytes.buffer, bytes.byteOffset).getUint32(0);
   if (headerEnd > bytes.length) return undefined;
@@ -72,13 +72,13 @@ export function decodeOldCommand(bytes: Uint8Array): OldCommand | undefined {
   const data = bytes.subarray(headerEnd);
   switch (header?.['kind']) {
     case 'openSession':
-      return openSessionOf(header);
+      return parseOpenSession(header);
     case 'tick':
-      return tickOf(header);
+      return parseTick(header);
     case 'put':
-      return putOf(header, data);
+      return parsePut(header, data);
     case 'transact':
-      return transactOf(header, data);
+      return parseTransact(header, data);
     default:
       return undefined;
   }
@@ -100,32 +100,33 @@ const isText = (value: unknown): value is string =>
 const isOptionalText = (value: unknown): value is string | undefined =>
   value === undefined || isText(value);
 
-function openSessionOf({ nonce }: Header): OpenSession | undefined {
+function parseOpenSession({ nonce }: Header): OpenSession | undefined {
   return isText(nonce) ? { kind: 'openSession', nonce } : undefined;
 }
 
-function tickOf({ idempotencyMaxBytes }: Header): Tick {
+function parseTick({ idempotencyMaxBytes }: Header): Tick {
   return isCount(idempotencyMaxBytes) ? { kind: 'tick', idempotencyMaxBytes } : { kind: 'tick' };
 }
 
-function frameOf({ session, sequence, ackedBelow }: Header): SessionFrame | undefined {
+function parseSessionFields({ session, sequence, ackedBelow }: Header): SessionFields | undefined {
   const areCounts = isCount(session) && isCount(sequence) && isCount(ackedBelow);
   return areCounts ? { session, sequence, ackedBelow } : undefined;
 }
 
-function putOf(header: Header, data: Uint8Array): OldPut | undefined {
+function parsePut(header: Header, data: Uint8Array): LegacyPut | undefined {
   const { batchId, idempotencyKey, fingerprint, count } = header;
-  const frame = frameOf(header);
-  if (frame === undefined || !isCount(count) || count === 0 || !isText(batchId)) return undefined;
+  const sessionFields = parseSessionFields(header);
+  if (sessionFields === undefined || !isCount(count) || count === 0 || !isText(batchId))
+    return undefined;
   if (!isOptionalText(idempotencyKey) || !isOptionalText(fingerprint)) return undefined;
-  return { kind: 'put', ...frame, batchId, idempotencyKey, fingerprint, count, data };
+  return { kind: 'put', ...sessionFields, batchId, idempotencyKey, fingerprint, count, data };
 }
 
-function transactOf(header: Header, data: Uint8Array): OldTransact | undefined {
-  const frame = frameOf(header);
+function parseTransact(header: Header, data: Uint8Array): LegacyTransact | undefined {
+  const sessionFields = parseSessionFields(header);
   const { compare, success, failure } = header;
   const areLists = Array.isArray(compare) && Array.isArray(success) && Array.isArray(failure);
-  if (frame === undefined || !areLists) return undefined;
+  if (sessionFields === undefined || !areLists) return undefined;
   const reader = new BytesReader(data);
   const parts = {
     compare: compare.map(part => reader.fill(part)),
@@ -133,7 +134,7 @@ function transactOf(header: Header, data: Uint8Array): OldTransact | undefined {
     failure: failure.map(part => reader.fill(part)),
   };
   if (!reader.isAtEnd || !isTransaction(parts)) return undefined;
-  return { kind: 'transact', ...frame, ...(parts as unknown as OldTransaction) };
+  return { kind: 'transact', ...sessionFields, ...(parts as unknown as LegacyTransaction) };
 }
 
 /** Replaces the lengths in a header's binary fields with the data that follows the header. */
@@ -149,16 +150,16 @@ class BytesReader {
     return this.#offset === this.#data.length;
   }
 
-  fill(part: unknown): OldPart | undefined {
+  fill(part: unknown): LegacyPart | undefined {
     if (typeof part !== 'object' || part === null) return undefined;
-    const fields = part as OldPart;
-    const field = bytesFieldOf(fields);
+    const fields = part as LegacyPart;
+    const field = getBinaryField(fields);
     return field === undefined ? fields : { ...fields, [field]: this.#take(fields[field]) };
   }
 
   #take(length: unknown): ByteString | undefined {
     if (!isCount(length) || this.#offset + length > this.#data.length) return undefined;
     this.#offset += length;
-    return byteStringOf(this.#data.subarray(this.#offset - length, this.#offset));
+    return toByteString(this.#data.subarray(this.#offset - length, this.#offset));
   }
 }

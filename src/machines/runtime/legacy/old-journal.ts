@@ -1,13 +1,13 @@
-import { PlaceTable } from '../../journal/position-table.ts';
+import { PositionTable } from '../../journal/position-table.ts';
 import { BoundedMap } from './bounded-map.ts';
-import type { OldPlacement } from './old-result.ts';
+import type { LegacyBatchLocation } from './old-result.ts';
 
 /** A starting point for scans: the log entry at `index` begins with journal entry `first`. */
-export type OldCheckpoint = { readonly first: number; readonly index: number };
+export type LegacyCheckpoint = { readonly first: number; readonly index: number };
 
 /** The data in a legacy snapshot from which the positions of journal entries are recomputed. */
-export type OldCounting = {
-  readonly checkpoints: OldCheckpoint[];
+export type LegacyScanHints = {
+  readonly checkpoints: LegacyCheckpoint[];
   /** Log indexes of rejected or duplicate batches, in ascending order. */
   readonly withoutEffect: number[];
   /** Log indexes of transactions that appended in their failure branch, in ascending order. */
@@ -15,30 +15,30 @@ export type OldCounting = {
 };
 
 /** The journal state of version 0.1. Its numbering carries over to the current journal. */
-export type OldJournal = {
+export type LegacyJournal = {
   readonly rememberedMax: number;
   lastSeq: number;
   /** Positions of unarchived entries after the snapshot. Earlier ones derive from `counting`. */
-  places: PlaceTable;
+  places: PositionTable;
   /** A reused ID has one row, as in legacy snapshots. `BatchTable` would keep the older row too. */
-  readonly byBatchId: BoundedMap<OldPlacement>;
-  readonly counting: OldCounting;
+  readonly byBatchId: BoundedMap<LegacyBatchLocation>;
+  readonly counting: LegacyScanHints;
 };
 
-export const createOldJournal = (rememberedMax: number): OldJournal => ({
+export const createLegacyJournal = (rememberedMax: number): LegacyJournal => ({
   rememberedMax,
   lastSeq: 0,
-  places: new PlaceTable(),
+  places: new PositionTable(),
   byBatchId: new BoundedMap(),
   counting: { checkpoints: [], withoutEffect: [], failureTaken: [] },
 });
 
-export function appendOld(
-  journal: OldJournal,
+export function appendToLegacyJournal(
+  journal: LegacyJournal,
   batch: { readonly batchId: string; readonly count: number },
   entry: { readonly term: number; readonly index: number },
   isOfFailure: boolean,
-): OldPlacement {
+): LegacyBatchLocation {
   const first = journal.lastSeq + 1;
   const last = journal.lastSeq + batch.count;
   const { term, index } = entry;

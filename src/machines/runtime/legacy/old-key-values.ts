@@ -2,7 +2,7 @@ import type { ByteString } from '../../../common/codec/byte-string.ts';
 import { PersistentMap } from '../../../common/collections/persistent-map.ts';
 
 /** A key's value and metadata in version 0.1, where revisions are log indexes. */
-export type OldRecord = {
+export type LegacyRecord = {
   readonly value: ByteString;
   /** The content type of the value, as supplied by the client. */
   readonly type: string;
@@ -15,23 +15,23 @@ export type OldRecord = {
 };
 
 /** A lock that is held until it expires. A later holder always has a greater token. */
-export type OldLock = {
+export type LegacyLock = {
   readonly holder: string;
   readonly token: number;
   readonly expiresAtMs: number;
 };
 
-type OldDeadline = { readonly key: ByteString } | { readonly lock: string };
+type LegacyDeadline = { readonly key: ByteString } | { readonly lock: string };
 
 /** All keys and locks, as an immutable value. */
-export type OldContents = {
-  readonly keys: PersistentMap<OldRecord>;
-  readonly locks: PersistentMap<OldLock>;
+export type LegacyContents = {
+  readonly keys: PersistentMap<LegacyRecord>;
+  readonly locks: PersistentMap<LegacyLock>;
   /** Expiring keys and locks, ordered by deadline. */
-  readonly deadlines: PersistentMap<OldDeadline>;
+  readonly deadlines: PersistentMap<LegacyDeadline>;
 };
 
-export const noContents: OldContents = {
+export const emptyContents: LegacyContents = {
   keys: PersistentMap.empty(),
   locks: PersistentMap.empty(),
   deadlines: PersistentMap.empty(),
@@ -39,10 +39,10 @@ export const noContents: OldContents = {
 
 /** Builds the contents from keys and locks, deriving the deadline index. */
 export function restoreContents(
-  keys: PersistentMap<OldRecord>,
-  locks: PersistentMap<OldLock>,
-): OldContents {
-  const deadlines: (readonly [string, OldDeadline])[] = [];
+  keys: PersistentMap<LegacyRecord>,
+  locks: PersistentMap<LegacyLock>,
+): LegacyContents {
+  const deadlines: (readonly [string, LegacyDeadline])[] = [];
   for (const [key, { expiresAtMs }] of keys.entries()) {
     if (expiresAtMs === undefined) continue;
     deadlines.push([deadlineKey(expiresAtMs, 'key', key), { key: key as ByteString }]);
@@ -61,10 +61,10 @@ const deadlineMs = (key: string): number => Number.parseInt(key.slice(0, 14), 16
 
 /** Returns the contents with the key set to `record`, or deleted if that is undefined. */
 export function withRecord(
-  contents: OldContents,
+  contents: LegacyContents,
   key: ByteString,
-  record: OldRecord | undefined,
-): OldContents {
+  record: LegacyRecord | undefined,
+): LegacyContents {
   const before = contents.keys.get(key);
   let { deadlines } = contents;
   if (before?.expiresAtMs !== undefined) {
@@ -78,10 +78,10 @@ export function withRecord(
 }
 
 export function withLock(
-  contents: OldContents,
+  contents: LegacyContents,
   name: string,
-  lock: OldLock | undefined,
-): OldContents {
+  lock: LegacyLock | undefined,
+): LegacyContents {
   const before = contents.locks.get(name);
   let { deadlines } = contents;
   if (before !== undefined) {
@@ -96,21 +96,32 @@ export function withLock(
 
 /** Returns the item unless it has expired, even if it has not been removed yet. */
 const ifAlive = <T extends { readonly expiresAtMs: number | undefined }>(
-  one: T | undefined,
+  item: T | undefined,
   nowMs: number,
-): T | undefined => (one?.expiresAtMs === undefined || one.expiresAtMs > nowMs ? one : undefined);
+): T | undefined =>
+  item?.expiresAtMs === undefined || item.expiresAtMs > nowMs ? item : undefined;
 
-export const keyAt = (contents: OldContents, key: string, nowMs: number): OldRecord | undefined =>
-  ifAlive(contents.keys.get(key), nowMs);
+export const keyAt = (
+  contents: LegacyContents,
+  key: string,
+  nowMs: number,
+): LegacyRecord | undefined => ifAlive(contents.keys.get(key), nowMs);
 
-export const lockAt = (contents: OldContents, name: string, nowMs: number): OldLock | undefined =>
-  ifAlive(contents.locks.get(name), nowMs);
+export const lockAt = (
+  contents: LegacyContents,
+  name: string,
+  nowMs: number,
+): LegacyLock | undefined => ifAlive(contents.locks.get(name), nowMs);
 
-const ascending = (names: readonly string[]): string[] =>
+const sortNames = (names: readonly string[]): string[] =>
   names.toSorted((a, b) => (a < b ? -1 : 1));
 
 /** Removes at most `limit` expired keys and locks, earliest deadline first. */
-export function expired(contents: OldContents, nowMs: number, limit: number): OldContents {
+export function removeExpired(
+  contents: LegacyContents,
+  nowMs: number,
+  limit: number,
+): LegacyContents {
   const due: string[] = [];
   const keys: ByteString[] = [];
   const locks: string[] = [];
@@ -121,8 +132,8 @@ export function expired(contents: OldContents, nowMs: number, limit: number): Ol
     else locks.push(deadline.lock);
   }
   return {
-    keys: contents.keys.withoutAll(ascending(keys)),
-    locks: contents.locks.withoutAll(ascending(locks)),
+    keys: contents.keys.withoutAll(sortNames(keys)),
+    locks: contents.locks.withoutAll(sortNames(locks)),
     deadlines: contents.deadlines.withoutAll(due),
   };
 }

@@ -1,25 +1,25 @@
-import { bytesOf, endOfKey } from '../../../common/codec/byte-string.ts';
+import { endOfKey, toBuffer } from '../../../common/codec/byte-string.ts';
 import type { Condition, Operation } from '../registry.ts';
 import type { Transaction } from '../transaction.ts';
 import {
   isTransaction,
-  type OldComparison,
-  type OldOperation,
-  type OldTransaction,
+  type LegacyComparison,
+  type LegacyOperation,
+  type LegacyTransaction,
 } from './old-transaction.ts';
 
 /** Converts the body of a version 0.1 `TXN` line of logs.txt to a current transaction. */
-export function transactionOfOldLine(parts: OldTransaction): Transaction | undefined {
+export function convertLegacyTransaction(parts: LegacyTransaction): Transaction | undefined {
   if (!isTransaction(parts)) return undefined;
   const { compare, success, failure } = parts;
   return {
-    compare: compare.map(conditionOf),
-    success: success.map(operationOf),
-    failure: failure.map(operationOf),
+    compare: compare.map(toCondition),
+    success: success.map(toOperation),
+    failure: failure.map(toOperation),
   };
 }
 
-function conditionOf(comparison: OldComparison): Condition {
+function toCondition(comparison: LegacyComparison): Condition {
   if (comparison.what === 'token') {
     return { on: 'keys.token', lock: comparison.lock, token: comparison.token };
   }
@@ -29,7 +29,7 @@ function conditionOf(comparison: OldComparison): Condition {
   return { on: `keys.${comparison.what}`, ...range, number: comparison.number };
 }
 
-function operationOf(operation: OldOperation): Operation {
+function toOperation(operation: LegacyOperation): Operation {
   switch (operation.op) {
     case 'set': {
       const { key, value, type, ttlMs } = operation;
@@ -48,7 +48,7 @@ function operationOf(operation: OldOperation): Operation {
       return { op: 'keys.add', key: operation.key, by: operation.by };
     case 'append': {
       const { batchId, count, data } = operation;
-      return { op: 'journal.append', batchId, count, data: bytesOf(data) };
+      return { op: 'journal.append', batchId, count, data: toBuffer(data) };
     }
     case 'acquire': {
       const { lock, holder, ttlMs } = operation;

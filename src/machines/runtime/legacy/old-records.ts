@@ -1,31 +1,35 @@
 import { MalformedBytes } from '../../../common/codec/byte-reader.ts';
-import { type ByteString, textInUtf8 } from '../../../common/codec/byte-string.ts';
-import { hashOf } from '../../../common/codec/murmur3.ts';
+import { type ByteString, decodeUtf8Bytes } from '../../../common/codec/byte-string.ts';
+import { murmur3 } from '../../../common/codec/murmur3.ts';
 import { PersistentMap } from '../../../common/collections/persistent-map.ts';
 import type { LogClock } from '../log-clock.ts';
-import type { OldCheckpoint } from './old-journal.ts';
-import { type OldLock, type OldRecord, restoreContents } from './old-key-values.ts';
-import type { OldPlacement, OldResult } from './old-result.ts';
-import { addAnswer, type OldSession } from './old-sessions.ts';
-import { createOldState, type OldLimits, type OldState } from './old-state.ts';
-import { addOldUse, addPage, type OldUsePage } from './old-uses.ts';
+import type { LegacyCheckpoint } from './old-journal.ts';
+import { type LegacyLock, type LegacyRecord, restoreContents } from './old-key-values.ts';
+import type { LegacyBatchLocation, LegacyResult } from './old-result.ts';
+import { addResult, type LegacySession } from './old-sessions.ts';
+import { createLegacyState, type LegacyLimits, type LegacyState } from './old-state.ts';
+import { addLegacyRecord, addPage, type LegacyIdempotencyPage } from './old-uses.ts';
 
 /* Reads the state records of snapshot format 1 and of backup formats up to 2. */
 
 const jsonMark = '{'.charCodeAt(0);
-const keysBeginning = Buffer.from('{"t":"keys"');
+const keysRecordPrefix = Buffer.from('{"t":"keys"');
 
 /** A legacy record is JSON. A current record starts with a machine code, which is never `{`. */
-export const isOldRecord = (record: Uint8Array): boolean => record[0] === jsonMark;
+export const isLegacyRecord = (record: Uint8Array): boolean => record[0] === jsonMark;
 
 /**
  * Counts the keys in a record. Checks the type prefix first, to avoid parsing other large records.
  */
-export function keysInOldRecord(record: Uint8Array): number {
-  if (!textInUtf8(record.subarray(0, keysBeginning.length)).startsWith(keysBeginning.toString())) {
+export function countLegacyKeys(record: Uint8Array): number {
+  if (
+    !decodeUtf8Bytes(record.subarray(0, keysRecordPrefix.length)).startsWith(
+      keysRecordPrefix.toString(),
+    )
+  ) {
     return 0;
   }
-  const { items } = JSON.parse(textInUtf8(record)) as { readonly items: readonly unknown[] };
+  const { items } = JSON.parse(decodeUtf8Bytes(record)) as { readonly items: readonly unknown[] };
   return items.length;
 }
 
@@ -39,10 +43,10 @@ type KeyRow = readonly [
   expiresAtMs: number | null,
 ];
 /** An idempotency record of version 0.1, dated by its log entry's timestamp. */
-type StampedUse = { readonly placement: OldPlacement; readonly wallMs: number };
+type TimestampedRecord = { readonly placement: LegacyBatchLocation; readonly wallMs: number };
 
 /** The first record of a legacy snapshot. */
-export type OldHead = {
+export type LegacyHead = {
   readonly t: 'head';
   readonly appliedIndex: number;
   readonly clock: LogClock;
@@ -51,21 +55,21 @@ export type OldHead = {
   readonly idempotency?: { readonly maxBytes: number; readonly forgottenAtMs?: number };
 };
 
-type OldStateRecord =
-  | OldHead
+type LegacyStateRecord =
+  | LegacyHead
   | { readonly t: 'session'; readonly id: number; readonly floor: number }
-  | { readonly t: 'answers'; readonly items: readonly (readonly [number, OldResult])[] }
-  | { readonly t: 'uses'; readonly items: readonly (readonly [string, StampedUse])[] }
-  | ({ readonly t: 'idempotency' } & OldUsePage)
-  | { readonly t: 'batches'; readonly items: readonly (readonly [string, OldPlacement])[] }
-  | { readonly t: 'checkpoints'; readonly items: readonly OldCheckpoint[] }
+  | { readonly t: 'answers'; readonly items: readonly (readonly [number, LegacyResult])[] }
+  | { readonly t: 'uses'; readonly items: readonly (readonly [string, TimestampedRecord])[] }
+  | ({ readonly t: 'idempotency' } & LegacyIdempotencyPage)
+  | { readonly t: 'batches'; readonly items: readonly (readonly [string, LegacyBatchLocation])[] }
+  | { readonly t: 'checkpoints'; readonly items: readonly LegacyCheckpoint[] }
   | { readonly t: 'withoutEffect' | 'failureTaken'; readonly items: readonly number[] }
   | { readonly t: 'keys'; readonly items: readonly KeyRow[] }
-  | { readonly t: 'locks'; readonly items: readonly (readonly [string, OldLock])[] }
+  | { readonly t: 'locks'; readonly items: readonly (readonly [string, LegacyLock])[] }
   /** The changes of one revision. Ignored, because key history is not migrated. */
   | { readonly t: 'version' };
 
-const recordOf = ([, value, type, version, createRevision, modRevision, expiresAtMs]: KeyRow) => ({
+const toRecord = ([, value, type, version, createRevision, modRevision, expiresAtMs]: KeyRow) => ({
   value,
   type,
   version,
@@ -75,33 +79,33 @@ const recordOf = ([, value, type, version, createRevision, modRevision, expiresA
 });
 
 /** Rebuilds a legacy state from its snapshot records, which must be added in order. */
-export class OldStateBuilder {
-  readonly #state: OldState;
-  readonly #keys: (readonly [string, OldRecord])[] = [];
-  readonly #locks: (readonly [string, OldLock])[] = [];
-  #session: OldSession | undefined;
+export class LegacyStateBuilder {
+  readonly #state: LegacyState;
+  readonly #keys: (readonly [string, LegacyRecord])[] = [];
+  readonly #locks: (readonly [string, LegacyLock])[] = [];
+  #session: LegacySession | undefined;
   #appliedIndex = 0;
   #lastUseMs = Number.NEGATIVE_INFINITY;
 
-  constructor(limits?: OldLimits) {
-    this.#state = createOldState(limits);
+  constructor(limits?: LegacyLimits) {
+    this.#state = createLegacyState(limits);
   }
 
   /** Adds the next record. Throws `MalformedBytes` if it is invalid. */
   add(record: Uint8Array): void {
-    let parsed: OldStateRecord;
+    let parsed: LegacyStateRecord;
     try {
-      parsed = JSON.parse(textInUtf8(record)) as OldStateRecord;
+      parsed = JSON.parse(decodeUtf8Bytes(record)) as LegacyStateRecord;
     } catch {
       throw new MalformedBytes('a legacy snapshot record is not valid JSON');
     }
     this.#add(parsed);
   }
 
-  #add(record: OldStateRecord): void {
+  #add(record: LegacyStateRecord): void {
     switch (record.t) {
       case 'head':
-        this.#begin(record);
+        this.#readHead(record);
         break;
       case 'session':
         this.#session = { answers: new Map(), floor: record.floor, valueBytes: 0 };
@@ -110,11 +114,11 @@ export class OldStateBuilder {
       case 'answers':
         for (const [sequence, result] of record.items) {
           if (this.#session === undefined) break;
-          addAnswer(this.#state.sessions, this.#session, sequence, result);
+          addResult(this.#state.sessions, this.#session, sequence, result);
         }
         break;
       case 'keys':
-        for (const row of record.items) this.#keys.push([row[0], recordOf(row)]);
+        for (const row of record.items) this.#keys.push([row[0], toRecord(row)]);
         break;
       case 'locks':
         for (const item of record.items) this.#locks.push(item);
@@ -128,14 +132,14 @@ export class OldStateBuilder {
 
   #addToLists(
     record: Exclude<
-      OldStateRecord,
+      LegacyStateRecord,
       { t: 'head' | 'session' | 'answers' | 'keys' | 'locks' | 'version' }
     >,
   ): void {
     const { uses, journal } = this.#state;
     switch (record.t) {
       case 'uses':
-        for (const [key, use] of record.items) this.#addStampedUse(key, use);
+        for (const [key, entry] of record.items) this.#addIdempotencyRecord(key, entry);
         break;
       case 'idempotency':
         addPage(uses, record);
@@ -155,14 +159,14 @@ export class OldStateBuilder {
     }
   }
 
-  #addStampedUse(key: string, { placement, wallMs }: StampedUse): void {
+  #addIdempotencyRecord(key: string, { placement, wallMs }: TimestampedRecord): void {
     const { uses, clock } = this.#state;
     const atMs = clock.nowMs - Math.max(0, clock.wallMs - wallMs);
     this.#lastUseMs = Math.max(this.#lastUseMs, atMs);
-    addOldUse(uses, { hash: hashOf(key), placement, atMs: this.#lastUseMs });
+    addLegacyRecord(uses, { hash: murmur3(key), placement, atMs: this.#lastUseMs });
   }
 
-  #begin({ appliedIndex, clock, lastSeq, idempotency }: OldHead): void {
+  #readHead({ appliedIndex, clock, lastSeq, idempotency }: LegacyHead): void {
     this.#appliedIndex = appliedIndex;
     this.#state.clock = clock;
     this.#state.journal.lastSeq = lastSeq;
@@ -170,7 +174,7 @@ export class OldStateBuilder {
   }
 
   /** Returns the state. Call it after adding all records. */
-  finish(): { readonly state: OldState; readonly appliedIndex: number } {
+  finish(): { readonly state: LegacyState; readonly appliedIndex: number } {
     const locks = PersistentMap.fromSorted(this.#locks);
     this.#state.contents = restoreContents(PersistentMap.fromSorted(this.#keys), locks);
     return { state: this.#state, appliedIndex: this.#appliedIndex };

@@ -1,8 +1,8 @@
 import type { ByteString } from '../../../common/codec/byte-string.ts';
-import type { OldRecord } from './old-key-values.ts';
+import type { LegacyRecord } from './old-key-values.ts';
 
 /** The location of a batch in the journal and in the Raft log. */
-export type OldPlacement = {
+export type LegacyBatchLocation = {
   readonly batchId: string;
   /**
    * Sequence number of the batch's first entry. Journal entries are numbered from 1 without gaps.
@@ -15,11 +15,11 @@ export type OldPlacement = {
 };
 
 /** The result of applying one legacy log entry. */
-export type OldResult =
+export type LegacyResult =
   | { readonly kind: 'sessionOpened'; readonly session: number }
   | {
       readonly kind: 'appended';
-      readonly placement: OldPlacement;
+      readonly placement: LegacyBatchLocation;
       /** Whether this entry duplicated an earlier one and so had no effect. */
       readonly isReplay: boolean;
       /** The deduplication window. Set only if the write had an idempotency key. */
@@ -31,7 +31,7 @@ export type OldResult =
       readonly revision: number;
       /** Whether the success branch ran. */
       readonly succeeded: boolean;
-      readonly answers: readonly OldAnswer[];
+      readonly answers: readonly LegacyOperationResult[];
     }
   /** The transaction had no effect, because the operation at index `place` failed. */
   | {
@@ -43,7 +43,7 @@ export type OldResult =
   /** A tick advanced log time. */
   | { readonly kind: 'ticked' }
   /** The idempotency key was already used for a different write. */
-  | { readonly kind: 'keyConflict'; readonly placement: OldPlacement }
+  | { readonly kind: 'keyConflict'; readonly placement: LegacyBatchLocation }
   /** The idempotency table is full, and no record is old enough to evict. */
   | { readonly kind: 'idempotencyFull' }
   /** The session or its cached result was evicted. The first attempt may have committed. */
@@ -59,10 +59,10 @@ export type AbortReason =
   | 'answerTooLarge';
 
 /** A key's metadata without its value. */
-export type RecordView = Omit<OldRecord, 'value'> & { readonly bytes: number };
+export type RecordView = Omit<LegacyRecord, 'value'> & { readonly bytes: number };
 
 /** The result of one operation of a transaction. */
-export type OldAnswer =
+export type LegacyOperationResult =
   | { readonly op: 'set'; readonly record: RecordView }
   | { readonly op: 'deleted'; readonly existed: boolean }
   | {
@@ -72,7 +72,7 @@ export type OldAnswer =
     }
   | { readonly op: 'looked'; readonly record: RecordView | undefined }
   | { readonly op: 'added'; readonly record: RecordView; readonly value: ByteString }
-  | { readonly op: 'appended'; readonly placement: OldPlacement | undefined }
+  | { readonly op: 'appended'; readonly placement: LegacyBatchLocation | undefined }
   | { readonly op: 'locked'; readonly token: number; readonly ttlMs: number }
   | { readonly op: 'released' }
   | { readonly op: 'guarded' };

@@ -1,7 +1,7 @@
-import type { OldResult } from './old-result.ts';
+import type { LegacyResult } from './old-result.ts';
 
 /** Limits on sessions and cached results. The least recently used are evicted first. */
-export type OldSessionLimits = {
+export type LegacySessionLimits = {
   readonly sessionsMax: number;
   /** Maximum number of cached results per session. */
   readonly answersMax: number;
@@ -9,9 +9,9 @@ export type OldSessionLimits = {
   readonly valuesMaxBytes: number;
 };
 
-export type OldSession = {
+export type LegacySession = {
   /** Cached results by sequence number, in log order. */
-  readonly answers: Map<number, OldResult>;
+  readonly answers: Map<number, LegacyResult>;
   /** Results for sequence numbers below this one have been dropped. */
   floor: number;
   /** Total size of the values in this session's cached results. */
@@ -22,19 +22,19 @@ export type OldSession = {
  * Client sessions, which deduplicate retried commands (Raft dissertation §6.3). The map is ordered
  * by last use in the log, so all replicas evict the same sessions.
  */
-export type OldSessions = {
-  readonly limits: OldSessionLimits;
-  readonly byId: Map<number, OldSession>;
+export type LegacySessions = {
+  readonly limits: LegacySessionLimits;
+  readonly byId: Map<number, LegacySession>;
   valueBytes: number;
 };
 
-export const createSessions = (limits: OldSessionLimits): OldSessions => ({
+export const createSessions = (limits: LegacySessionLimits): LegacySessions => ({
   limits,
   byId: new Map(),
   valueBytes: 0,
 });
 
-export function openSession(sessions: OldSessions, id: number): void {
+export function openSession(sessions: LegacySessions, id: number): void {
   sessions.byId.set(id, { answers: new Map(), floor: 0, valueBytes: 0 });
   if (sessions.byId.size <= sessions.limits.sessionsMax) return;
   const [oldest] = sessions.byId;
@@ -44,11 +44,11 @@ export function openSession(sessions: OldSessions, id: number): void {
 }
 
 /** Returns the cached result or `sessionExpired`, or undefined if the command is new. */
-export function earlierAnswer(
-  sessions: OldSessions,
+export function findCachedResult(
+  sessions: LegacySessions,
   id: number,
   sequence: number,
-): OldResult | undefined {
+): LegacyResult | undefined {
   const session = sessions.byId.get(id);
   if (session === undefined) return { kind: 'sessionExpired' };
   sessions.byId.delete(id);
@@ -58,38 +58,38 @@ export function earlierAnswer(
 }
 
 /** Caches a result for retries, and drops those that the client has acknowledged. */
-export function rememberAnswer(
-  sessions: OldSessions,
+export function cacheResult(
+  sessions: LegacySessions,
   id: number,
   command: { readonly sequence: number; readonly ackedBelow: number },
-  answer: OldResult,
+  result: LegacyResult,
 ): void {
   const session = sessions.byId.get(id);
   if (session === undefined) return;
-  addAnswer(sessions, session, command.sequence, answer);
+  addResult(sessions, session, command.sequence, result);
   session.floor = Math.max(session.floor, Math.min(command.ackedBelow, command.sequence));
   for (const sequence of session.answers.keys()) {
-    const isOver = session.answers.size > sessions.limits.answersMax;
-    if (sequence >= session.floor && !isOver) break;
-    dropAnswer(sessions, session, sequence);
+    const isOverLimit = session.answers.size > sessions.limits.answersMax;
+    if (sequence >= session.floor && !isOverLimit) break;
+    dropResult(sessions, session, sequence);
   }
-  forgetValues(sessions);
+  enforceValueLimit(sessions);
 }
 
-export function addAnswer(
-  sessions: OldSessions,
-  session: OldSession,
+export function addResult(
+  sessions: LegacySessions,
+  session: LegacySession,
   sequence: number,
-  answer: OldResult,
+  result: LegacyResult,
 ): void {
-  const bytes = valueBytesOf(answer);
-  session.answers.set(sequence, answer);
+  const bytes = countValueBytes(result);
+  session.answers.set(sequence, result);
   session.valueBytes += bytes;
   sessions.valueBytes += bytes;
 }
 
-function dropAnswer(sessions: OldSessions, session: OldSession, sequence: number): void {
-  const bytes = valueBytesOf(session.answers.get(sequence));
+function dropResult(sessions: LegacySessions, session: LegacySession, sequence: number): void {
+  const bytes = countValueBytes(session.answers.get(sequence));
   session.answers.delete(sequence);
   session.valueBytes -= bytes;
   sessions.valueBytes -= bytes;
@@ -97,18 +97,18 @@ function dropAnswer(sessions: OldSessions, session: OldSession, sequence: number
 }
 
 /** Enforces the size limit on cached values, starting with the least recently used session. */
-function forgetValues(sessions: OldSessions): void {
+function enforceValueLimit(sessions: LegacySessions): void {
   for (const session of sessions.byId.values()) {
     if (sessions.valueBytes <= sessions.limits.valuesMaxBytes) return;
     if (session.valueBytes === 0) continue;
-    for (const sequence of session.answers.keys()) dropAnswer(sessions, session, sequence);
+    for (const sequence of session.answers.keys()) dropResult(sessions, session, sequence);
   }
 }
 
-function valueBytesOf(answer: OldResult | undefined): number {
-  if (answer?.kind !== 'transacted') return 0;
-  return answer.answers.reduce(
-    (sum, one) => sum + (one.op === 'got' ? (one.value?.length ?? 0) : 0),
+function countValueBytes(result: LegacyResult | undefined): number {
+  if (result?.kind !== 'transacted') return 0;
+  return result.answers.reduce(
+    (sum, item) => sum + (item.op === 'got' ? (item.value?.length ?? 0) : 0),
     0,
   );
 }

@@ -1,23 +1,28 @@
-import { hashOf } from '../../../common/codec/murmur3.ts';
-import { advanced, type LogClock, stoppedClock } from '../log-clock.ts';
+import { murmur3 } from '../../../common/codec/murmur3.ts';
+import { advanceClock, initialClock, type LogClock } from '../log-clock.ts';
 import { applyTransaction } from './old-apply-transaction.ts';
 import {
-  decodeOldCommand,
-  type OldPut,
-  type OldSessionCommand,
-  type OldTransact,
+  decodeLegacyCommand,
+  type LegacyPut,
+  type LegacySessionCommand,
+  type LegacyTransact,
 } from './old-command.ts';
-import { appendOld, createOldJournal, type OldJournal } from './old-journal.ts';
-import { expired, noContents, type OldContents } from './old-key-values.ts';
-import type { OldResult } from './old-result.ts';
+import { appendToLegacyJournal, createLegacyJournal, type LegacyJournal } from './old-journal.ts';
+import { emptyContents, type LegacyContents, removeExpired } from './old-key-values.ts';
+import type { LegacyResult } from './old-result.ts';
 import {
+  cacheResult,
   createSessions,
-  earlierAnswer,
-  type OldSessions,
+  findCachedResult,
+  type LegacySessions,
   openSession,
-  rememberAnswer,
 } from './old-sessions.ts';
-import { addOldUse, createOldUses, mayNotUse, type OldUses } from './old-uses.ts';
+import {
+  addLegacyRecord,
+  createLegacyIdempotencyTable,
+  isDuplicateOrFull,
+  type LegacyIdempotencyTable,
+} from './old-uses.ts';
 
 /*
  * The state machine of version 0.1. It applies legacy log entries with their original semantics, so
@@ -26,51 +31,51 @@ import { addOldUse, createOldUses, mayNotUse, type OldUses } from './old-uses.ts
  */
 
 /** The limits of version 0.1. They determine the effect of legacy entries and must not change. */
-export type OldLimits = {
+export type LegacyLimits = {
   readonly sessionsMax: number;
   readonly answersPerSessionMax: number;
   readonly answerValuesMaxBytes: number;
   readonly rememberedBatchesMax: number;
-  readonly idempotency: OldUses['limits'];
+  readonly idempotency: LegacyIdempotencyTable['limits'];
   readonly expiredPerEntryMax: number;
 };
 
-export const oldLimits: OldLimits = {
+export const legacyLimits: LegacyLimits = {
   sessionsMax: 10_000,
   answersPerSessionMax: 10_000,
   answerValuesMaxBytes: 64 * 1024 * 1024,
   rememberedBatchesMax: 100_000,
   idempotency: {
-    promisedMs: 10 * 60 * 1000,
+    retentionMinMs: 10 * 60 * 1000,
     lifetimeMs: 24 * 60 * 60 * 1000,
     maxBytes: 64 * 1024 * 1024,
   },
   expiredPerEntryMax: 1000,
 };
 
-export type OldState = {
+export type LegacyState = {
   clock: LogClock;
   readonly expiredPerEntryMax: number;
-  readonly sessions: OldSessions;
-  readonly uses: OldUses;
-  readonly journal: OldJournal;
-  contents: OldContents;
+  readonly sessions: LegacySessions;
+  readonly uses: LegacyIdempotencyTable;
+  readonly journal: LegacyJournal;
+  contents: LegacyContents;
 };
 
-export const createOldState = (limits: OldLimits = oldLimits): OldState => ({
-  clock: stoppedClock,
+export const createLegacyState = (limits: LegacyLimits = legacyLimits): LegacyState => ({
+  clock: initialClock,
   expiredPerEntryMax: limits.expiredPerEntryMax,
   sessions: createSessions({
     sessionsMax: limits.sessionsMax,
     answersMax: limits.answersPerSessionMax,
     valuesMaxBytes: limits.answerValuesMaxBytes,
   }),
-  uses: createOldUses(limits.idempotency),
-  journal: createOldJournal(limits.rememberedBatchesMax),
-  contents: noContents,
+  uses: createLegacyIdempotencyTable(limits.idempotency),
+  journal: createLegacyJournal(limits.rememberedBatchesMax),
+  contents: emptyContents,
 });
 
-type OldEntry = {
+type LegacyEntry = {
   readonly index: number;
   readonly term: number;
   readonly wallMs: number;
@@ -78,18 +83,21 @@ type OldEntry = {
 };
 
 /** The client request in a legacy entry, and whether it took effect. */
-export type OldOutcome = {
+export type LegacyOutcome = {
   readonly session: number;
   readonly sequence: number;
   readonly hadEffect: boolean;
 };
 
 /** Applies a legacy entry. A malformed entry has no effect and does not advance log time. */
-export function applyOld(state: OldState, entry: OldEntry): OldOutcome | undefined {
-  const command = decodeOldCommand(entry.payload);
+export function applyLegacyEntry(
+  state: LegacyState,
+  entry: LegacyEntry,
+): LegacyOutcome | undefined {
+  const command = decodeLegacyCommand(entry.payload);
   if (command === undefined) return undefined;
-  state.clock = advanced(state.clock, entry);
-  state.contents = expired(state.contents, state.clock.nowMs, state.expiredPerEntryMax);
+  state.clock = advanceClock(state.clock, entry);
+  state.contents = removeExpired(state.contents, state.clock.nowMs, state.expiredPerEntryMax);
   if (command.kind === 'tick') {
     state.uses.maxBytes = command.idempotencyMaxBytes ?? state.uses.maxBytes;
     return undefined;
@@ -99,20 +107,28 @@ export function applyOld(state: OldState, entry: OldEntry): OldOutcome | undefin
     return undefined;
   }
   const { session, sequence } = command;
-  if (earlierAnswer(state.sessions, session, sequence) !== undefined) {
+  if (findCachedResult(state.sessions, session, sequence) !== undefined) {
     return { session, sequence, hadEffect: false };
   }
   const result = applyOnce(state, entry, command);
-  rememberAnswer(state.sessions, session, command, result);
-  return { session, sequence, hadEffect: !withoutEffect.has(result.kind) };
+  cacheResult(state.sessions, session, command, result);
+  return { session, sequence, hadEffect: !noEffectKinds.has(result.kind) };
 }
 
-const withoutEffect: ReadonlySet<OldResult['kind']> = new Set(['aborted', 'idempotencyFull']);
+const noEffectKinds: ReadonlySet<LegacyResult['kind']> = new Set(['aborted', 'idempotencyFull']);
 
-const applyOnce = (state: OldState, entry: OldEntry, command: OldSessionCommand): OldResult =>
+const applyOnce = (
+  state: LegacyState,
+  entry: LegacyEntry,
+  command: LegacySessionCommand,
+): LegacyResult =>
   command.kind === 'put' ? put(state, entry, command) : transact(state, entry, command);
 
-function transact(state: OldState, { term, index }: OldEntry, command: OldTransact): OldResult {
+function transact(
+  state: LegacyState,
+  { term, index }: LegacyEntry,
+  command: LegacyTransact,
+): LegacyResult {
   const { contents, journal, clock } = state;
   const at = { term, index, nowMs: clock.nowMs };
   const outcome = applyTransaction(contents, journal, command, at);
@@ -126,11 +142,13 @@ function transact(state: OldState, { term, index }: OldEntry, command: OldTransa
 }
 
 /** Appends a batch. Duplicate keys also return `idempotencyFull`: no client sees this result. */
-function put(state: OldState, entry: OldEntry, command: OldPut): OldResult {
+function put(state: LegacyState, entry: LegacyEntry, command: LegacyPut): LegacyResult {
   const { uses, clock, journal } = state;
   const { idempotencyKey: key } = command;
-  if (key !== undefined && mayNotUse(uses, key, clock.nowMs)) return { kind: 'idempotencyFull' };
-  const placement = appendOld(journal, command, entry, false);
-  if (key !== undefined) addOldUse(uses, { hash: hashOf(key), placement, atMs: clock.nowMs });
+  if (key !== undefined && isDuplicateOrFull(uses, key, clock.nowMs))
+    return { kind: 'idempotencyFull' };
+  const placement = appendToLegacyJournal(journal, command, entry, false);
+  if (key !== undefined)
+    addLegacyRecord(uses, { hash: murmur3(key), placement, atMs: clock.nowMs });
   return { kind: 'appended', placement, isReplay: false };
 }

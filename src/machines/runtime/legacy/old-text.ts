@@ -1,16 +1,16 @@
-import { type ByteString, bytesOf, textInUtf8 } from '../../../common/codec/byte-string.ts';
+import { type ByteString, decodeUtf8Bytes, toBuffer } from '../../../common/codec/byte-string.ts';
 import { storedBatchText } from '../../../common/codec/stored-json.ts';
-import { quoted } from '../../../common/tokenize.ts';
-import { decodeOldCommand, type OldTransact } from './old-command.ts';
-import type { OldOperation } from './old-transaction.ts';
+import { quoteToken } from '../../../common/tokenize.ts';
+import { decodeLegacyCommand, type LegacyTransact } from './old-command.ts';
+import type { LegacyOperation } from './old-transaction.ts';
 
 /*
  * Formats legacy commands as lines of logs.txt, such as `SET name1 Jaggu`. Session and batch IDs
  * are omitted, because they do not affect the stored data.
  */
 
-export function oldCommandText(payload: Uint8Array): string {
-  const command = decodeOldCommand(payload);
+export function formatLegacyCommand(payload: Uint8Array): string {
+  const command = decodeLegacyCommand(payload);
   switch (command?.kind) {
     case undefined:
       return 'MALFORMED';
@@ -19,51 +19,51 @@ export function oldCommandText(payload: Uint8Array): string {
     case 'tick':
       return 'TICK';
     case 'put':
-      return `PUT_ALL ${quoted(storedBatchText(command.data))}`;
+      return `PUT_ALL ${quoteToken(storedBatchText(command.data))}`;
     case 'transact':
-      return transactionText(command);
+      return formatTransaction(command);
   }
 }
 
-function transactionText(command: OldTransact): string {
+function formatTransaction(command: LegacyTransact): string {
   const { compare, success, failure } = command;
   const [operation] = success;
   const isPlain = compare.length === 0 && success.length === 1 && operation !== undefined;
-  if (isPlain) return operationText(operation);
+  if (isPlain) return formatOperation(operation);
   const parts = JSON.stringify({ compare, success, failure });
-  return `TXN ${quoted(parts)}`;
+  return `TXN ${quoteToken(parts)}`;
 }
 
 /** Formats an operation, using the interactive prompt's syntax where one exists. */
-function operationText(operation: OldOperation): string {
+function formatOperation(operation: LegacyOperation): string {
   switch (operation.op) {
     case 'set': {
       const { value, type, ttlMs } = operation;
-      const kind = type === 'text/plain' ? '' : ` TYPE ${quoted(type)}`;
-      const life = ttlMs === undefined ? '' : ` TTL ${ttlMs}`;
-      const key = keyText(operation.key);
-      return isText(value)
-        ? `SET ${key} ${quoted(textInUtf8(bytesOf(value)))}${kind}${life}`
-        : `SET_BASE64 ${key} ${bytesOf(value).toString('base64')}${kind}${life}`;
+      const typeClause = type === 'text/plain' ? '' : ` TYPE ${quoteToken(type)}`;
+      const ttlClause = ttlMs === undefined ? '' : ` TTL ${ttlMs}`;
+      const key = formatKey(operation.key);
+      return isUtf8(value)
+        ? `SET ${key} ${quoteToken(decodeUtf8Bytes(toBuffer(value)))}${typeClause}${ttlClause}`
+        : `SET_BASE64 ${key} ${toBuffer(value).toString('base64')}${typeClause}${ttlClause}`;
     }
     case 'delete':
-      return `DEL ${keyText(operation.key)}`;
+      return `DEL ${formatKey(operation.key)}`;
     case 'get':
     case 'look':
-      return `GET ${keyText(operation.key)}`;
+      return `GET ${formatKey(operation.key)}`;
     case 'add':
-      return `INCR ${keyText(operation.key)} ${operation.by}`;
+      return `INCR ${formatKey(operation.key)} ${operation.by}`;
     case 'append':
-      return `PUT_ALL ${quoted(storedBatchText(bytesOf(operation.data)))}`;
+      return `PUT_ALL ${quoteToken(storedBatchText(toBuffer(operation.data)))}`;
     case 'acquire':
-      return `ACQUIRE ${quoted(operation.lock)} ${quoted(operation.holder)} ${operation.ttlMs}`;
+      return `ACQUIRE ${quoteToken(operation.lock)} ${quoteToken(operation.holder)} ${operation.ttlMs}`;
     default:
-      return `${operation.op.toUpperCase()} ${quoted(operation.lock)} ${operation.token}`;
+      return `${operation.op.toUpperCase()} ${quoteToken(operation.lock)} ${operation.token}`;
   }
 }
 
-const keyText = (key: ByteString): string => quoted(textInUtf8(bytesOf(key)));
-const isText = (value: ByteString): boolean => {
-  const bytes = bytesOf(value);
-  return Buffer.from(textInUtf8(bytes), 'utf8').equals(bytes);
+const formatKey = (key: ByteString): string => quoteToken(decodeUtf8Bytes(toBuffer(key)));
+const isUtf8 = (value: ByteString): boolean => {
+  const bytes = toBuffer(value);
+  return Buffer.from(decodeUtf8Bytes(bytes), 'utf8').equals(bytes);
 };

@@ -6,25 +6,25 @@ const operationsMax = 1000;
 const textMaxLength = 256;
 const ttlMaxMs = 100 * 365 * 24 * 60 * 60 * 1000;
 
-export type OldRelation = '=' | '!=' | '<' | '>';
+export type LegacyRelation = '=' | '!=' | '<' | '>';
 /** An absent key has version 0 and revisions 0, and no value: it differs from every value. */
-export type OldComparison =
+export type LegacyComparison =
   | {
       readonly what: 'version' | 'createRevision' | 'modRevision';
       readonly key: ByteString;
-      readonly is: OldRelation;
+      readonly is: LegacyRelation;
       readonly number: number;
     }
   | {
       readonly what: 'value';
       readonly key: ByteString;
-      readonly is: OldRelation;
+      readonly is: LegacyRelation;
       readonly value: ByteString;
     }
   /** True if the lock is held under this token. */
   | { readonly what: 'token'; readonly lock: string; readonly token: number };
 
-export type OldOperation =
+export type LegacyOperation =
   | {
       readonly op: 'set';
       readonly key: ByteString;
@@ -57,10 +57,10 @@ export type OldOperation =
   | { readonly op: 'guard'; readonly lock: string; readonly token: number };
 
 /** Atomically runs `success` if every comparison holds, and `failure` otherwise. */
-export type OldTransaction = {
-  readonly compare: readonly OldComparison[];
-  readonly success: readonly OldOperation[];
-  readonly failure: readonly OldOperation[];
+export type LegacyTransaction = {
+  readonly compare: readonly LegacyComparison[];
+  readonly success: readonly LegacyOperation[];
+  readonly failure: readonly LegacyOperation[];
 };
 
 export const isCount = (value: unknown): value is number =>
@@ -74,7 +74,7 @@ const isValue = (value: unknown): boolean => isByteString(value, Number.MAX_SAFE
 
 type Fields = Readonly<Record<string, unknown>>;
 
-const comparisonChecks: Readonly<Record<OldComparison['what'], (fields: Fields) => boolean>> = {
+const comparisonChecks: Readonly<Record<LegacyComparison['what'], (fields: Fields) => boolean>> = {
   version: ({ key, number }) => isKey(key) && isCount(number),
   createRevision: ({ key, number }) => isKey(key) && isCount(number),
   modRevision: ({ key, number }) => isKey(key) && isCount(number),
@@ -82,7 +82,7 @@ const comparisonChecks: Readonly<Record<OldComparison['what'], (fields: Fields) 
   token: ({ lock, token }) => isName(lock) && isCount(token),
 };
 
-const operationChecks: Readonly<Record<OldOperation['op'], (fields: Fields) => boolean>> = {
+const operationChecks: Readonly<Record<LegacyOperation['op'], (fields: Fields) => boolean>> = {
   set: ({ key, value, type, ttlMs }) =>
     isKey(key) && isValue(value) && isName(type) && (ttlMs === undefined || isTtl(ttlMs)),
   delete: ({ key }) => isKey(key),
@@ -99,20 +99,20 @@ const operationChecks: Readonly<Record<OldOperation['op'], (fields: Fields) => b
 
 const isRelation = (value: unknown): boolean => ['=', '!=', '<', '>'].includes(String(value));
 
-function isComparison(value: unknown): value is OldComparison {
+function isComparison(value: unknown): value is LegacyComparison {
   const fields = (value ?? {}) as Fields;
-  const check = comparisonChecks[String(fields['what']) as OldComparison['what']];
+  const check = comparisonChecks[String(fields['what']) as LegacyComparison['what']];
   const isRelated = fields['what'] === 'token' || isRelation(fields['is']);
   return check !== undefined && isRelated && check(fields);
 }
 
-function isOperation(value: unknown): value is OldOperation {
+function isOperation(value: unknown): value is LegacyOperation {
   const fields = (value ?? {}) as Fields;
-  const check = operationChecks[String(fields['op']) as OldOperation['op']];
+  const check = operationChecks[String(fields['op']) as LegacyOperation['op']];
   return check?.(fields) === true;
 }
 
-const hasOneAppend = (operations: readonly OldOperation[]): boolean =>
+const hasOneAppend = (operations: readonly LegacyOperation[]): boolean =>
   operations.filter(({ op }) => op === 'append').length <= 1;
 
 /** Whether the parts form a valid legacy transaction. */

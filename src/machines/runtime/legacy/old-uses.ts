@@ -1,76 +1,85 @@
-import { hashOf } from '../../../common/codec/murmur3.ts';
+import { murmur3 } from '../../../common/codec/murmur3.ts';
 import { BoundedMap } from './bounded-map.ts';
-import type { OldPlacement } from './old-result.ts';
+import type { LegacyBatchLocation } from './old-result.ts';
 
 /** The write that an idempotency key was used for. */
-export type OldUse = {
+export type LegacyIdempotencyRecord = {
   readonly hash: readonly [number, number, number, number];
-  readonly placement: OldPlacement;
+  readonly placement: LegacyBatchLocation;
   readonly atMs: number;
 };
 
-export type OldIdempotencyLimits = {
-  readonly promisedMs: number;
+export type LegacyIdempotencyLimits = {
+  readonly retentionMinMs: number;
   readonly lifetimeMs: number;
   readonly maxBytes: number;
 };
 
 /** Bytes that each record counts towards the size limit. */
-const bytesPerUse = 64;
+const bytesPerRecord = 64;
 
 /**
  * Legacy idempotency records, oldest first. Fingerprints are omitted, because they affect only the
  * response and not the state.
  */
-export type OldUses = {
-  readonly limits: OldIdempotencyLimits;
+export type LegacyIdempotencyTable = {
+  readonly limits: LegacyIdempotencyLimits;
   maxBytes: number;
   forgottenAtMs: number | undefined;
-  readonly byHash: BoundedMap<OldUse>;
+  readonly byHash: BoundedMap<LegacyIdempotencyRecord>;
 };
 
-export const createOldUses = (limits: OldIdempotencyLimits): OldUses => ({
+export const createLegacyIdempotencyTable = (
+  limits: LegacyIdempotencyLimits,
+): LegacyIdempotencyTable => ({
   limits,
   maxBytes: limits.maxBytes,
   forgottenAtMs: undefined,
   byHash: new BoundedMap(),
 });
 
-export const addOldUse = ({ byHash }: OldUses, use: OldUse): void => {
-  byHash.set(use.hash.join(), use);
+export const addLegacyRecord = (
+  { byHash }: LegacyIdempotencyTable,
+  record: LegacyIdempotencyRecord,
+): void => {
+  byHash.set(record.hash.join(), record);
 };
 
 /** Whether the key is a duplicate or the table is full. Evicts old records if it can. */
-export function mayNotUse(uses: OldUses, key: string, nowMs: number): boolean {
-  const known = uses.byHash.get(hashOf(key).join());
-  if (known !== undefined && nowMs - known.atMs < uses.limits.lifetimeMs) return true;
-  makeRoom(uses, nowMs);
-  return isFull(uses, nowMs);
+export function isDuplicateOrFull(
+  table: LegacyIdempotencyTable,
+  key: string,
+  nowMs: number,
+): boolean {
+  const existing = table.byHash.get(murmur3(key).join());
+  if (existing !== undefined && nowMs - existing.atMs < table.limits.lifetimeMs) return true;
+  evictRecords(table, nowMs);
+  return isFull(table, nowMs);
 }
 
-const isOver = ({ byHash, maxBytes }: OldUses): boolean =>
-  (byHash.size + 1) * bytesPerUse > maxBytes;
+const isOverLimit = ({ byHash, maxBytes }: LegacyIdempotencyTable): boolean =>
+  (byHash.size + 1) * bytesPerRecord > maxBytes;
 
-function isFull(uses: OldUses, nowMs: number): boolean {
-  const atMs = uses.byHash.oldest()?.atMs;
-  return isOver(uses) && (atMs === undefined || nowMs - atMs < uses.limits.promisedMs);
+function isFull(table: LegacyIdempotencyTable, nowMs: number): boolean {
+  const atMs = table.byHash.oldest()?.atMs;
+  return isOverLimit(table) && (atMs === undefined || nowMs - atMs < table.limits.retentionMinMs);
 }
 
-function makeRoom(uses: OldUses, nowMs: number): void {
-  const { byHash, limits } = uses;
-  for (let use = byHash.oldest(); use !== undefined; use = byHash.oldest()) {
-    const { atMs } = use;
+function evictRecords(table: LegacyIdempotencyTable, nowMs: number): void {
+  const { byHash, limits } = table;
+  for (let record = byHash.oldest(); record !== undefined; record = byHash.oldest()) {
+    const { atMs } = record;
     const ageMs = nowMs - atMs;
     if (ageMs < limits.lifetimeMs) {
-      if (!isOver(uses) || ageMs < limits.promisedMs) return;
-      uses.forgottenAtMs = atMs;
+      if (!isOverLimit(table) || ageMs < limits.retentionMinMs) return;
+      table.forgottenAtMs = atMs;
     }
     byHash.deleteOldest();
   }
 }
 
 /** A page of records in a legacy snapshot. Their numbers are stored relative to the page's. */
-export type OldUsePage = {
+export type LegacyIdempotencyPage = {
   readonly term: number;
   readonly first: number;
   readonly index: number;
@@ -86,30 +95,31 @@ export type OldUsePage = {
  * Record layout in 32-bit words: key hash (4), request hash (2), batch ID (4), then the first
  * sequence number, count, log index and time.
  */
-const words = { key: 0, batch: 6, first: 10, count: 11, index: 12, at: 13, size: 14 };
+const layout = { key: 0, batch: 6, first: 10, count: 11, index: 12, at: 13, size: 14 };
 
-export function addPage(uses: OldUses, page: OldUsePage): void {
+export function addPage(table: LegacyIdempotencyTable, page: LegacyIdempotencyPage): void {
   const bytes = new Uint8Array(Buffer.from(page.records, 'base64'));
   const records = new Uint32Array(bytes.buffer);
   const names = new Map(page.names);
-  for (let place = page.from; place < page.count; place += 1) {
-    const word = (at: number): number => records[place * words.size + at] ?? 0;
-    const first = page.first + word(words.first);
-    addOldUse(uses, {
-      hash: [word(words.key), word(words.key + 1), word(words.key + 2), word(words.key + 3)],
+  for (let offset = page.from; offset < page.count; offset += 1) {
+    const word = (at: number): number => records[offset * layout.size + at] ?? 0;
+    const first = page.first + word(layout.first);
+    addLegacyRecord(table, {
+      hash: [word(layout.key), word(layout.key + 1), word(layout.key + 2), word(layout.key + 3)],
       placement: {
-        batchId: names.get(place) ?? uuidOf([0, 1, 2, 3].map(each => word(words.batch + each))),
+        batchId:
+          names.get(offset) ?? formatUuid([0, 1, 2, 3].map(part => word(layout.batch + part))),
         first,
-        last: first + word(words.count) - 1,
+        last: first + word(layout.count) - 1,
         term: page.term,
-        index: page.index + word(words.index),
+        index: page.index + word(layout.index),
       },
-      atMs: page.atMs + word(words.at),
+      atMs: page.atMs + word(layout.at),
     });
   }
 }
 
-function uuidOf(parts: readonly number[]): string {
+function formatUuid(parts: readonly number[]): string {
   const digits = parts.map(word => word.toString(16).padStart(8, '0')).join('');
   const ends = [8, 12, 16, 20, 32];
   return ends.map((end, part) => digits.slice(ends[part - 1] ?? 0, end)).join('-');

@@ -1,26 +1,26 @@
-import { type ByteString, utf8BytesOf } from '../../../common/codec/byte-string.ts';
+import { type ByteString, encodeUtf8 } from '../../../common/codec/byte-string.ts';
 import { encode } from '../../../common/codec/codec.ts';
 import { PersistentMap } from '../../../common/collections/persistent-map.ts';
 import type { States } from '../../contract/draft.ts';
 import { BatchTable } from '../../journal/batch-table.ts';
-import { batchIdMaxBytes, journalSlot, rememberedBatchesMax } from '../../journal/machine.ts';
-import { internedType } from '../../kv/item.ts';
-import { attachedOf } from '../../kv/lease-index.ts';
+import { batchIdMaxBytes, indexedBatchesMax, journalSlot } from '../../journal/machine.ts';
+import { internContentType } from '../../kv/item.ts';
+import { buildLeaseIndex } from '../../kv/lease-index.ts';
 import { sumKeyBytes } from '../../kv/memory.ts';
 import type { KeyRecord } from '../../kv/record.ts';
 import { isReserved, lockKey } from '../../kv/reserved.ts';
 import { emptyHistory } from '../../kv/snapshot.ts';
-import { ascending, keysSlot } from '../../kv/state.ts';
+import { compareKeys, keysSlot } from '../../kv/state.ts';
 import { type Lease, leaseKey, leasesSlot, ttlMaxMs } from '../../leases/lease-table.ts';
-import { UseTable } from '../idempotency-table.ts';
+import { IdempotencyTable } from '../idempotency-table.ts';
 import type { LogClock } from '../log-clock.ts';
-import { transactionResultShape } from '../result.ts';
-import type { OldContents } from './old-key-values.ts';
-import type { OldState } from './old-state.ts';
-import type { OldUses } from './old-uses.ts';
+import { transactionResultCodec } from '../result.ts';
+import type { LegacyContents } from './old-key-values.ts';
+import type { LegacyState } from './old-state.ts';
+import type { LegacyIdempotencyTable } from './old-uses.ts';
 
 /** The state that an upgrade carries over. Everything else starts from its initial value. */
-export type Upgraded = {
+export type UpgradedState = {
   readonly clock: LogClock;
   /** The last token issued. */
   readonly token: number;
@@ -28,7 +28,7 @@ export type Upgraded = {
   readonly idempotency: {
     readonly maxBytes: number;
     readonly forgottenAtMs: number | undefined;
-    readonly uses: UseTable;
+    readonly uses: IdempotencyTable;
   };
 };
 
@@ -39,10 +39,10 @@ export type Upgraded = {
  * Legacy tokens and revisions are log indexes, so new ones continue above `index`. Sessions are
  * dropped, and their clients see an unknown outcome for requests in flight.
  */
-export function upgraded(old: OldState, index: number): Upgraded {
+export function upgradeLegacyState(old: LegacyState, index: number): UpgradedState {
   // The current format stores times as integer milliseconds.
   const clock = { ...old.clock, nowMs: Math.floor(old.clock.nowMs) };
-  const { keys, granted, token } = withLeases(itemsOf(old.contents, clock.nowMs), index);
+  const { keys, granted, token } = withLeases(migrateKeys(old.contents, clock.nowMs), index);
   const { lastSeq, places } = old.journal;
   const history = emptyHistory({ oldest: index, place: 1 });
   const { maxBytes, forgottenAtMs } = old.uses;
@@ -50,12 +50,12 @@ export function upgraded(old: OldState, index: number): Upgraded {
     clock,
     token,
     states: {
-      [journalSlot.name]: { lastSeq, places, byBatchId: batchesOf(old) },
+      [journalSlot.name]: { lastSeq, places, byBatchId: migrateBatches(old) },
       [keysSlot.name]: {
         ...keysSlot.create(),
         keys,
         history,
-        attached: attachedOf(keys),
+        attached: buildLeaseIndex(keys),
         liveBytes: sumKeyBytes(keys.entries()),
       },
       [leasesSlot.name]: { ...leasesSlot.create(), granted },
@@ -63,7 +63,7 @@ export function upgraded(old: OldState, index: number): Upgraded {
     idempotency: {
       maxBytes,
       forgottenAtMs: forgottenAtMs === undefined ? undefined : Math.floor(forgottenAtMs),
-      uses: usesOf(old.uses),
+      uses: migrateIdempotency(old.uses),
     },
   };
 }
@@ -71,7 +71,7 @@ export function upgraded(old: OldState, index: number): Upgraded {
 /** A migrated key has no earlier versions. */
 const link = { place: 0, jump: 0, depth: 0 };
 
-type Carried = {
+type MigratedKey = {
   readonly key: ByteString;
   readonly record: KeyRecord;
   /** Remaining TTL. Undefined if the key never expires. */
@@ -79,45 +79,46 @@ type Carried = {
 };
 
 /** Returns the unexpired keys and locks in key order. */
-function itemsOf({ keys, locks }: OldContents, nowMs: number): readonly Carried[] {
-  const items: Carried[] = [];
+function migrateKeys({ keys, locks }: LegacyContents, nowMs: number): readonly MigratedKey[] {
+  const items: MigratedKey[] = [];
   for (const [
     key,
     { value, type, version, createRevision, modRevision, expiresAtMs },
   ] of keys.entries()) {
-    const ttlMs = expiresAtMs === undefined ? undefined : remaining(expiresAtMs, nowMs);
+    const ttlMs = expiresAtMs === undefined ? undefined : remainingTtlMs(expiresAtMs, nowMs);
     if (ttlMs === 0) continue;
     const record = {
-      ...{ value, type: internedType(type), version, createRevision, modRevision },
+      ...{ value, type: internContentType(type), version, createRevision, modRevision },
       ...{ lease: 0, token: 0, ...link },
     };
-    items.push({ key: ofPeople(key as ByteString, keys), record, ttlMs });
+    items.push({ key: toUserKey(key as ByteString, keys), record, ttlMs });
   }
   for (const [name, { holder, token, expiresAtMs }] of locks.entries()) {
-    const ttlMs = remaining(expiresAtMs, nowMs);
+    const ttlMs = remainingTtlMs(expiresAtMs, nowMs);
     if (ttlMs === 0) continue;
     const record = {
-      ...{ value: utf8BytesOf(holder), type: 'text/plain', version: 1 },
+      ...{ value: encodeUtf8(holder), type: 'text/plain', version: 1 },
       ...{ createRevision: token, modRevision: token, lease: 0, token, ...link },
     };
     items.push({ key: lockKey(name), record, ttlMs });
   }
-  return items.sort((a, b) => ascending(a.key, b.key));
+  return items.sort((a, b) => compareKeys(a.key, b.key));
 }
 
-const remaining = (expiresAtMs: number, nowMs: number): number =>
+const remainingTtlMs = (expiresAtMs: number, nowMs: number): number =>
   Math.min(ttlMaxMs, Math.max(0, Math.ceil(expiresAtMs - nowMs)));
 
 /** Moves a key out of the reserved range (byte 0) by prepending byte 1 until the key is unused. */
-function ofPeople(key: ByteString, keys: OldContents['keys']): ByteString {
-  let free = key;
-  while (isReserved(free) || (free !== key && keys.has(free))) free = `\u0001${free}` as ByteString;
-  return free;
+function toUserKey(key: ByteString, keys: LegacyContents['keys']): ByteString {
+  let candidate = key;
+  while (isReserved(candidate) || (candidate !== key && keys.has(candidate)))
+    candidate = `\u0001${candidate}` as ByteString;
+  return candidate;
 }
 
 /** Gives each expiring key or lock a private lease with its remaining TTL. */
 function withLeases(
-  items: readonly Carried[],
+  items: readonly MigratedKey[],
   index: number,
 ): {
   readonly keys: PersistentMap<KeyRecord>;
@@ -139,33 +140,33 @@ function withLeases(
   };
 }
 
-function batchesOf({ journal }: OldState): BatchTable {
-  const batches = new BatchTable(rememberedBatchesMax);
+function migrateBatches({ journal }: LegacyState): BatchTable {
+  const batches = new BatchTable(indexedBatchesMax);
   for (const [id, batch] of journal.byBatchId.entries()) batches.set(id, batch);
   return batches;
 }
 
 /** Whether the current codec can encode a batch ID. Generated UUIDs always pass. */
-const isFit = (batchId: string): boolean =>
+const isValidBatchId = (batchId: string): boolean =>
   batchId !== '' && Buffer.byteLength(batchId) <= batchIdMaxBytes;
 
 /**
  * Migrates idempotency records without their fingerprints, which are not comparable with current
  * ones. Any request that reuses a migrated key therefore counts as a duplicate.
  */
-function usesOf({ byHash }: OldUses): UseTable {
-  const uses = new UseTable();
+function migrateIdempotency({ byHash }: LegacyIdempotencyTable): IdempotencyTable {
+  const uses = new IdempotencyTable();
   for (const [, { hash, placement, atMs }] of byHash.entries()) {
     const { first, last, term, index } = placement;
-    const batchId = isFit(placement.batchId) ? placement.batchId : `entry-${index}`;
-    const answer = encode(transactionResultShape, {
+    const batchId = isValidBatchId(placement.batchId) ? placement.batchId : `entry-${index}`;
+    const answer = encode(transactionResultCodec, {
       type: 'done',
       succeeded: true,
       answers: [{ op: 'journal.append', batchId, first, last }],
     });
-    uses.addHashed(hash, anyUse, { term, index, atMs: Math.floor(atMs), answer });
+    uses.addHashed(hash, wildcardFingerprint, { term, index, atMs: Math.floor(atMs), answer });
   }
   return uses;
 }
 
-const anyUse = [0, 0] as const;
+const wildcardFingerprint = [0, 0] as const;

@@ -1,6 +1,6 @@
 import { type ContainerEngine, isMissing } from './container-engine.ts';
-import { deploymentIn, filterOf, type Labels, startKeyIn } from './container-labels.ts';
-import { untilDone } from './retry.ts';
+import { getDeploymentLabel, getRunKey, type Labels, toLabelFilter } from './container-labels.ts';
+import { retryForever } from './retry.ts';
 
 /* Removes containers, networks and volumes, which an engine otherwise keeps forever. */
 
@@ -9,21 +9,21 @@ const retryMs = 250;
 /** Removes all containers and networks with these labels. Named volumes are kept. */
 export const removeAll = (engine: ContainerEngine, labels: Labels): Promise<void> =>
   // Retry, because the engine may be unresponsive or still busy with one of the resources.
-  untilDone(() => removeOnce(engine, labels), retryMs);
+  retryForever(() => removeOnce(engine, labels), retryMs);
 
 async function removeOnce({ api }: ContainerEngine, labels: Labels): Promise<void> {
-  const filter = filterOf(labels);
+  const filter = toLabelFilter(labels);
   const containers = await api.listContainers({ all: true, ...filter });
   // `v` also removes the container's anonymous volumes, which nothing else uses.
   const removal = { force: true, v: true };
   await Promise.all(
-    containers.map(({ Id }) => api.getContainer(Id).remove(removal).catch(unlessMissing)),
+    containers.map(({ Id }) => api.getContainer(Id).remove(removal).catch(ignoreNotFound)),
   );
   const networks = await api.listNetworks(filter);
-  await Promise.all(networks.map(({ Id }) => api.getNetwork(Id).remove().catch(unlessMissing)));
+  await Promise.all(networks.map(({ Id }) => api.getNetwork(Id).remove().catch(ignoreNotFound)));
 }
 
-function unlessMissing(error: unknown): void {
+function ignoreNotFound(error: unknown): void {
   if (!isMissing(error)) throw error;
 }
 
@@ -31,10 +31,10 @@ function unlessMissing(error: unknown): void {
 export async function removeNetworks(
   { api }: ContainerEngine,
   labels: Labels,
-  isUsed: (start: string) => boolean,
+  isUsed: (runKey: string) => boolean,
 ): Promise<void> {
-  for (const { Id, Labels } of await api.listNetworks(filterOf(labels))) {
-    if (!isUsed(startKeyIn(Labels ?? {}))) await api.getNetwork(Id).remove().catch(unlessMissing);
+  for (const { Id, Labels } of await api.listNetworks(toLabelFilter(labels))) {
+    if (!isUsed(getRunKey(Labels ?? {}))) await api.getNetwork(Id).remove().catch(ignoreNotFound);
   }
 }
 
@@ -42,12 +42,12 @@ export async function removeNetworks(
 export async function removeVolumes(
   { api }: ContainerEngine,
   labels: Labels,
-  isThere: (deployment: string) => Promise<boolean>,
+  deploymentExists: (deployment: string) => Promise<boolean>,
 ): Promise<void> {
-  const { Volumes } = await api.listVolumes(filterOf(labels));
+  const { Volumes } = await api.listVolumes(toLabelFilter(labels));
   for (const { Name, Labels } of Volumes ?? []) {
-    const deployment = deploymentIn(Labels);
-    if (deployment === undefined || (await isThere(deployment))) continue;
-    await api.getVolume(Name).remove().catch(unlessMissing);
+    const deployment = getDeploymentLabel(Labels);
+    if (deployment === undefined || (await deploymentExists(deployment))) continue;
+    await api.getVolume(Name).remove().catch(ignoreNotFound);
   }
 }

@@ -1,13 +1,13 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import type { End, Running, Start } from '../../spec/driver.ts';
+import type { ExitResult, RunId, RunningInstance } from '../../spec/driver.ts';
 
-const lookEveryMs = 2000;
+const pollIntervalMs = 2000;
 
 /** The result of polling an instance: how it exited, or its current health. */
-export type Sight = { readonly end: End } | { readonly problem: string | undefined };
+export type PollResult = { readonly end: ExitResult } | { readonly problem: string | undefined };
 
 export type Commands = {
-  readonly look: () => Promise<Sight>;
+  readonly poll: () => Promise<PollResult>;
   readonly stop: () => Promise<unknown>;
   readonly kill: () => Promise<unknown>;
   /** Removes the instance's remaining resources. */
@@ -17,21 +17,25 @@ export type Commands = {
 /**
  * An instance that is controlled and polled through a CLI, such as `docker compose` or `kubectl`.
  */
-export class CommandedInstance implements Start, Running {
+export class CliInstance implements RunId, RunningInstance {
   readonly instance: string;
   readonly epoch: number;
-  readonly addresses: Running['addresses'];
-  readonly ended: Promise<End>;
+  readonly addresses: RunningInstance['addresses'];
+  readonly ended: Promise<ExitResult>;
   readonly #commands: Commands;
   #problem: string | undefined;
-  #isOver = false;
+  #hasExited = false;
 
-  constructor({ instance, epoch }: Start, addresses: Running['addresses'], commands: Commands) {
+  constructor(
+    { instance, epoch }: RunId,
+    addresses: RunningInstance['addresses'],
+    commands: Commands,
+  ) {
     this.instance = instance;
     this.epoch = epoch;
     this.addresses = addresses;
     this.#commands = commands;
-    this.ended = this.#untilEnded();
+    this.ended = this.#waitForExit();
   }
 
   async check(): Promise<string | undefined> {
@@ -47,23 +51,23 @@ export class CommandedInstance implements Start, Running {
   }
 
   async #kill(): Promise<void> {
-    while (!this.#isOver) {
+    while (!this.#hasExited) {
       await this.#commands.kill().catch(() => undefined);
-      await Promise.race([this.ended, wait(lookEveryMs)]);
+      await Promise.race([this.ended, wait(pollIntervalMs)]);
     }
   }
 
-  async #untilEnded(): Promise<End> {
+  async #waitForExit(): Promise<ExitResult> {
     for (;;) {
       // A failed status command does not mean that the instance has exited.
-      const sight = await this.#commands.look().catch(() => undefined);
-      if (sight !== undefined && 'end' in sight) {
-        this.#isOver = true;
+      const result = await this.#commands.poll().catch(() => undefined);
+      if (result !== undefined && 'end' in result) {
+        this.#hasExited = true;
         await this.#commands.remove().catch(() => undefined);
-        return sight.end;
+        return result.end;
       }
-      if (sight !== undefined) this.#problem = sight.problem;
-      await wait(lookEveryMs);
+      if (result !== undefined) this.#problem = result.problem;
+      await wait(pollIntervalMs);
     }
   }
 }

@@ -9,46 +9,46 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { z } from 'zod';
-import { lastLines, outputOf, rotate } from '../../logs/log-files.ts';
-import type { Driver, Running, Start, Work } from '../../spec/driver.ts';
-import { serviceWorkShape, unitWorkShape } from '../../spec/unit-spec.ts';
-import { isPreparation, startOrder } from '../start-order.ts';
-import { connectionLastsMs, takesConnection } from '../tcp-check.ts';
-import { CommandedInstance, type Sight } from './cli-instance.ts';
-import { composeFile, noteIn } from './compose-file.ts';
-import { deploymentLabels, nameFor } from './container-labels.ts';
-import { requestFor } from './container-start.ts';
-import { endText } from './container-unit.ts';
+import { instanceLogPath, lastLines, rotate } from '../../logs/log-files.ts';
+import type { Driver, InstanceSpec, RunId, RunningInstance } from '../../spec/driver.ts';
+import { serviceSpecSchema, unitSpecSchema } from '../../spec/unit-spec.ts';
+import { isInitService, startOrder } from '../start-order.ts';
+import { connectionHoldMs, probeTcp } from '../tcp-check.ts';
+import { CliInstance, type PollResult } from './cli-instance.ts';
+import { composeFile, readProjectMetadata } from './compose-file.ts';
+import { deploymentLabels, resourceName } from './container-labels.ts';
+import { buildCheckedRequest } from './container-start.ts';
+import { describeUnexpectedExit } from './container-unit.ts';
 import type { ContainerOptions } from './engine-driver.ts';
-import { untilDone } from './retry.ts';
+import { retryForever } from './retry.ts';
 import { type CommandOptions, runCommand } from './run-command.ts';
-import { UnitRoom } from './unit-resources.ts';
+import { UnitResources } from './unit-resources.ts';
 
 /** Metadata stored in a project's compose file, so that a later agent can adopt the project. */
-const projectShape = z.object({
+const projectSchema = z.object({
   instance: z.string(),
   epoch: z.number().int(),
   project: z.string(),
-  services: z.array(serviceWorkShape),
+  services: z.array(serviceSpecSchema),
 });
-type Project = z.output<typeof projectShape> & { readonly path: string };
+type Project = z.output<typeof projectSchema> & { readonly path: string };
 
-const stateShape = z.object({
+const stateSchema = z.object({
   Service: z.string(),
   State: z.string(),
   Health: z.string().default(''),
   ExitCode: z.number().default(0),
 });
 
-type ContainerState = z.output<typeof stateShape>;
+type ContainerState = z.output<typeof stateSchema>;
 
 const filePattern = /\.compose\.json$/;
 /** The timeout is long because `docker compose up` waits for all service dependencies. */
 const startMaxMs = 60 * 60 * 1000;
 const retryMs = 2000;
 const toolName = 'docker';
-const linesKept = 1000;
-const over: readonly string[] = ['exited', 'dead', 'removing'];
+const logTailLines = 1000;
+const exitedStates: readonly string[] = ['exited', 'dead', 'removing'];
 
 /** Runs each instance as a `docker compose` project. Used when no engine socket is reachable. */
 export class ComposeDriver implements Driver {
@@ -58,7 +58,7 @@ export class ComposeDriver implements Driver {
     this.#options = options;
   }
 
-  async problem(): Promise<string | undefined> {
+  async checkAvailability(): Promise<string | undefined> {
     try {
       await runCommand([toolName, 'compose', 'version']);
       // The CLI may be installed but unable to reach an engine.
@@ -73,48 +73,54 @@ export class ComposeDriver implements Driver {
     return (await runCommand([toolName, 'compose', 'version'])).trim();
   }
 
-  async found(): Promise<readonly (Start & Running)[]> {
-    const found = await Promise.all(this.#projects().map(project => this.#adopt(project)));
-    return found.flat();
+  async listRunning(): Promise<readonly (RunId & RunningInstance)[]> {
+    const adopted = await Promise.all(this.#projects().map(project => this.#adopt(project)));
+    return adopted.flat();
   }
 
-  async start(work: Work, isUnwanted: AbortSignal): Promise<Running> {
-    const project = this.#write(work);
+  async start(spec: InstanceSpec, signal: AbortSignal): Promise<RunningInstance> {
+    const project = this.#write(spec);
     try {
-      const options = { timeoutMs: startMaxMs, signal: isUnwanted };
+      const options = { timeoutMs: startMaxMs, signal };
       await compose(project, ['up', '--detach'], options);
-      return await this.#follow(project);
+      return await this.#monitor(project);
     } catch (error) {
-      await untilDone(() => remove(project), retryMs);
+      await retryForever(() => remove(project), retryMs);
       throw error;
     }
   }
 
-  #write(work: Work): Project {
-    const { home, allow } = this.#options;
-    const unit = unitWorkShape.parse(JSON.parse(work.content));
-    const room = new UnitRoom(home, work, unit);
-    const start = { home, allow, work, room, serviceCount: unit.services.length };
+  #write(spec: InstanceSpec): Project {
+    const { home: owner, allow } = this.#options;
+    const unit = unitSpecSchema.parse(JSON.parse(spec.content));
+    const resources = new UnitResources(owner, spec, unit);
+    const context = {
+      home: owner,
+      allow,
+      work: spec,
+      room: resources,
+      serviceCount: unit.services.length,
+    };
     const services = startOrder(unit.services).map(service => ({
       service,
-      request: requestFor(service, start, { isPodman: false }),
-      networks: room.networksOf(service),
+      request: buildCheckedRequest(service, context, { isPodman: false }),
+      networks: resources.getNetworks(service),
     }));
-    const { instance, epoch } = work;
-    const project = nameFor(home, instance, epoch)
+    const { instance, epoch } = spec;
+    const project = resourceName(owner, instance, epoch)
       .toLowerCase()
       .replaceAll(/[^a-z0-9]/g, '-');
-    const note = { instance, epoch, project, services: unit.services };
-    const path = join(home.folder, `${project}.compose.json`);
-    const { networks, volumes } = room;
-    const labels = deploymentLabels(home, work.deployment);
+    const metadata = { instance, epoch, project, services: unit.services };
+    const path = join(owner.folder, `${project}.compose.json`);
+    const { networks, volumes } = resources;
+    const labels = deploymentLabels(owner, spec.deployment);
     const { pull } = allow;
     // The file may contain secrets in environment variables, so only its owner may read it.
-    const text = composeFile({ services, networks, volumes, labels, pull, note });
+    const text = composeFile({ services, networks, volumes, labels, pull, metadata });
     // Write and rename, so a crash cannot leave a partial file.
     writeFileSync(`${path}.new`, text, { mode: 0o600 });
     renameSync(`${path}.new`, path);
-    return { ...note, path };
+    return { ...metadata, path };
   }
 
   #projects(): readonly Project[] {
@@ -123,24 +129,24 @@ export class ComposeDriver implements Driver {
       .filter(name => filePattern.test(name))
       .map(name => {
         const path = join(folder, name);
-        return { ...projectShape.parse(noteIn(readFileSync(path, 'utf8'))), path };
+        return { ...projectSchema.parse(readProjectMetadata(readFileSync(path, 'utf8'))), path };
       });
   }
 
   /** Adopts a fully started project. A partially started one is removed. */
-  async #adopt(project: Project): Promise<readonly CommandedInstance[]> {
-    const states = await statesOf(project);
-    const isWhole = states.filter(({ State }) => State !== 'created').length;
-    if (isWhole === project.services.length) return [await this.#follow(project)];
+  async #adopt(project: Project): Promise<readonly CliInstance[]> {
+    const states = await listStates(project);
+    const startedCount = states.filter(({ State }) => State !== 'created').length;
+    if (startedCount === project.services.length) return [await this.#monitor(project)];
     await remove(project);
     return [];
   }
 
-  async #follow(project: Project): Promise<CommandedInstance> {
-    const output = outputOf(this.#options.home.folder, project.instance);
-    const addresses = await addressesOf(project);
-    return new CommandedInstance(project, addresses, {
-      look: () => look(project, addresses, output),
+  async #monitor(project: Project): Promise<CliInstance> {
+    const logFile = instanceLogPath(this.#options.home.folder, project.instance);
+    const addresses = await resolveAddresses(project);
+    return new CliInstance(project, addresses, {
+      poll: () => poll(project, addresses, logFile),
       stop: () => compose(project, ['stop'], { timeoutMs: startMaxMs }),
       kill: () => compose(project, ['kill']),
       remove: () => remove(project),
@@ -162,55 +168,57 @@ async function remove(project: Project): Promise<void> {
 }
 
 /** Lists container states. Depending on its version, Compose prints a JSON array or JSON lines. */
-async function statesOf(project: Project): Promise<readonly ContainerState[]> {
+async function listStates(project: Project): Promise<readonly ContainerState[]> {
   const text = (await compose(project, ['ps', '--all', '--format', 'json'])).trim();
   const list = text.startsWith('[') ? text : `[${text.split('\n').join()}]`;
-  return z.array(stateShape).parse(JSON.parse(list));
+  return z.array(stateSchema).parse(JSON.parse(list));
 }
 
-async function addressesOf(project: Project): Promise<Running['addresses']> {
-  const wanted = project.services.flatMap(({ name, ports }) =>
+async function resolveAddresses(project: Project): Promise<RunningInstance['addresses']> {
+  const servicePorts = project.services.flatMap(({ name, ports }) =>
     ports.map(port => ({ service: name, port })),
   );
   return Promise.all(
-    wanted.map(async ({ service, port }) => {
+    servicePorts.map(async ({ service, port }) => {
       const address = (await compose(project, ['port', service, String(port)])).trim();
       return { service, port, address };
     }),
   );
 }
 
-async function look(
+async function poll(
   project: Project,
-  addresses: Running['addresses'],
-  output: string,
-): Promise<Sight> {
+  addresses: RunningInstance['addresses'],
+  logFile: string,
+): Promise<PollResult> {
   const { services } = project;
-  const states = await statesOf(project);
-  const servers = services.filter(({ name }) => !isPreparation(services, name));
-  const sights = servers.map(service => ({
+  const states = await listStates(project);
+  const mainServices = services.filter(({ name }) => !isInitService(services, name));
+  const statuses = mainServices.map(service => ({
     service,
     state: states.find(({ Service }) => Service === service.name),
   }));
-  const ended = sights.find(({ state }) => state === undefined || over.includes(state.State));
-  if (ended === undefined) return { problem: await problemOf(states, addresses) };
+  const ended = statuses.find(
+    ({ state }) => state === undefined || exitedStates.includes(state.State),
+  );
+  if (ended === undefined) return { problem: await checkHealth(states, addresses) };
   // When one service exits, the rest of the unit stops too.
-  if (states.some(({ State }) => !over.includes(State))) await compose(project, ['stop']);
-  mkdirSync(dirname(output), { recursive: true, mode: 0o700 });
-  const said = await compose(project, ['logs', '--no-color', '--tail', String(linesKept)]);
-  appendFileSync(output, said, { mode: 0o600 });
+  if (states.some(({ State }) => !exitedStates.includes(State))) await compose(project, ['stop']);
+  mkdirSync(dirname(logFile), { recursive: true, mode: 0o700 });
+  const logs = await compose(project, ['logs', '--no-color', '--tail', String(logTailLines)]);
+  appendFileSync(logFile, logs, { mode: 0o600 });
   const { service, state } = ended;
-  const message = `${service.name}: ${endText(service, state?.ExitCode)}\n${lastLines(output)}`;
-  rotate(output);
+  const message = `${service.name}: ${describeUnexpectedExit(service, state?.ExitCode)}\n${lastLines(logFile)}`;
+  rotate(logFile);
   return { end: { isSuccess: state?.ExitCode === 0, message: message.trimEnd() } };
 }
 
-async function problemOf(
+async function checkHealth(
   states: readonly ContainerState[],
-  [first]: Running['addresses'],
+  [first]: RunningInstance['addresses'],
 ): Promise<string | undefined> {
-  const unwell = states.find(({ Health }) => Health === 'unhealthy');
-  if (unwell !== undefined) return `${unwell.Service}: health check failed`;
+  const unhealthy = states.find(({ Health }) => Health === 'unhealthy');
+  if (unhealthy !== undefined) return `${unhealthy.Service}: health check failed`;
   if (states.some(({ Health }) => Health === 'starting')) return undefined;
-  return first === undefined ? '' : takesConnection(first.address, connectionLastsMs);
+  return first === undefined ? '' : probeTcp(first.address, connectionHoldMs);
 }

@@ -1,5 +1,5 @@
 import type { ContainerCreateOptions } from 'dockerode';
-import type { ServiceWork } from '../../spec/unit-spec.ts';
+import type { ServiceSpec } from '../../spec/unit-spec.ts';
 
 /* Translates Docker API container requests into a compose file. */
 
@@ -12,7 +12,7 @@ const nanosecondsPerSecond = 1e9;
 
 export type ComposeParts = {
   readonly services: readonly {
-    readonly service: ServiceWork;
+    readonly service: ServiceSpec;
     readonly request: ContainerCreateOptions;
     readonly networks: readonly string[];
   }[];
@@ -21,45 +21,49 @@ export type ComposeParts = {
   readonly labels: Readonly<Record<string, string>>;
   readonly pull: boolean;
   /** Metadata for a later agent that adopts the project. */
-  readonly note: object;
+  readonly metadata: object;
 };
 
-export function composeFile({ services, note, ...parts }: ComposeParts): string {
+export function composeFile({ services, metadata, ...parts }: ComposeParts): string {
   const { networks, volumes, labels, pull } = parts;
-  const named = (names: readonly string[]): object =>
+  const define = (names: readonly string[]): object =>
     Object.fromEntries(names.map(name => [name, { name, labels }]));
   const file = {
     services: Object.fromEntries(
-      services.map(({ service, request, networks: own }) => [
+      services.map(({ service, request, networks: attached }) => [
         service.name,
-        { ...serviceOf(service, request), ...policyOf(pull), ...networksOf(service, own) },
+        {
+          ...toComposeService(service, request),
+          ...toPullPolicy(pull),
+          ...toNetworks(service, attached),
+        },
       ]),
     ),
-    networks: named(networks),
-    volumes: named(volumes),
+    networks: define(networks),
+    volumes: define(volumes),
   };
   // Escape dollar signs, or Compose would substitute variables from its own environment.
   const escaped = JSON.stringify(file, (_, value) =>
     typeof value === 'string' ? value.replaceAll('$', '$$$$') : value,
   );
   // Base64 protects the metadata from the same substitution.
-  const kept = Buffer.from(JSON.stringify(note)).toString('base64');
-  return JSON.stringify({ ...JSON.parse(escaped), 'x-gossip-raft': kept });
+  const encoded = Buffer.from(JSON.stringify(metadata)).toString('base64');
+  return JSON.stringify({ ...JSON.parse(escaped), 'x-gossip-raft': encoded });
 }
 
 /** Extracts the metadata that `composeFile` embedded. */
-export const noteIn = (text: string): unknown =>
+export const readProjectMetadata = (text: string): unknown =>
   JSON.parse(Buffer.from(JSON.parse(text)['x-gossip-raft'], 'base64').toString());
 
-const policyOf = (pull: boolean): object => ({ pull_policy: pull ? 'missing' : 'never' });
+const toPullPolicy = (pull: boolean): object => ({ pull_policy: pull ? 'missing' : 'never' });
 
-const networksOf = ({ name }: ServiceWork, networks: readonly string[]): object =>
+const toNetworks = ({ name }: ServiceSpec, networks: readonly string[]): object =>
   networks.length === 0
     ? {}
     : { networks: Object.fromEntries(networks.map(network => [network, { aliases: [name] }])) };
 
-function serviceOf(
-  { after, health, stopGraceMs, ports }: ServiceWork,
+function toComposeService(
+  { after, health, stopGraceMs, ports }: ServiceSpec,
   { HostConfig = {}, ...request }: ContainerCreateOptions,
 ): object {
   const { LogConfig, NanoCpus = 0, Mounts = [], Tmpfs = {} } = HostConfig;

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import type Docker from 'dockerode';
 
 /** Socket idle timeout for engine requests. Log streams that time out are reopened. */
-const silenceMaxMs = 30_000;
+const idleTimeoutMs = 30_000;
 
 /** A local container engine that implements the Docker Engine API. */
 export type ContainerEngine = {
@@ -17,11 +17,12 @@ export type ContainerEngine = {
 
 /** Returns the socket paths to try. DOCKER_HOST, if set, replaces the defaults. */
 export function engineSockets(environment: NodeJS.ProcessEnv): readonly string[] {
-  const { DOCKER_HOST: named = '', XDG_RUNTIME_DIR: own } = environment;
+  const { DOCKER_HOST: dockerHost = '', XDG_RUNTIME_DIR: runtimeDir } = environment;
   // Only Unix sockets are supported: a remote engine's ports and paths are on another machine.
-  if (named !== '') return named.startsWith('unix://') ? [named.slice('unix://'.length)] : [];
-  const ofUser = own === undefined ? [] : [`${own}/podman/podman.sock`];
-  return ['/var/run/docker.sock', '/run/podman/podman.sock', ...ofUser];
+  if (dockerHost !== '')
+    return dockerHost.startsWith('unix://') ? [dockerHost.slice('unix://'.length)] : [];
+  const userSockets = runtimeDir === undefined ? [] : [`${runtimeDir}/podman/podman.sock`];
+  return ['/var/run/docker.sock', '/run/podman/podman.sock', ...userSockets];
 }
 
 /** Returns every path where an engine might listen, including those not in use. */
@@ -32,12 +33,12 @@ export const allSockets = (environment: NodeJS.ProcessEnv): readonly string[] =>
 
 /** Returns the first engine that responds. */
 export async function findEngine(sockets: readonly string[]): Promise<ContainerEngine | undefined> {
-  const there = sockets.filter(path => existsSync(path));
-  if (there.length === 0) return undefined;
+  const existing = sockets.filter(path => existsSync(path));
+  if (existing.length === 0) return undefined;
   // Load dockerode lazily: it pulls in 25 packages that most servers never need.
   const { default: Api } = await import('dockerode');
-  for (const socketPath of there) {
-    const api = new Api({ socketPath, timeout: silenceMaxMs });
+  for (const socketPath of existing) {
+    const api = new Api({ socketPath, timeout: idleTimeoutMs });
     try {
       const { Components = [], Version } = await api.version();
       const isPodman = Components.some(({ Name }) => Name.startsWith('Podman'));
@@ -50,11 +51,11 @@ export async function findEngine(sockets: readonly string[]): Promise<ContainerE
   return undefined;
 }
 
-const statusOf = (error: unknown): number | undefined =>
+const getStatusCode = (error: unknown): number | undefined =>
   (error as { statusCode?: number }).statusCode;
-export const isMissing = (error: unknown): boolean => statusOf(error) === 404;
+export const isMissing = (error: unknown): boolean => getStatusCode(error) === 404;
 /** Returns true if the engine responded with an error. Otherwise the outcome is unknown. */
-export const isAnswer = (error: unknown): boolean => statusOf(error) !== undefined;
+export const isErrorResponse = (error: unknown): boolean => getStatusCode(error) !== undefined;
 
 /** Returns the engine's own error message, without dockerode's prefix. */
 export const engineMessage = (error: unknown): string => {

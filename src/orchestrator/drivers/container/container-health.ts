@@ -1,10 +1,10 @@
 import { text } from 'node:stream/consumers';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Container } from 'dockerode';
-import type { ServiceWork } from '../../spec/unit-spec.ts';
+import type { ServiceSpec } from '../../spec/unit-spec.ts';
 import type { ContainerEngine } from './container-engine.ts';
 
-type Health = NonNullable<ServiceWork['health']>;
+type Health = NonNullable<ServiceSpec['health']>;
 
 const failure = 'health check failed';
 
@@ -12,17 +12,17 @@ const failure = 'health check failed';
  * Creates a probe that runs the health check command in the container. Only one check runs at a
  * time, so hung checks cannot pile up.
  */
-export function commandHealth(
+export function createCommandProbe(
   engine: ContainerEngine,
   container: Container,
   { command, timeoutMs }: Health,
 ): () => Promise<string | undefined> {
-  const look = engine.isPodman
-    ? () => askPodman(engine, container)
-    : () => runIn(container, command);
+  const probe = engine.isPodman
+    ? () => runPodmanCheck(engine, container)
+    : () => execCheck(container, command);
   let running: Promise<string | undefined> | undefined;
   return () => {
-    running ??= look()
+    running ??= probe()
       // An unresponsive engine does not mean that the service is unhealthy.
       .catch(() => undefined)
       .finally(() => {
@@ -32,21 +32,21 @@ export function commandHealth(
   };
 }
 
-async function runIn(container: Container, command: readonly string[]): Promise<string> {
-  const wanted = { Cmd: [...command], AttachStdout: true, AttachStderr: true };
-  const started = await container.exec(wanted);
-  await text(await started.start({}));
-  const { ExitCode } = await started.inspect();
+async function execCheck(container: Container, command: readonly string[]): Promise<string> {
+  const options = { Cmd: [...command], AttachStdout: true, AttachStderr: true };
+  const exec = await container.exec(options);
+  await text(await exec.start({}));
+  const { ExitCode } = await exec.inspect();
   return ExitCode === 0 ? '' : failure;
 }
 
 /** Uses Podman's health check endpoint, since an exec leaves a process behind for five minutes. */
-function askPodman({ api }: ContainerEngine, { id }: Container): Promise<string> {
+function runPodmanCheck({ api }: ContainerEngine, { id }: Container): Promise<string> {
   const path = `/v4.0.0/libpod/containers/${id}/healthcheck`;
   const request = { path, method: 'GET', statusCodes: { 200: true } };
   return new Promise((resolve, reject) => {
-    api.modem.dial(request, (error, answer) => {
-      const { Status } = (answer ?? {}) as { readonly Status?: string };
+    api.modem.dial(request, (error, response) => {
+      const { Status } = (response ?? {}) as { readonly Status?: string };
       if (error === null) resolve(Status === 'healthy' ? '' : failure);
       else reject(error);
     });

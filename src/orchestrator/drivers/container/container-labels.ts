@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
 import { z } from 'zod';
-import type { Start, Work } from '../../spec/driver.ts';
-import { type ServiceWork, serviceWorkShape } from '../../spec/unit-spec.ts';
+import type { InstanceSpec, RunId } from '../../spec/driver.ts';
+import { type ServiceSpec, serviceSpecSchema } from '../../spec/unit-spec.ts';
 
 /* Labels record who owns a container. The engine stores them, so they survive agent restarts. */
 
 /** Identifies the owning agent. Servers of several clusters may share one engine. */
-export type Home = {
+export type ResourceOwner = {
   readonly cluster: string;
   readonly node: string;
   /** The agent's directory, which distinguishes clusters with the same name. */
@@ -18,57 +18,57 @@ export type Labels = Readonly<Record<string, string>>;
 const prefix = 'gossip-raft.';
 const name = (label: string): string => `${prefix}${label}`;
 
-export const homeLabels = ({ cluster, node, folder }: Home): Labels => ({
+export const ownerLabels = ({ cluster, node, folder }: ResourceOwner): Labels => ({
   [name('cluster')]: cluster,
   [name('node')]: node,
   [name('folder')]: folder,
 });
 
-export const deploymentLabels = (home: Home, deployment: string): Labels => ({
-  ...homeLabels(home),
+export const deploymentLabels = (owner: ResourceOwner, deployment: string): Labels => ({
+  ...ownerLabels(owner),
   [name('deployment')]: deployment,
 });
 
 /** Returns the labels that uniquely identify one run of an instance. */
-export const startLabels = (home: Home, { instance, epoch }: Start): Labels => ({
-  ...homeLabels(home),
+export const runLabels = (owner: ResourceOwner, { instance, epoch }: RunId): Labels => ({
+  ...ownerLabels(owner),
   [name('instance')]: instance,
   [name('epoch')]: String(epoch),
 });
 
-export const workLabels = (home: Home, work: Work): Labels => ({
-  ...startLabels(home, work),
-  ...deploymentLabels(home, work.deployment),
-  [name('unit')]: work.unit,
+export const instanceLabels = (owner: ResourceOwner, spec: InstanceSpec): Labels => ({
+  ...runLabels(owner, spec),
+  ...deploymentLabels(owner, spec.deployment),
+  [name('unit')]: spec.unit,
 });
 
 /**
  * Stores the service spec needed to adopt a container, without the fields that may hold secrets.
  */
-export const serviceLabels = (service: ServiceWork, serviceCount: number): Labels => ({
+export const serviceLabels = (service: ServiceSpec, serviceCount: number): Labels => ({
   [name('service')]: JSON.stringify({ ...service, environment: {}, files: [], labels: {} }),
   [name('serviceCount')]: String(serviceCount),
 });
 
 /** Builds an engine list filter that matches resources with all of these labels. */
-export const filterOf = (labels: Labels): { filters: { label: string[] } } => ({
+export const toLabelFilter = (labels: Labels): { filters: { label: string[] } } => ({
   filters: { label: Object.entries(labels).map(([label, value]) => `${label}=${value}`) },
 });
 
-const labelled = z.object({
+const labelsSchema = z.object({
   instance: z.string(),
   epoch: z.coerce.number().int(),
-  service: z.string().transform(text => serviceWorkShape.parse(JSON.parse(text))),
+  service: z.string().transform(text => serviceSpecSchema.parse(JSON.parse(text))),
   serviceCount: z.coerce.number().int(),
 });
-export type Labelled = Start & { readonly service: ServiceWork; readonly serviceCount: number };
+export type ParsedLabels = RunId & { readonly service: ServiceSpec; readonly serviceCount: number };
 
 /** Parses a container's `gossip-raft.` labels. Returns undefined if they are malformed. */
-export function readLabels(labels: Labels): Labelled | undefined {
-  const own = Object.entries(labels).filter(([label]) => label.startsWith(prefix));
+export function readLabels(labels: Labels): ParsedLabels | undefined {
+  const prefixed = Object.entries(labels).filter(([label]) => label.startsWith(prefix));
   try {
-    return labelled.parse(
-      Object.fromEntries(own.map(([label, value]) => [label.slice(prefix.length), value])),
+    return labelsSchema.parse(
+      Object.fromEntries(prefixed.map(([label, value]) => [label.slice(prefix.length), value])),
     );
   } catch {
     return undefined;
@@ -76,13 +76,14 @@ export function readLabels(labels: Labels): Labelled | undefined {
 }
 
 /** Returns a key shared by all resources of one run of an instance. */
-export const startKeyIn = (labels: Labels): string =>
+export const getRunKey = (labels: Labels): string =>
   `${labels[name('instance')]} ${labels[name('epoch')]}`;
 
-export const deploymentIn = (labels: Labels): string | undefined => labels[name('deployment')];
+export const getDeploymentLabel = (labels: Labels): string | undefined =>
+  labels[name('deployment')];
 
 /** Builds a readable resource name, with a hash suffix that avoids clashes between servers. */
-export function nameFor(home: Home, ...words: readonly (string | number)[]): string {
-  const place = createHash('sha256').update(JSON.stringify(home)).digest('hex').slice(0, 8);
-  return [...words, place].join('.');
+export function resourceName(owner: ResourceOwner, ...parts: readonly (string | number)[]): string {
+  const hash = createHash('sha256').update(JSON.stringify(owner)).digest('hex').slice(0, 8);
+  return [...parts, hash].join('.');
 }

@@ -1,41 +1,41 @@
 import type { ContainerCreateOptions, MountSettings } from 'dockerode';
 import { mebibyte } from '../../../common/types.ts';
-import type { ServiceWork } from '../../spec/unit-spec.ts';
+import type { ServiceSpec } from '../../spec/unit-spec.ts';
 
 /* Builds the Docker API request for a least-privilege container. */
 
 const processesMax = 512;
 /** Converts milliseconds to nanoseconds, and also milli-CPUs to nano-CPUs. */
 const nanosecondsPerMs = 1e6;
-const memoryFolderOptions = 'rw,nosuid,nodev,size=64m';
+const tmpfsOptions = 'rw,nosuid,nodev,size=64m';
 /** The agent copies the container's logs, so the engine's own copy is kept small. */
 const logs = { Type: 'json-file', Config: { 'max-size': '2m', 'max-file': '2' } };
 const host = '127.0.0.1';
 
-export type ContainerSurroundings = {
+export type ContainerContext = {
   readonly name: string;
   readonly labels: Readonly<Record<string, string>>;
   readonly environment: Readonly<Record<string, string>>;
   /** Network names as known to the engine. The first is attached when the container is created. */
   readonly networks: readonly string[];
   /** Resolves a mount to an engine volume name or a host path. */
-  readonly sourceOf: (mount: ServiceWork['mounts'][number]) => string;
-  readonly pathOf: (file: string) => string;
+  readonly resolveMount: (mount: ServiceSpec['mounts'][number]) => string;
+  readonly resolvePath: (file: string) => string;
   /** Whether to register the health check command with the engine. */
   readonly hasHealthCommand: boolean;
 };
 
 export function containerRequest(
-  service: ServiceWork,
+  service: ServiceSpec,
   {
     name,
     labels,
     environment,
     networks,
-    sourceOf,
-    pathOf,
+    resolveMount,
+    resolvePath,
     hasHealthCommand,
-  }: ContainerSurroundings,
+  }: ContainerContext,
 ): ContainerCreateOptions {
   const {
     image = '',
@@ -58,22 +58,22 @@ export function containerRequest(
     Env: Object.entries(environment).map(([variable, value]) => `${variable}=${value}`),
     Labels: { ...service.labels, ...labels },
     StopSignal: stopSignal,
-    ...(hasHealthCommand && health !== undefined ? { Healthcheck: healthcheckOf(health) } : {}),
+    ...(hasHealthCommand && health !== undefined ? { Healthcheck: toHealthcheck(health) } : {}),
     ExposedPorts: Object.fromEntries(ports.map(port => [`${port}/tcp`, {}])),
     HostConfig: {
-      ...limitsOf(service),
+      ...toLimits(service),
       ...(network === undefined ? {} : { NetworkMode: network }),
       // The engine picks a free host port. Binding one that is in use would hijack its traffic.
       PortBindings: Object.fromEntries(
         ports.map(port => [`${port}/tcp`, [{ HostIp: host, HostPort: '' }]]),
       ),
       Mounts: [
-        ...service.mounts.map(mount => mountOf(mount, sourceOf(mount))),
+        ...service.mounts.map(mount => toMount(mount, resolveMount(mount))),
         ...service.files.map(({ source, target }) => ({
-          ...{ Type: 'bind' as const, Source: pathOf(source), Target: target, ReadOnly: true },
+          ...{ Type: 'bind' as const, Source: resolvePath(source), Target: target, ReadOnly: true },
         })),
       ],
-      Tmpfs: Object.fromEntries(service.memoryFolders.map(path => [path, memoryFolderOptions])),
+      Tmpfs: Object.fromEntries(service.memoryFolders.map(path => [path, tmpfsOptions])),
       LogConfig: logs,
     },
     ...(network === undefined
@@ -82,7 +82,7 @@ export function containerRequest(
   };
 }
 
-const limitsOf = ({ memoryMib, cpuMille, isReadOnly, hasInit }: ServiceWork) => ({
+const toLimits = ({ memoryMib, cpuMille, isReadOnly, hasInit }: ServiceSpec) => ({
   Privileged: false,
   CapDrop: ['ALL'],
   SecurityOpt: ['no-new-privileges'],
@@ -96,16 +96,16 @@ const limitsOf = ({ memoryMib, cpuMille, isReadOnly, hasInit }: ServiceWork) => 
   Init: hasInit,
 });
 
-const healthcheckOf = ({ command, ...rule }: NonNullable<ServiceWork['health']>) => ({
+const toHealthcheck = ({ command, ...policy }: NonNullable<ServiceSpec['health']>) => ({
   Test: ['CMD', ...command],
-  Interval: rule.intervalMs * nanosecondsPerMs,
-  Timeout: rule.timeoutMs * nanosecondsPerMs,
-  Retries: rule.retries,
-  StartPeriod: rule.startMs * nanosecondsPerMs,
+  Interval: policy.intervalMs * nanosecondsPerMs,
+  Timeout: policy.timeoutMs * nanosecondsPerMs,
+  Retries: policy.retries,
+  StartPeriod: policy.startMs * nanosecondsPerMs,
 });
 
-const mountOf = (
-  { kind, target, isReadOnly }: ServiceWork['mounts'][number],
+const toMount = (
+  { kind, target, isReadOnly }: ServiceSpec['mounts'][number],
   source: string,
 ): MountSettings => ({
   Type: kind === 'volume' ? 'volume' : 'bind',

@@ -1,9 +1,9 @@
 import { constants } from 'node:os';
 import { setTimeout as wait } from 'node:timers/promises';
 import { lastLines } from '../../logs/log-files.ts';
-import type { End, Running, Start } from '../../spec/driver.ts';
-import type { ServiceWork } from '../../spec/unit-spec.ts';
-import { isPreparation } from '../start-order.ts';
+import type { ExitResult, RunId, RunningInstance } from '../../spec/driver.ts';
+import type { ServiceSpec } from '../../spec/unit-spec.ts';
+import { isInitService } from '../start-order.ts';
 import type { ServiceContainer } from './service-container.ts';
 
 const pollMs = 100;
@@ -11,65 +11,70 @@ const removalMaxMs = 10_000;
 const signalBase = 128;
 
 /** The containers of one instance, in start order. When one exits, the others are stopped. */
-export class ContainerUnit implements Start, Running {
+export class ContainerUnit implements RunId, RunningInstance {
   readonly instance: string;
   readonly epoch: number;
-  readonly ended: Promise<End>;
-  readonly #servers: readonly ServiceContainer[];
-  readonly #output: string;
-  #isUnwanted = false;
+  readonly ended: Promise<ExitResult>;
+  readonly #mainContainers: readonly ServiceContainer[];
+  readonly #logFile: string;
+  #isStopping = false;
 
   /** `remove` is called after exit to delete the unit's containers and networks. */
   constructor(
-    { instance, epoch }: Start,
+    { instance, epoch }: RunId,
     containers: readonly ServiceContainer[],
-    output: string,
+    logFile: string,
     remove: () => Promise<unknown>,
   ) {
     this.instance = instance;
     this.epoch = epoch;
     const services = containers.map(({ service }) => service);
-    this.#servers = containers.filter(({ service: { name } }) => !isPreparation(services, name));
-    this.#output = output;
-    this.ended = this.#untilEnded(remove);
+    this.#mainContainers = containers.filter(
+      ({ service: { name } }) => !isInitService(services, name),
+    );
+    this.#logFile = logFile;
+    this.ended = this.#waitForExit(remove);
   }
 
-  get addresses(): Running['addresses'] {
-    return this.#servers.flatMap(({ addresses }) => addresses);
+  get addresses(): RunningInstance['addresses'] {
+    return this.#mainContainers.flatMap(({ addresses }) => addresses);
   }
 
   stop(): void {
-    this.#isUnwanted = true;
+    this.#isStopping = true;
     this.#stopAll().catch(() => undefined);
   }
 
   kill(): void {
-    this.#isUnwanted = true;
-    for (const one of this.#servers) one.kill().catch(() => undefined);
+    this.#isStopping = true;
+    for (const container of this.#mainContainers) container.kill().catch(() => undefined);
   }
 
   async check(): Promise<string | undefined> {
-    const verdicts = await Promise.all(this.#servers.map(one => one.check()));
-    const bad = verdicts.findIndex(verdict => verdict !== undefined && verdict !== '');
-    if (bad !== -1) return `${this.#servers[bad]?.service.name}: ${verdicts[bad]}`;
-    return verdicts.includes(undefined) ? undefined : '';
+    const results = await Promise.all(this.#mainContainers.map(container => container.check()));
+    const failedIndex = results.findIndex(result => result !== undefined && result !== '');
+    if (failedIndex !== -1)
+      return `${this.#mainContainers[failedIndex]?.service.name}: ${results[failedIndex]}`;
+    return results.includes(undefined) ? undefined : '';
   }
 
   /** Stops the containers in reverse order, so dependents stop before their dependencies. */
   async #stopAll(): Promise<void> {
-    for (const one of this.#servers.toReversed()) await one.stop();
+    for (const container of this.#mainContainers.toReversed()) await container.stop();
   }
 
-  async #untilEnded(remove: () => Promise<unknown>): Promise<End> {
+  async #waitForExit(remove: () => Promise<unknown>): Promise<ExitResult> {
     const first = await Promise.race(
-      this.#servers.map(async ({ service, ended }) => ({ service, code: await ended })),
+      this.#mainContainers.map(async ({ service, ended }) => ({ service, code: await ended })),
     );
     // When one service exits, the rest of the unit stops too.
-    if (!this.#isUnwanted) await this.#stopAll();
-    await Promise.all(this.#servers.map(({ ended }) => ended));
-    const how = this.#isUnwanted ? exitText(first.code) : endText(first.service, first.code);
-    const who = this.#servers.length > 1 ? `${first.service.name}: ` : '';
-    const message = `${who}${how}\n${lastLines(this.#output)}`.trimEnd();
+    if (!this.#isStopping) await this.#stopAll();
+    await Promise.all(this.#mainContainers.map(({ ended }) => ended));
+    const reason = this.#isStopping
+      ? describeExit(first.code)
+      : describeUnexpectedExit(first.service, first.code);
+    const prefix = this.#mainContainers.length > 1 ? `${first.service.name}: ` : '';
+    const message = `${prefix}${reason}\n${lastLines(this.#logFile)}`.trimEnd();
     // All containers have exited, so an unresponsive engine must not delay the exit report.
     await Promise.race([remove(), wait(removalMaxMs, undefined, { ref: false })]);
     return { isSuccess: first.code === 0, message };
@@ -77,13 +82,16 @@ export class ContainerUnit implements Start, Running {
 }
 
 /** Describes an unexpected container exit. */
-export const endText = ({ memoryMib }: ServiceWork, code: number | undefined): string =>
+export const describeUnexpectedExit = (
+  { memoryMib }: ServiceSpec,
+  code: number | undefined,
+): string =>
   // Engines do not report out-of-memory kills reliably, so infer them from SIGKILL.
   code === signalBase + constants.signals.SIGKILL && memoryMib > 0
-    ? `${exitText(code)}, most likely over its memory limit of ${memoryMib} MiB`
-    : exitText(code);
+    ? `${describeExit(code)}, most likely over its memory limit of ${memoryMib} MiB`
+    : describeExit(code);
 
-function exitText(code: number | undefined): string {
+function describeExit(code: number | undefined): string {
   if (code === undefined) return 'the container was removed externally';
   const signal = Object.entries(constants.signals).find(
     ([, number]) => number === code - signalBase,
@@ -92,28 +100,30 @@ function exitText(code: number | undefined): string {
 }
 
 /** Waits for a service's dependencies. Rejects if one exits without meeting its condition. */
-export async function untilReady(
-  { after }: ServiceWork,
+export async function waitForDependencies(
+  { after }: ServiceSpec,
   started: readonly ServiceContainer[],
-  isUnwanted: AbortSignal,
+  signal: AbortSignal,
 ): Promise<void> {
-  for (const { service: name, is } of after) {
-    const other = started.find(({ service }) => service.name === name);
-    while (other !== undefined && !(await hasReached(other, is))) {
-      isUnwanted.throwIfAborted();
+  for (const { service: name, is: condition } of after) {
+    const dependency = started.find(({ service }) => service.name === name);
+    while (dependency !== undefined && !(await meetsCondition(dependency, condition))) {
+      signal.throwIfAborted();
       await wait(pollMs);
     }
   }
-  isUnwanted.throwIfAborted();
+  signal.throwIfAborted();
 }
 
-async function hasReached(
+async function meetsCondition(
   container: ServiceContainer,
-  is: ServiceWork['after'][number]['is'],
+  condition: ServiceSpec['after'][number]['is'],
 ): Promise<boolean> {
   const { service, exit } = container;
-  if (is === 'started') return true;
-  if (exit === undefined) return is === 'healthy' && (await container.check()) === '';
-  if (is === 'completed' && exit.code === 0) return true;
-  throw new Error(`dependency ${service.name} failed: ${endText(service, exit.code)}`);
+  if (condition === 'started') return true;
+  if (exit === undefined) return condition === 'healthy' && (await container.check()) === '';
+  if (condition === 'completed' && exit.code === 0) return true;
+  throw new Error(
+    `dependency ${service.name} failed: ${describeUnexpectedExit(service, exit.code)}`,
+  );
 }

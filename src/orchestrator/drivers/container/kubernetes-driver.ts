@@ -1,21 +1,21 @@
 import { z } from 'zod';
 import { formatAddress } from '../../../common/addresses.ts';
-import type { Driver, Running, Start, Work } from '../../spec/driver.ts';
-import { CommandedInstance, type Sight } from './cli-instance.ts';
-import { nameFor } from './container-labels.ts';
+import type { Driver, InstanceSpec, RunId, RunningInstance } from '../../spec/driver.ts';
+import { CliInstance, type PollResult } from './cli-instance.ts';
+import { resourceName } from './container-labels.ts';
 import {
+  buildManifest,
   labelPrefix,
   type ManifestOptions,
-  manifestOf,
   millisecondsPerSecond,
 } from './kubernetes-manifest.ts';
-import { untilDone } from './retry.ts';
+import { retryForever } from './retry.ts';
 import { runCommand } from './run-command.ts';
 
 const retryMs = 2000;
 const readyMaxMs = 60 * 60 * 1000;
 
-const deploymentShape = z.object({
+const deploymentSchema = z.object({
   metadata: z.object({ name: z.string(), labels: z.record(z.string(), z.string()) }),
   status: z.object({ availableReplicas: z.number().default(0) }).default({ availableReplicas: 0 }),
   spec: z.object({
@@ -31,9 +31,9 @@ const deploymentShape = z.object({
     }),
   }),
 });
-type KubernetesDeployment = z.output<typeof deploymentShape>;
-const listShape = <Item extends z.ZodType>(item: Item) => z.object({ items: z.array(item) });
-const podShape = z.object({ status: z.object({ podIP: z.string().optional() }) });
+type KubernetesDeployment = z.output<typeof deploymentSchema>;
+const listSchema = <Item extends z.ZodType>(item: Item) => z.object({ items: z.array(item) });
+const podSchema = z.object({ status: z.object({ podIP: z.string().optional() }) });
 
 const kubectl = (
   args: readonly string[],
@@ -48,7 +48,7 @@ export class KubernetesDriver implements Driver {
     this.#options = options;
   }
 
-  async problem(): Promise<string | undefined> {
+  async checkAvailability(): Promise<string | undefined> {
     if (this.#options.images.length === 0) return 'no image is allowed';
     try {
       await this.#deployments();
@@ -63,55 +63,61 @@ export class KubernetesDriver implements Driver {
     return client;
   }
 
-  async found(): Promise<readonly (Start & Running)[]> {
-    return Promise.all((await this.#deployments()).map(follow));
+  async listRunning(): Promise<readonly (RunId & RunningInstance)[]> {
+    return Promise.all((await this.#deployments()).map(monitor));
   }
 
-  async start(work: Work, isUnwanted: AbortSignal): Promise<Running> {
-    const manifest = manifestOf(work, this.#options);
+  async start(spec: InstanceSpec, signal: AbortSignal): Promise<RunningInstance> {
+    const manifest = buildManifest(spec, this.#options);
     const { name } = manifest.metadata;
     // Delete earlier runs first: if their node was lost, they would otherwise run forever.
-    await kubectl(['delete', 'deployments', '--selector', othersOf(manifest), ...thoroughly]);
+    await kubectl([
+      'delete',
+      'deployments',
+      '--selector',
+      instanceSelector(manifest),
+      ...deleteFlags,
+    ]);
     try {
       await kubectl(['apply', '--filename', '-'], { input: JSON.stringify(manifest) });
-      const wanted = [
+      const args = [
         '--for=condition=Available',
         `--timeout=${readyMaxMs / millisecondsPerSecond}s`,
       ];
-      const options = { timeoutMs: readyMaxMs, signal: isUnwanted };
-      await kubectl(['wait', ...wanted, `deployment/${name}`], options);
-      return await follow(deploymentShape.parse(manifest));
+      const options = { timeoutMs: readyMaxMs, signal };
+      await kubectl(['wait', ...args, `deployment/${name}`], options);
+      return await monitor(deploymentSchema.parse(manifest));
     } catch (error) {
-      await untilDone(() => remove(name), retryMs);
+      await retryForever(() => remove(name), retryMs);
       throw error;
     }
   }
 
   async #deployments(): Promise<readonly KubernetesDeployment[]> {
-    const mine = `${labelPrefix}home=${nameFor(this.#options.home)}`;
-    const text = await kubectl(['get', 'deployments', '--selector', mine, '--output', 'json']);
-    return listShape(deploymentShape).parse(JSON.parse(text)).items;
+    const selector = `${labelPrefix}home=${resourceName(this.#options.home)}`;
+    const text = await kubectl(['get', 'deployments', '--selector', selector, '--output', 'json']);
+    return listSchema(deploymentSchema).parse(JSON.parse(text)).items;
   }
 }
 
-const thoroughly = ['--ignore-not-found', '--cascade=foreground', '--wait'];
+const deleteFlags = ['--ignore-not-found', '--cascade=foreground', '--wait'];
 const remove = (name: string): Promise<string> =>
-  kubectl(['delete', 'deployment', name, ...thoroughly]);
+  kubectl(['delete', 'deployment', name, ...deleteFlags]);
 
 /** Builds a selector for every run of the same instance, whichever node started it. */
-function othersOf({ metadata }: ReturnType<typeof manifestOf>): string {
+function instanceSelector({ metadata }: ReturnType<typeof buildManifest>): string {
   const labels: Readonly<Record<string, string>> = metadata.labels;
   const shared = ['cluster', 'instance'].map(label => `${labelPrefix}${label}`);
   return shared.map(label => `${label}=${labels[label]}`).join();
 }
 
-async function follow({ metadata, spec }: KubernetesDeployment): Promise<CommandedInstance> {
+async function monitor({ metadata, spec }: KubernetesDeployment): Promise<CliInstance> {
   const { name, labels } = metadata;
-  const start = {
+  const run = {
     instance: labels[`${labelPrefix}instance`] ?? '',
     epoch: Number(labels[`${labelPrefix}epoch`]),
   };
-  const [host] = await hostsOf(start);
+  const [host] = await listPodIps(run);
   const addresses = spec.template.spec.containers.flatMap(({ name: service, ports }) =>
     ports.map(({ containerPort: port }) => ({
       service,
@@ -120,13 +126,13 @@ async function follow({ metadata, spec }: KubernetesDeployment): Promise<Command
     })),
   );
   const hasMoved = async (): Promise<boolean> => {
-    const hosts = addresses.length === 0 ? [] : await hostsOf(start);
+    const hosts = addresses.length === 0 ? [] : await listPodIps(run);
     return hosts.length > 0 && !hosts.includes(host);
   };
   const end = () => remove(name);
-  return new CommandedInstance(start, addresses, {
-    look: async () => {
-      if (!(await hasMoved())) return look(name);
+  return new CliInstance(run, addresses, {
+    poll: async () => {
+      if (!(await hasMoved())) return poll(name);
       // The new pod would be unreachable, because the cluster records a run's address only once.
       await end();
       return { end: { isSuccess: false, message: 'Kubernetes has replaced its pod' } };
@@ -138,22 +144,22 @@ async function follow({ metadata, spec }: KubernetesDeployment): Promise<Command
 }
 
 /** Returns the pod IPs of a run. There may be two while a pod is being replaced. */
-async function hostsOf({ instance, epoch }: Start): Promise<readonly (string | undefined)[]> {
+async function listPodIps({ instance, epoch }: RunId): Promise<readonly (string | undefined)[]> {
   const selector = `${labelPrefix}instance=${instance},${labelPrefix}epoch=${epoch}`;
   // Select only running pods, because terminated pods still report their IPs.
-  const wanted = ['--selector', selector, '--field-selector', 'status.phase=Running'];
-  const pods = await kubectl(['get', 'pods', ...wanted, '--output', 'json']);
-  return listShape(podShape)
+  const args = ['--selector', selector, '--field-selector', 'status.phase=Running'];
+  const pods = await kubectl(['get', 'pods', ...args, '--output', 'json']);
+  return listSchema(podSchema)
     .parse(JSON.parse(pods))
     .items.map(({ status }) => status.podIP);
 }
 
-async function look(name: string): Promise<Sight> {
-  const wanted = ['deployment', name, '--ignore-not-found', '--output', 'json'];
-  const text = (await kubectl(['get', ...wanted])).trim();
+async function poll(name: string): Promise<PollResult> {
+  const args = ['deployment', name, '--ignore-not-found', '--output', 'json'];
+  const text = (await kubectl(['get', ...args])).trim();
   if (text === '')
     return { end: { isSuccess: false, message: 'the Kubernetes Deployment was deleted' } };
-  const { status } = deploymentShape.parse(JSON.parse(text));
+  const { status } = deploymentSchema.parse(JSON.parse(text));
   return {
     problem: status.availableReplicas > 0 ? '' : 'the Kubernetes Deployment is not available',
   };

@@ -1,10 +1,10 @@
 import { isImageAllowed } from '../../spec/allow-list.ts';
-import type { Work } from '../../spec/driver.ts';
-import { type ServiceWork, unitWorkShape } from '../../spec/unit-spec.ts';
-import { environmentFor } from '../service-environment.ts';
-import { type Home, nameFor } from './container-labels.ts';
+import type { InstanceSpec } from '../../spec/driver.ts';
+import { type ServiceSpec, unitSpecSchema } from '../../spec/unit-spec.ts';
+import { buildServiceEnvironment } from '../service-environment.ts';
+import { type ResourceOwner, resourceName } from './container-labels.ts';
 
-export type ManifestOptions = { readonly home: Home; readonly images: readonly string[] };
+export type ManifestOptions = { readonly home: ResourceOwner; readonly images: readonly string[] };
 
 export const labelPrefix = 'gossip-raft/';
 /** The pod's in-memory volume. Each tmpfs mount is a separate subdirectory of it. */
@@ -12,25 +12,25 @@ const memoryVolume = 'memory';
 const memoryVolumeSize = '64Mi';
 export const millisecondsPerSecond = 1000;
 /** Kubernetes takes durations in whole seconds, with a minimum of 1. */
-const secondsOf = (ms: number): number => Math.max(1, Math.ceil(ms / millisecondsPerSecond));
+const toSeconds = (ms: number): number => Math.max(1, Math.ceil(ms / millisecondsPerSecond));
 
 /** Builds the Deployment manifest for an instance, with least-privilege containers. */
-export function manifestOf(work: Work, { home, images }: ManifestOptions) {
-  const { services } = unitWorkShape.parse(JSON.parse(work.content));
-  const name = nameFor(home, work.instance, work.epoch)
+export function buildManifest(spec: InstanceSpec, { home: owner, images }: ManifestOptions) {
+  const { services } = unitSpecSchema.parse(JSON.parse(spec.content));
+  const name = resourceName(owner, spec.instance, spec.epoch)
     .toLowerCase()
     .replaceAll(/[^a-z0-9]/g, '-');
-  const { cluster, node } = home;
+  const { cluster, node } = owner;
   const labels = {
     // Hash the cluster name, which may not be a valid label value.
-    [`${labelPrefix}cluster`]: nameFor({ cluster, node: '', folder: '' }),
-    [`${labelPrefix}home`]: nameFor(home),
-    [`${labelPrefix}instance`]: work.instance,
-    [`${labelPrefix}epoch`]: String(work.epoch),
+    [`${labelPrefix}cluster`]: resourceName({ cluster, node: '', folder: '' }),
+    [`${labelPrefix}home`]: resourceName(owner),
+    [`${labelPrefix}instance`]: spec.instance,
+    [`${labelPrefix}epoch`]: String(spec.epoch),
   };
-  const told = { cluster, node, deployment: work.deployment, unit: work.unit };
+  const details = { cluster, node, deployment: spec.deployment, unit: spec.unit };
   const annotations = Object.fromEntries(
-    Object.entries(told).map(([key, value]) => [`${labelPrefix}${key}`, value]),
+    Object.entries(details).map(([key, value]) => [`${labelPrefix}${key}`, value]),
   );
   return {
     ...{ apiVersion: 'apps/v1', kind: 'Deployment', metadata: { name, labels, annotations } },
@@ -41,21 +41,21 @@ export function manifestOf(work: Work, { home, images }: ManifestOptions) {
         spec: {
           automountServiceAccountToken: false,
           terminationGracePeriodSeconds: Math.max(
-            ...services.map(({ stopGraceMs }) => secondsOf(stopGraceMs)),
+            ...services.map(({ stopGraceMs }) => toSeconds(stopGraceMs)),
           ),
           volumes: services.some(({ memoryFolders }) => memoryFolders.length > 0)
             ? [{ name: memoryVolume, emptyDir: { medium: 'Memory', sizeLimit: memoryVolumeSize } }]
             : [],
-          containers: services.map(service => containerOf(work, service, { node, images })),
+          containers: services.map(service => toContainer(spec, service, { node, images })),
         },
       },
     },
   };
 }
 
-function containerOf(
-  work: Work,
-  service: ServiceWork,
+function toContainer(
+  spec: InstanceSpec,
+  service: ServiceSpec,
   { node, images }: { readonly node: string; readonly images: readonly string[] },
 ): object {
   const { name, image = '', entrypoint, command, ports, mounts, files, after } = service;
@@ -76,37 +76,39 @@ function containerOf(
     ...(entrypoint === undefined ? {} : { command: entrypoint }),
     ...(command.length === 0 ? {} : { args: command }),
     ...(workingFolder === undefined ? {} : { workingDir: workingFolder }),
-    env: Object.entries(environmentFor(work, service, { node, ports })).map(([key, value]) => ({
-      ...{ name: key, value },
-    })),
+    env: Object.entries(buildServiceEnvironment(spec, service, { node, ports })).map(
+      ([key, value]) => ({
+        ...{ name: key, value },
+      }),
+    ),
     ports: ports.map(containerPort => ({ containerPort })),
-    volumeMounts: memoryFolders.map((mountPath, place) => ({
-      ...{ name: memoryVolume, mountPath, subPath: `${name}-${place}` },
+    volumeMounts: memoryFolders.map((mountPath, index) => ({
+      ...{ name: memoryVolume, mountPath, subPath: `${name}-${index}` },
     })),
-    ...probeOf(service),
+    ...toReadinessProbe(service),
     securityContext: {
       allowPrivilegeEscalation: false,
       capabilities: { drop: ['ALL'] },
       readOnlyRootFilesystem: service.isReadOnly,
-      ...userOf(service),
+      ...toRunAs(service),
     },
   };
 }
 
 /** A failing readiness probe never restarts the container, so no start period is needed. */
-const probeOf = ({ health }: ServiceWork): object =>
+const toReadinessProbe = ({ health }: ServiceSpec): object =>
   health === undefined
     ? {}
     : {
         readinessProbe: {
           exec: { command: health.command },
-          periodSeconds: secondsOf(health.intervalMs),
-          timeoutSeconds: secondsOf(health.timeoutMs),
+          periodSeconds: toSeconds(health.intervalMs),
+          timeoutSeconds: toSeconds(health.timeoutMs),
           failureThreshold: health.retries,
         },
       };
 
-function userOf({ name, user }: ServiceWork): object {
+function toRunAs({ name, user }: ServiceSpec): object {
   if (user === undefined) return {};
   const [, runAsUser, runAsGroup] = /^(\d+)(?::(\d+))?$/.exec(user) ?? [];
   if (runAsUser === undefined) {

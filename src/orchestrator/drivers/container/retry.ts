@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 
 /** Retries without limit. Cleanup must not give up, since a leftover container may be running. */
-export async function untilDone(run: () => Promise<unknown>, retryMs: number): Promise<void> {
+export async function retryForever(run: () => Promise<unknown>, retryMs: number): Promise<void> {
   for (;;) {
     try {
       await run();

@@ -26,7 +26,7 @@ export async function runCommand(
   } catch (error) {
     signal?.throwIfAborted();
     const { stderr = '', message, killed } = error as Error & { stderr?: string; killed?: boolean };
-    const why = killed === true ? `timed out after ${timeoutMs} ms` : stderr.trim() || message;
-    throw new Error(`${program}: ${why.split('\n').slice(-3).join(' ')}`);
+    const reason = killed === true ? `timed out after ${timeoutMs} ms` : stderr.trim() || message;
+    throw new Error(`${program}: ${reason.split('\n').slice(-3).join(' ')}`);
   }
 }

@@ -5,21 +5,21 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import type { Container, ContainerInspectInfo } from 'dockerode';
 import { rotate } from '../../logs/log-files.ts';
-import type { Running } from '../../spec/driver.ts';
-import type { ServiceWork } from '../../spec/unit-spec.ts';
-import { ServiceHealth, usualHealth } from '../service-health.ts';
-import { connectionLastsMs } from '../tcp-check.ts';
-import { type ContainerEngine, isAnswer, isMissing } from './container-engine.ts';
-import { commandHealth } from './container-health.ts';
+import type { RunningInstance } from '../../spec/driver.ts';
+import type { ServiceSpec } from '../../spec/unit-spec.ts';
+import { createDefaultHealth, ServiceHealth } from '../service-health.ts';
+import { connectionHoldMs } from '../tcp-check.ts';
+import { type ContainerEngine, isErrorResponse, isMissing } from './container-engine.ts';
+import { createCommandProbe } from './container-health.ts';
 
 const millisecondsPerSecond = 1000;
 const retryMs = 250;
-const over: readonly string[] = ['stopped', 'exited', 'dead', 'removing'];
-const untilFinished = promisify(finished);
+const exitedStates: readonly string[] = ['stopped', 'exited', 'dead', 'removing'];
+const streamFinished = promisify(finished);
 
-export type Followed = {
+export type MonitorOptions = {
   readonly engine: ContainerEngine;
-  readonly service: ServiceWork;
+  readonly service: ServiceSpec;
   readonly container: Container;
   /** Path of the log file, which all services of the instance share. */
   readonly output: string;
@@ -30,30 +30,30 @@ export type Followed = {
 
 /** Monitors a started or adopted container until it exits. */
 export class ServiceContainer {
-  readonly service: ServiceWork;
+  readonly service: ServiceSpec;
   /**
    * Resolves with the exit code, or undefined if the container was removed externally. Stays
    * pending while the engine is unresponsive.
    */
   readonly ended: Promise<number | undefined>;
-  readonly addresses: Running['addresses'];
+  readonly addresses: RunningInstance['addresses'];
   readonly #container: Container;
   readonly #health: ServiceHealth;
-  readonly #options: Followed;
+  readonly #options: MonitorOptions;
   #copiedUntilMs: number;
   #exit: { readonly code: number | undefined } | undefined;
 
-  private constructor(options: Followed, info: ContainerInspectInfo) {
+  private constructor(options: MonitorOptions, info: ContainerInspectInfo) {
     this.#options = options;
     this.#copiedUntilMs = options.copiedUntilMs;
     this.#container = options.container;
     this.service = options.service;
-    this.addresses = addressesOf(options.service, info);
-    this.#health = this.#healthOf(options);
-    this.ended = this.#untilEnded();
+    this.addresses = resolveAddresses(options.service, info);
+    this.#health = this.#createHealth(options);
+    this.ended = this.#waitForExit();
   }
 
-  static async follow(options: Followed): Promise<ServiceContainer> {
+  static async follow(options: MonitorOptions): Promise<ServiceContainer> {
     return new ServiceContainer(options, await options.container.inspect());
   }
 
@@ -69,9 +69,9 @@ export class ServiceContainer {
   async stop(): Promise<void> {
     const { stopSignal, stopGraceMs } = this.service;
     const graceEndsAtMs = performance.now() + stopGraceMs;
-    const leftMs = (): number => Math.max(0, graceEndsAtMs - performance.now());
-    while (leftMs() > 0 && !(await this.#hasTaken(stopSignal))) await wait(retryMs);
-    await Promise.race([this.ended, wait(leftMs(), undefined, { ref: false })]);
+    const remainingMs = (): number => Math.max(0, graceEndsAtMs - performance.now());
+    while (remainingMs() > 0 && !(await this.#trySignal(stopSignal))) await wait(retryMs);
+    await Promise.race([this.ended, wait(remainingMs(), undefined, { ref: false })]);
     await this.kill();
   }
 
@@ -80,29 +80,29 @@ export class ServiceContainer {
    */
   async kill(): Promise<void> {
     while (this.#exit === undefined) {
-      await this.#hasTaken('SIGKILL');
+      await this.#trySignal('SIGKILL');
       await Promise.race([this.ended, wait(retryMs)]);
     }
   }
 
   /** Returns true if no retry is needed. An error response means the container is not running. */
-  async #hasTaken(signal: string): Promise<boolean> {
+  async #trySignal(signal: string): Promise<boolean> {
     try {
       await this.#container.kill({ signal });
       return true;
     } catch (error) {
-      return isAnswer(error);
+      return isErrorResponse(error);
     }
   }
 
   /**
    * The end of the log stream is the earliest and most reliable sign that a container has exited.
    */
-  async #untilEnded(): Promise<number | undefined> {
+  async #waitForExit(): Promise<number | undefined> {
     for (;;) {
       await this.#copyOutput().catch(() => undefined);
       const state = await this.#state();
-      if (state === undefined || over.includes(state.Status)) {
+      if (state === undefined || exitedStates.includes(state.Status)) {
         this.#exit = { code: state?.ExitCode };
         return state?.ExitCode;
       }
@@ -124,9 +124,9 @@ export class ServiceContainer {
   async #copyOutput(): Promise<void> {
     const { output, isAlone, service } = this.#options;
     const since = this.#copiedUntilMs / millisecondsPerSecond;
-    const wanted = { follow: true, stdout: true, stderr: true, since } as const;
+    const options = { follow: true, stdout: true, stderr: true, since } as const;
     mkdirSync(dirname(output), { recursive: true, mode: 0o700 });
-    const stream = await this.#container.logs(wanted);
+    const stream = await this.#container.logs(options);
     const copy = new Writable({
       writev: (lines, done) => {
         const name = isAlone ? '' : `${service.name} | `;
@@ -145,26 +145,27 @@ export class ServiceContainer {
     stream.on('data', () => copy.cork());
     this.#container.modem.demuxStream(stream, copy, copy);
     stream.on('data', () => copy.uncork());
-    await untilFinished(stream);
+    await streamFinished(stream);
   }
 
-  #healthOf({ engine, service, container }: Followed): ServiceHealth {
+  #createHealth({ engine, service, container }: MonitorOptions): ServiceHealth {
     const { health } = service;
     const now = (): number => performance.now();
     if (health !== undefined) {
-      return new ServiceHealth(health, commandHealth(engine, container, health), now);
+      return new ServiceHealth(health, createCommandProbe(engine, container, health), now);
     }
-    return usualHealth(this.addresses[0]?.address, connectionLastsMs, now);
+    return createDefaultHealth(this.addresses[0]?.address, connectionHoldMs, now);
   }
 }
 
-const addressesOf = (
-  { name, ports }: ServiceWork,
+const resolveAddresses = (
+  { name, ports }: ServiceSpec,
   { NetworkSettings: { Ports, Networks } }: ContainerInspectInfo,
-): Running['addresses'] =>
+): RunningInstance['addresses'] =>
   ports.map(port => {
-    const [given] = Ports[`${port}/tcp`] ?? [];
-    const own = Object.values(Networks)[0]?.IPAddress;
-    const address = given === undefined ? `${own}:${port}` : `${given.HostIp}:${given.HostPort}`;
+    const [binding] = Ports[`${port}/tcp`] ?? [];
+    const containerIp = Object.values(Networks)[0]?.IPAddress;
+    const address =
+      binding === undefined ? `${containerIp}:${port}` : `${binding.HostIp}:${binding.HostPort}`;
     return { service: name, port, address };
   });

@@ -5,20 +5,20 @@ import { release, type } from 'node:os';
 import { delimiter, join, relative } from 'node:path';
 import { parseAddress } from '../../../common/addresses.ts';
 import { discard } from '../../logs/discard.ts';
-import { outputOf } from '../../logs/log-files.ts';
-import { namedCommand } from '../../spec/allow-list.ts';
-import type { Driver, Running, Start, Work } from '../../spec/driver.ts';
-import { type ServiceWork, unitWorkShape } from '../../spec/unit-spec.ts';
-import { environmentFor } from '../service-environment.ts';
-import { isPreparation, startOrder } from '../start-order.ts';
+import { instanceLogPath } from '../../logs/log-files.ts';
+import { matchesCommand } from '../../spec/allow-list.ts';
+import type { Driver, InstanceSpec, RunId, RunningInstance } from '../../spec/driver.ts';
+import { type ServiceSpec, unitSpecSchema } from '../../spec/unit-spec.ts';
+import { buildServiceEnvironment } from '../service-environment.ts';
+import { isInitService, startOrder } from '../start-order.ts';
 import {
-  hasGroup,
-  homeOf,
+  findStrayPids,
+  homePath,
+  isGroupAlive,
   type ProcessRecord,
-  recordsIn,
+  readRecords,
+  readStartTime,
   removeRecord,
-  startOf,
-  straysOf,
   writeRecord,
 } from './process-record.ts';
 import { bootId, sendSignal } from './process-table.ts';
@@ -43,7 +43,7 @@ export class ProcessDriver implements Driver {
     this.#options = options;
   }
 
-  async problem(): Promise<string | undefined> {
+  async checkAvailability(): Promise<string | undefined> {
     if (!existsSync('/proc/self/stat')) return 'the process driver requires the /proc file system';
     return this.#options.commands.length === 0 ? 'no command is allowed' : undefined;
   }
@@ -52,63 +52,70 @@ export class ProcessDriver implements Driver {
     return `${type()} ${release()}`;
   }
 
-  async found(): Promise<readonly (Start & Running)[]> {
+  async listRunning(): Promise<readonly (RunId & RunningInstance)[]> {
     const { folder } = this.#options;
     mkdirSync(folder, { recursive: true, mode: 0o700 });
     // A service's child processes may outlive it, so check for those too.
-    const records = recordsIn(folder);
-    const running = records.filter(one => hasGroup(one) || straysOf(one, folder).length > 0);
+    const records = readRecords(folder);
+    const running = records.filter(
+      entry => isGroupAlive(entry) || findStrayPids(entry, folder).length > 0,
+    );
     // Remove the records of exited services, because their PIDs will be reused.
     for (const record of records) if (!running.includes(record)) removeRecord(folder, record);
     const instances = new Set(running.map(({ instance }) => instance));
-    return Array.from(instances, one => {
-      const own = running.filter(({ instance }) => instance === one);
-      const unit = adopt(own, folder);
-      this.#ports.keep(unit.addresses.map(portOf), unit.ended);
+    return Array.from(instances, entry => {
+      const instanceRecords = running.filter(({ instance }) => instance === entry);
+      const unit = adopt(instanceRecords, folder);
+      this.#ports.holdUntil(unit.addresses.map(getPort), unit.ended);
       return unit;
     });
   }
 
-  async start(work: Work): Promise<Running> {
-    const { services } = unitWorkShape.parse(JSON.parse(work.content));
+  async start(spec: InstanceSpec): Promise<RunningInstance> {
+    const { services } = unitSpecSchema.parse(JSON.parse(spec.content));
     const { folder } = this.#options;
-    const order = startOrder(services.map(service => this.#allowed(service)));
-    const home = homeOf(folder, work.instance);
+    const order = startOrder(services.map(service => this.#resolveCommands(service)));
+    const home = homePath(folder, spec.instance);
     // Each run starts with an empty home directory.
     if (existsSync(home)) discard(home, folder);
     mkdirSync(home, { recursive: true, mode: 0o700 });
-    const places = await this.#placesFor(services);
-    const lasting = services.flatMap(({ name }) => (isPreparation(services, name) ? [] : name));
-    const starting = this.#startUnit(order, { work, home, places, lasting });
+    const addresses = await this.#assignAddresses(services);
+    const mainServices = services.flatMap(({ name }) =>
+      isInitService(services, name) ? [] : name,
+    );
+    const starting = this.#startUnit(order, { spec, home, addresses, lasting: mainServices });
     const ended = starting.then(running => running.ended);
-    this.#ports.keep([...places.values()].flat().map(portOf), ended);
+    this.#ports.holdUntil([...addresses.values()].flat().map(getPort), ended);
     return starting;
   }
 
   /** Assigns a free local address to each port of each service. */
-  async #placesFor(services: readonly ServiceWork[]): Promise<PlannedUnit['places']> {
-    const wanted = services.flatMap(({ name: service, ports }) =>
+  async #assignAddresses(services: readonly ServiceSpec[]): Promise<PlannedUnit['addresses']> {
+    const servicePorts = services.flatMap(({ name: service, ports }) =>
       ports.map(port => ({ service, port })),
     );
-    const free = await this.#ports.take(wanted.length);
-    const places = wanted.map((one, place) => ({ ...one, address: `${host}:${free[place]}` }));
+    const free = await this.#ports.reserve(servicePorts.length);
+    const addresses = servicePorts.map((entry, index) => ({
+      ...entry,
+      address: `${host}:${free[index]}`,
+    }));
     return new Map(
-      services.map(({ name }) => [name, places.filter(({ service }) => service === name)]),
+      services.map(({ name }) => [name, addresses.filter(({ service }) => service === name)]),
     );
   }
 
   async #startUnit(
-    [first, ...others]: readonly ServiceWork[],
+    [first, ...others]: readonly ServiceSpec[],
     unit: PlannedUnit,
   ): Promise<ProcessUnit> {
     if (first === undefined) throw new Error('the unit has no services');
-    const { work, places, lasting } = unit;
-    const start = (service: ServiceWork) => this.#startService(service, unit);
+    const { spec, addresses, lasting: mainServices } = unit;
+    const start = (service: ServiceSpec) => this.#startService(service, unit);
     const process = await start(first);
-    const running = new ProcessUnit(work, {
-      addresses: [...places.values()].flat(),
-      lasting,
-      output: outputOf(this.#options.folder, work.instance),
+    const running = new ProcessUnit(spec, {
+      addresses: [...addresses.values()].flat(),
+      mainServices,
+      output: instanceLogPath(this.#options.folder, spec.instance),
     });
     running.add(process);
     running.startRest(others, start);
@@ -116,17 +123,17 @@ export class ProcessDriver implements Driver {
   }
 
   /** Returns the service with its programs resolved to paths. Throws if one is not allowed. */
-  #allowed(service: ServiceWork): ServiceWork {
+  #resolveCommands(service: ServiceSpec): ServiceSpec {
     const { command, health } = service;
     return {
       ...service,
-      command: this.#found(command),
-      health: health && { ...health, command: this.#found(health.command) },
+      command: this.#resolveCommand(command),
+      health: health && { ...health, command: this.#resolveCommand(health.command) },
     };
   }
 
-  #found([name = '', ...args]: readonly string[]): string[] {
-    const program = this.#programOf(name);
+  #resolveCommand([name = '', ...args]: readonly string[]): string[] {
+    const program = this.#resolveProgram(name);
     if (program === undefined) throw new Error(`the command ${name} is not allowed on this server`);
     return [program, ...args];
   }
@@ -134,23 +141,23 @@ export class ProcessDriver implements Driver {
   /**
    * Resolves a program using the allow list and the agent's PATH. Undefined if it is not allowed.
    */
-  #programOf(name: string): string | undefined {
-    const allowed = this.#options.commands.find(one => namedCommand(name, one));
-    return allowed === undefined || allowed.includes('/') ? allowed : onPath(allowed);
+  #resolveProgram(name: string): string | undefined {
+    const allowed = this.#options.commands.find(entry => matchesCommand(name, entry));
+    return allowed === undefined || allowed.includes('/') ? allowed : findOnPath(allowed);
   }
 
-  async #startService(service: ServiceWork, unit: PlannedUnit): Promise<ServiceProcess> {
+  async #startService(service: ServiceSpec, unit: PlannedUnit): Promise<ServiceProcess> {
     const { folder } = this.#options;
-    const { instance } = unit.work;
+    const { instance } = unit.spec;
     const [program = '', ...args] = service.command;
-    const cwd = folderIn(unit.home, service.workingFolder);
-    const environment = this.#environmentOf(service, unit);
-    const output = openSync(outputOf(folder, instance), 'a', 0o600);
+    const cwd = createWorkingDir(unit.home, service.workingFolder);
+    const environment = this.#buildEnvironment(service, unit);
+    const output = openSync(instanceLogPath(folder, instance), 'a', 0o600);
     let child: ChildProcess | undefined;
     try {
       // Write the record before spawning. If the agent dies before it records the PID, the next
       // agent can still find the process by its environment.
-      writeRecord(folder, recordOf(service, unit, { environment, pid: 0 }));
+      writeRecord(folder, toRecord(service, unit, { environment, pid: 0 }));
       child = spawn(program, args, {
         ...{ cwd, detached: true, env: environment },
         // Use a file rather than a pipe, because the service may outlive the agent.
@@ -160,7 +167,7 @@ export class ProcessDriver implements Driver {
       const exited = once(child, 'exit') as Promise<Exit>;
       failed.catch(() => undefined);
       exited.catch(() => undefined);
-      const record = recordOf(service, unit, { environment, pid: child.pid ?? 0 });
+      const record = toRecord(service, unit, { environment, pid: child.pid ?? 0 });
       if (child.pid !== undefined) writeRecord(folder, record);
       await Promise.race([once(child, 'spawn'), failed]);
       child.unref();
@@ -175,13 +182,16 @@ export class ProcessDriver implements Driver {
     }
   }
 
-  #environmentOf(service: ServiceWork, { work, home, places }: PlannedUnit): NodeJS.ProcessEnv {
-    const ports = (places.get(service.name) ?? []).map(portOf);
+  #buildEnvironment(
+    service: ServiceSpec,
+    { spec, home, addresses }: PlannedUnit,
+  ): NodeJS.ProcessEnv {
+    const ports = (addresses.get(service.name) ?? []).map(getPort);
     return {
       // The service inherits only LANG and PATH from the agent.
       LANG: process.env['LANG'],
-      ...addressesFor(places),
-      ...environmentFor(work, service, { node: this.#options.node, ports }),
+      ...toAddressVariables(addresses),
+      ...buildServiceEnvironment(spec, service, { node: this.#options.node, ports }),
       PATH: process.env['PATH'],
       HOME: home,
     };
@@ -189,19 +199,22 @@ export class ProcessDriver implements Driver {
 }
 
 type PlannedUnit = {
-  readonly work: Work;
+  readonly spec: InstanceSpec;
   readonly home: string;
   /** Assigned addresses by service name. */
-  readonly places: ReadonlyMap<string, Running['addresses']>;
+  readonly addresses: ReadonlyMap<string, RunningInstance['addresses']>;
   readonly lasting: string[];
 };
 
-const portOf = ({ address }: Running['addresses'][number]): number => parseAddress(address).port;
+const getPort = ({ address }: RunningInstance['addresses'][number]): number =>
+  parseAddress(address).port;
 
 /** Builds service discovery variables: `ADDRESS_DB` is the address of the first port of `db`. */
-const addressesFor = (places: PlannedUnit['places']): Readonly<Record<string, string>> =>
+const toAddressVariables = (
+  addresses: PlannedUnit['addresses'],
+): Readonly<Record<string, string>> =>
   Object.fromEntries(
-    [...places].flatMap(([name, [first]]) =>
+    [...addresses].flatMap(([name, [first]]) =>
       first === undefined
         ? []
         : [[`ADDRESS_${name.toUpperCase().replaceAll(/\W/g, '_')}`, first.address]],
@@ -209,28 +222,28 @@ const addressesFor = (places: PlannedUnit['places']): Readonly<Record<string, st
   );
 
 /** Creates the working directory, which must be inside the instance's home directory. */
-function folderIn(home: string, named = '.'): string {
-  const folder = join(home, named);
+function createWorkingDir(home: string, workingDir = '.'): string {
+  const folder = join(home, workingDir);
   if (relative(home, folder).startsWith('..'))
-    throw new Error(`the working directory ${named} is outside the instance's directory`);
+    throw new Error(`the working directory ${workingDir} is outside the instance's directory`);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   return folder;
 }
 
 /** Rebuilds a unit from the process records of a previous agent. */
 function adopt(records: readonly ProcessRecord[], folder: string): ProcessUnit {
-  const [{ instance = '', epoch = 0, lasting = [] } = {}] = records;
+  const [{ instance = '', epoch = 0, lasting: mainServices = [] } = {}] = records;
   const addresses = records.flatMap(record => record.addresses);
-  const output = outputOf(folder, instance);
-  const unit = new ProcessUnit({ instance, epoch }, { addresses, lasting, output });
+  const output = instanceLogPath(folder, instance);
+  const unit = new ProcessUnit({ instance, epoch }, { addresses, mainServices, output });
   for (const record of records) unit.add(new ServiceProcess(record, folder));
   // A partial start cannot be resumed, because the records describe only started services.
-  if (!unit.isWhole) unit.kill();
+  if (!unit.isFullyStarted) unit.kill();
   return unit;
 }
 
 /** Looks a program up on the agent's PATH, which a service cannot override. */
-function onPath(name: string): string {
+function findOnPath(name: string): string {
   for (const folder of (process.env['PATH'] ?? '').split(delimiter)) {
     const path = join(folder, name);
     try {
@@ -243,12 +256,20 @@ function onPath(name: string): string {
   throw new Error(`the command ${name} was not found on this server's PATH`);
 }
 
-const recordOf = (
-  { name: service, stopGraceMs, stopSignal, memoryMib, health }: ServiceWork,
-  { work: { instance, epoch }, places, lasting }: PlannedUnit,
+const toRecord = (
+  { name: service, stopGraceMs, stopSignal, memoryMib, health }: ServiceSpec,
+  { spec: { instance, epoch }, addresses, lasting: mainServices }: PlannedUnit,
   { pid, environment }: Pick<ProcessRecord, 'pid' | 'environment'>,
 ): ProcessRecord => ({
-  ...{ instance, epoch, service, lasting, pid, startedAt: startOf(pid) ?? '', boot: bootId() },
+  ...{
+    instance,
+    epoch,
+    service,
+    lasting: mainServices,
+    pid,
+    startedAt: readStartTime(pid) ?? '',
+    boot: bootId(),
+  },
   ...{ stopGraceMs, stopSignal, memoryMib, health, environment },
-  addresses: [...(places.get(service) ?? [])],
+  addresses: [...(addresses.get(service) ?? [])],
 });

@@ -1,20 +1,20 @@
 import { existsSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
-import { serviceWorkShape } from '../../spec/unit-spec.ts';
+import { serviceSpecSchema } from '../../spec/unit-spec.ts';
 import {
   allPids,
   bootId,
-  hasLiving,
-  isOver,
+  hasLiveProcess,
+  isZombie,
   sendSignal,
   statFields,
-  textOf,
+  tryReadText,
 } from './process-table.ts';
 
 /* On-disk records of service processes, which let a restarted agent adopt them. */
 
-const recordShape = z.object({
+const recordSchema = z.object({
   instance: z.string(),
   epoch: z.number().int(),
   service: z.string(),
@@ -30,7 +30,7 @@ const recordShape = z.object({
   stopSignal: z.string(),
   /** Memory limit for the entire process group, or 0 for no limit. */
   memoryMib: z.number(),
-  health: serviceWorkShape.shape.health,
+  health: serviceSpecSchema.shape.health,
   /**
    * The process's initial environment, used for health checks. It is stored because programs that
    * set their process title overwrite /proc/PID/environ. Missing in records written by older
@@ -39,34 +39,35 @@ const recordShape = z.object({
   environment: z.record(z.string(), z.string().optional()).optional(),
   addresses: z.array(z.object({ service: z.string(), port: z.number(), address: z.string() })),
 });
-export type ProcessRecord = z.output<typeof recordShape>;
+export type ProcessRecord = z.output<typeof recordSchema>;
 type Owner = Pick<ProcessRecord, 'instance' | 'service'>;
 
 const recordPattern = /\.process\.json$/;
 /** Returns the service's home directory. The agent keeps its own files outside it. */
-export const homeOf = (folder: string, instance: string): string => join(folder, instance, 'home');
+export const homePath = (folder: string, instance: string): string =>
+  join(folder, instance, 'home');
 
-const pathOf = (folder: string, { instance, service }: Owner): string =>
+const recordPath = (folder: string, { instance, service }: Owner): string =>
   join(folder, `${instance}.${encodeURIComponent(service)}.process.json`);
 
 /** Replaces the record atomically, since the agent may be killed at any time. */
 export function writeRecord(folder: string, record: ProcessRecord): void {
-  const path = pathOf(folder, record);
+  const path = recordPath(folder, record);
   writeFileSync(`${path}.new`, JSON.stringify(record), { mode: 0o600 });
   renameSync(`${path}.new`, path);
 }
 
 export const removeRecord = (folder: string, owner: Owner): void =>
-  rmSync(pathOf(folder, owner), { force: true });
+  rmSync(recordPath(folder, owner), { force: true });
 
 /** Reads all valid records. Invalid ones identify no process and are skipped. */
-export function recordsIn(folder: string): readonly ProcessRecord[] {
+export function readRecords(folder: string): readonly ProcessRecord[] {
   if (!existsSync(folder)) return [];
   const names = readdirSync(folder).filter(name => recordPattern.test(name));
   return names.flatMap(name => {
-    const text = textOf(join(folder, name));
+    const text = tryReadText(join(folder, name));
     try {
-      return text === undefined ? [] : [recordShape.parse(JSON.parse(text))];
+      return text === undefined ? [] : [recordSchema.parse(JSON.parse(text))];
     } catch {
       return [];
     }
@@ -77,42 +78,48 @@ export function recordsIn(folder: string): readonly ProcessRecord[] {
  * Returns a process's start time, or undefined if it does not exist or is a zombie. Like the
  * functions below, it throws if /proc cannot be read.
  */
-export function startOf(pid: number): string | undefined {
-  const fields = statFields(textOf(`/proc/${pid}/stat`) ?? '');
-  return isOver(fields[0]) ? undefined : fields[19];
+export function readStartTime(pid: number): string | undefined {
+  const fields = statFields(tryReadText(`/proc/${pid}/stat`) ?? '');
+  return isZombie(fields[0]) ? undefined : fields[19];
 }
 
-export const isAlive = ({ pid, startedAt }: ProcessRecord): boolean => startOf(pid) === startedAt;
+export const isAlive = ({ pid, startedAt }: ProcessRecord): boolean =>
+  readStartTime(pid) === startedAt;
 
 /** Returns true if any process in the recorded process group is still running. */
-export function hasGroup({ pid, startedAt, boot }: ProcessRecord): boolean {
+export function isGroupAlive({ pid, startedAt, boot }: ProcessRecord): boolean {
   // Signalling PID 0 would hit the agent's own process group.
   if (pid === 0) return false;
   // After a reboot, the same ID belongs to an unrelated group.
   if (boot !== undefined && boot !== bootId()) return false;
-  const start = startOf(pid);
+  const start = readStartTime(pid);
   // The PID has been reused, which can only happen once the original group is empty.
   if (start !== undefined && start !== startedAt) return false;
-  return start !== undefined || hasLiving(pid);
+  return start !== undefined || hasLiveProcess(pid);
 }
 
 /**
  * Finds descendants that left the service's process group. They are recognised by their inherited
  * environment, whose HOME is unique to the instance.
  */
-export function straysOf({ instance, epoch, service }: ProcessRecord, folder: string): number[] {
+export function findStrayPids(
+  { instance, epoch, service }: ProcessRecord,
+  folder: string,
+): number[] {
   // Older versions used the second path as HOME.
-  const homes = [homeOf(folder, instance), join(folder, instance)].map(home => `HOME=${home}`);
-  const marks = [`SERVICE_EPOCH=${epoch}`, `SERVICE_NAME=${service}`];
+  const homes = [homePath(folder, instance), join(folder, instance)].map(home => `HOME=${home}`);
+  const markers = [`SERVICE_EPOCH=${epoch}`, `SERVICE_NAME=${service}`];
   return allPids().filter(pid => {
-    const known = new Set(textOf(`/proc/${pid}/environ`)?.split('\0'));
-    return marks.every(mark => known.has(mark)) && homes.some(home => known.has(home));
+    const variables = new Set(tryReadText(`/proc/${pid}/environ`)?.split('\0'));
+    return (
+      markers.every(marker => variables.has(marker)) && homes.some(home => variables.has(home))
+    );
   });
 }
 
 /** Signals the process group. Returns false if it no longer exists. */
 export function signalGroup(record: ProcessRecord, signal: NodeJS.Signals): boolean {
-  const isThere = hasGroup(record);
-  if (isThere) sendSignal(-record.pid, signal);
-  return isThere;
+  const exists = isGroupAlive(record);
+  if (exists) sendSignal(-record.pid, signal);
+  return exists;
 }

@@ -2,24 +2,24 @@ import { readdirSync, readFileSync } from 'node:fs';
 
 /* Reads the Linux process table from /proc. */
 
-const gone: readonly (string | undefined)[] = ['ENOENT', 'ESRCH'];
-const foreign: readonly (string | undefined)[] = ['EACCES', 'EPERM'];
+const notFoundCodes: readonly (string | undefined)[] = ['ENOENT', 'ESRCH'];
+const accessDeniedCodes: readonly (string | undefined)[] = ['EACCES', 'EPERM'];
 
 /** Returns true if the error means that the process or file no longer exists. */
 export const isGone = (error: unknown): boolean =>
-  gone.includes((error as NodeJS.ErrnoException).code);
-const isForeign = (error: unknown): boolean =>
-  foreign.includes((error as NodeJS.ErrnoException).code);
+  notFoundCodes.includes((error as NodeJS.ErrnoException).code);
+const isAccessDenied = (error: unknown): boolean =>
+  accessDeniedCodes.includes((error as NodeJS.ErrnoException).code);
 
 /**
  * Returns a file's text, or undefined if it is missing or access is denied. Other errors are
  * thrown; otherwise EMFILE would make every running process appear to have exited.
  */
-export function textOf(path: string): string | undefined {
+export function tryReadText(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8');
   } catch (error) {
-    if (isGone(error) || isForeign(error)) return undefined;
+    if (isGone(error) || isAccessDenied(error)) return undefined;
     throw error;
   }
 }
@@ -28,11 +28,11 @@ export function textOf(path: string): string | undefined {
 export const bootId = (): string => readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').trim();
 
 /** Returns true if the group has a running process. Unreaped zombies do not count. */
-export const hasLiving = (group: number): boolean =>
-  allProcesses().some(one => one.group === group && !isOver(one.state));
+export const hasLiveProcess = (group: number): boolean =>
+  allProcesses().some(entry => entry.group === group && !isZombie(entry.state));
 
 /** Returns true for the zombie and dead process states. */
-export const isOver = (state: string | undefined): boolean => state === 'Z' || state === 'X';
+export const isZombie = (state: string | undefined): boolean => state === 'Z' || state === 'X';
 
 export const allPids = (): number[] =>
   readdirSync('/proc')
@@ -41,7 +41,7 @@ export const allPids = (): number[] =>
 
 export function allProcesses() {
   return allPids().flatMap(pid => {
-    const stat = textOf(`/proc/${pid}/stat`);
+    const stat = tryReadText(`/proc/${pid}/stat`);
     if (stat === undefined) return [];
     const fields = statFields(stat);
     return { pid, state: fields[0], group: Number(fields[2]), resident: Number(fields[21]) };

@@ -1,32 +1,32 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { lastLines, rotate } from '../../logs/log-files.ts';
-import type { End, Running, Start } from '../../spec/driver.ts';
-import type { ServiceWork } from '../../spec/unit-spec.ts';
+import type { ExitResult, RunId, RunningInstance } from '../../spec/driver.ts';
+import type { ServiceSpec } from '../../spec/unit-spec.ts';
 import type { ServiceProcess } from './service-process.ts';
 
 const pollMs = 100;
-const rotateEveryMs = 250;
-type StartService = (service: ServiceWork) => Promise<ServiceProcess>;
+const rotateIntervalMs = 250;
+type StartService = (service: ServiceSpec) => Promise<ServiceProcess>;
 
 /** The processes of one instance. When a long-running service exits, the others are stopped. */
-export class ProcessUnit implements Start, Running {
+export class ProcessUnit implements RunId, RunningInstance {
   readonly instance: string;
   readonly epoch: number;
-  readonly addresses: Running['addresses'];
-  readonly ended: Promise<End>;
-  readonly #lasting: readonly string[];
-  readonly #output: string;
+  readonly addresses: RunningInstance['addresses'];
+  readonly ended: Promise<ExitResult>;
+  readonly #mainServices: readonly string[];
+  readonly #logFile: string;
   readonly #processes: ServiceProcess[] = [];
   #starting: Promise<void> = Promise.resolve();
-  #isUnwanted = false;
-  #isOver: (end: End) => void = () => undefined;
+  #isStopping = false;
+  #resolveExit: (end: ExitResult) => void = () => undefined;
 
   constructor(
-    { instance, epoch }: Start,
+    { instance, epoch }: RunId,
     fields: {
-      readonly addresses: Running['addresses'];
+      readonly addresses: RunningInstance['addresses'];
       /** The long-running services. The unit ends when any of them exits. */
-      readonly lasting: readonly string[];
+      readonly mainServices: readonly string[];
       /** Path of the log file that all services share. */
       readonly output: string;
     },
@@ -34,12 +34,12 @@ export class ProcessUnit implements Start, Running {
     this.instance = instance;
     this.epoch = epoch;
     this.addresses = fields.addresses;
-    this.#lasting = fields.lasting;
-    this.#output = fields.output;
-    const over = new Promise<End>(resolve => {
-      this.#isOver = resolve;
+    this.#mainServices = fields.mainServices;
+    this.#logFile = fields.output;
+    const firstExit = new Promise<ExitResult>(resolve => {
+      this.#resolveExit = resolve;
     });
-    this.ended = this.#untilEnded(over);
+    this.ended = this.#waitForExit(firstExit);
   }
 
   add(process: ServiceProcess): void {
@@ -48,33 +48,33 @@ export class ProcessUnit implements Start, Running {
     process.ended
       .then(end => {
         // An init service is expected to exit successfully; that does not end the unit.
-        if (end.isSuccess && !this.#lasting.includes(service)) return;
-        const name = this.#lasting.length > 1 ? `${service}: ` : '';
-        this.#isOver({ ...end, message: `${name}${end.message}` });
+        if (end.isSuccess && !this.#mainServices.includes(service)) return;
+        const name = this.#mainServices.length > 1 ? `${service}: ` : '';
+        this.#resolveExit({ ...end, message: `${name}${end.message}` });
       })
       .catch((error: Error) => this.fail(error.message));
   }
 
   /** Starts the remaining services, each once its dependencies are ready. */
-  startRest(services: readonly ServiceWork[], start: StartService): void {
+  startRest(services: readonly ServiceSpec[], start: StartService): void {
     this.#starting = this.#startEach(services, start).catch((error: Error) =>
       this.fail(error.message),
     );
   }
 
-  async #startEach(services: readonly ServiceWork[], start: StartService): Promise<void> {
+  async #startEach(services: readonly ServiceSpec[], start: StartService): Promise<void> {
     for (const service of services) {
       while (!(await this.#isReadyFor(service))) await wait(pollMs);
-      if (this.#isUnwanted) return;
+      if (this.#isStopping) return;
       const process = await start(service);
       this.add(process);
       // The unit was stopped while this process was starting.
-      if (this.#isUnwanted) process.kill();
+      if (this.#isStopping) process.kill();
     }
   }
 
   fail(message: string): void {
-    this.#isOver({ isSuccess: false, message });
+    this.#resolveExit({ isSuccess: false, message });
   }
 
   stop(): void {
@@ -86,50 +86,53 @@ export class ProcessUnit implements Start, Running {
   }
 
   #end(end: (process: ServiceProcess) => void): void {
-    this.#isUnwanted = true;
+    this.#isStopping = true;
     // Services that never started will not report an exit, so end the unit explicitly.
-    if (!this.isWhole) this.fail('the instance was stopped before all its services had started');
+    if (!this.isFullyStarted)
+      this.fail('the instance was stopped before all its services had started');
     for (const process of this.#processes) end(process);
   }
 
   async check(): Promise<string | undefined> {
-    if (!this.isWhole) return undefined;
-    const lasting = this.#processes.filter(({ record }) => this.#lasting.includes(record.service));
-    const verdicts = await Promise.all(lasting.map(one => one.check()));
-    const bad = verdicts.findIndex(verdict => verdict !== undefined && verdict !== '');
-    if (bad < 0) return verdicts.includes(undefined) ? undefined : '';
-    const name = lasting.length > 1 ? `${lasting[bad]?.record.service}: ` : '';
-    return `${name}${verdicts[bad]}`;
+    if (!this.isFullyStarted) return undefined;
+    const mainProcesses = this.#processes.filter(({ record }) =>
+      this.#mainServices.includes(record.service),
+    );
+    const results = await Promise.all(mainProcesses.map(child => child.check()));
+    const failedIndex = results.findIndex(result => result !== undefined && result !== '');
+    if (failedIndex < 0) return results.includes(undefined) ? undefined : '';
+    const name = mainProcesses.length > 1 ? `${mainProcesses[failedIndex]?.record.service}: ` : '';
+    return `${name}${results[failedIndex]}`;
   }
 
   /** True once every long-running service has been started. */
-  get isWhole(): boolean {
+  get isFullyStarted(): boolean {
     const started = new Set(this.#processes.map(({ record }) => record.service));
-    return this.#lasting.every(service => started.has(service));
+    return this.#mainServices.every(service => started.has(service));
   }
 
-  async #isReadyFor({ after }: ServiceWork): Promise<boolean> {
-    if (this.#isUnwanted) return true;
-    for (const { service, is } of after) {
-      const other = this.#processes.find(({ record }) => record.service === service);
-      if (other === undefined) return false;
-      if (is === 'healthy' && (await other.check()) !== '') return false;
+  async #isReadyFor({ after }: ServiceSpec): Promise<boolean> {
+    if (this.#isStopping) return true;
+    for (const { service, is: condition } of after) {
+      const dependency = this.#processes.find(({ record }) => record.service === service);
+      if (dependency === undefined) return false;
+      if (condition === 'healthy' && (await dependency.check()) !== '') return false;
       // A failed dependency ends the unit, which also ends this wait.
-      const end = is === 'completed' && (await Promise.race([other.ended, wait(0)]));
+      const end = condition === 'completed' && (await Promise.race([dependency.ended, wait(0)]));
       if (end === undefined || (end !== false && !end.isSuccess)) return false;
     }
     return true;
   }
 
-  async #untilEnded(over: Promise<End>): Promise<End> {
-    const rotating = setInterval(() => rotate(this.#output), rotateEveryMs);
-    const { isSuccess, message } = await over;
+  async #waitForExit(firstExit: Promise<ExitResult>): Promise<ExitResult> {
+    const rotateTimer = setInterval(() => rotate(this.#logFile), rotateIntervalMs);
+    const { isSuccess, message } = await firstExit;
     // When one service exits, the rest of the unit stops too.
-    if (!this.#isUnwanted) for (const process of this.#processes) process.stop();
-    this.#isUnwanted = true;
+    if (!this.#isStopping) for (const process of this.#processes) process.stop();
+    this.#isStopping = true;
     await this.#starting;
     await Promise.all(this.#processes.map(({ ended }) => ended));
-    clearInterval(rotating);
-    return { isSuccess, message: `${message}\n${lastLines(this.#output)}`.trimEnd() };
+    clearInterval(rotateTimer);
+    return { isSuccess, message: `${message}\n${lastLines(this.#logFile)}`.trimEnd() };
   }
 }

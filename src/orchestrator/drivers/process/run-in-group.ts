@@ -11,20 +11,20 @@ export async function runInGroup(
   { timeoutMs, ...options }: SpawnOptions & { readonly timeoutMs: number },
 ): Promise<number | NodeJS.Signals | 'timeout'> {
   const child = spawn(program, args, { ...options, detached: true, stdio: 'ignore' });
-  let isLate = false;
-  const end = (): void => {
+  let hasTimedOut = false;
+  const killGroup = (): void => {
     if (child.pid !== undefined) sendSignal(-child.pid, 'SIGKILL');
   };
-  const giveUp = (): void => {
-    isLate = true;
-    end();
+  const onTimeout = (): void => {
+    hasTimedOut = true;
+    killGroup();
   };
-  const timer = timeoutMs === 0 ? undefined : setTimeout(giveUp, timeoutMs);
+  const timer = timeoutMs === 0 ? undefined : setTimeout(onTimeout, timeoutMs);
   try {
     const [code, signal] = (await once(child, 'exit')) as [number | null, NodeJS.Signals];
-    return isLate ? 'timeout' : (code ?? signal);
+    return hasTimedOut ? 'timeout' : (code ?? signal);
   } finally {
     clearTimeout(timer);
-    end();
+    killGroup();
   }
 }

@@ -8,31 +8,31 @@ export const host = '127.0.0.1';
  * listens on it, and one service would then receive the traffic of two.
  */
 export class ServicePorts {
-  readonly #taken = new Set<number>();
-  readonly #draw: () => Promise<number>;
+  readonly #reserved = new Set<number>();
+  readonly #pickPort: () => Promise<number>;
 
-  constructor(draw: () => Promise<number> = freePort) {
-    this.#draw = draw;
+  constructor(pickPort: () => Promise<number> = freePort) {
+    this.#pickPort = pickPort;
   }
 
   /** Reserves `count` distinct ports. Call `holdUntil` to release them later. */
-  async take(count: number): Promise<readonly number[]> {
+  async reserve(count: number): Promise<readonly number[]> {
     for (;;) {
-      const ports = await Promise.all(Array.from({ length: count }, () => this.#draw()));
-      const isNew = new Set([...this.#taken, ...ports]).size === this.#taken.size + count;
+      const ports = await Promise.all(Array.from({ length: count }, () => this.#pickPort()));
+      const isNew = new Set([...this.#reserved, ...ports]).size === this.#reserved.size + count;
       if (!isNew) continue;
-      for (const port of ports) this.#taken.add(port);
+      for (const port of ports) this.#reserved.add(port);
       return ports;
     }
   }
 
   /** Keeps the ports reserved until `ended` settles. */
-  keep(ports: readonly number[], ended: Promise<unknown>): void {
-    for (const port of ports) this.#taken.add(port);
-    const giveBack = (): void => {
-      for (const port of ports) this.#taken.delete(port);
+  holdUntil(ports: readonly number[], ended: Promise<unknown>): void {
+    for (const port of ports) this.#reserved.add(port);
+    const release = (): void => {
+      for (const port of ports) this.#reserved.delete(port);
     };
-    ended.then(giveBack, giveBack);
+    ended.then(release, release);
   }
 }
 

@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as wait } from 'node:timers/promises';
-import type { End } from '../../spec/driver.ts';
-import { ServiceHealth, usualHealth } from '../service-health.ts';
-import { memoryMibOf } from './group-memory.ts';
+import type { ExitResult } from '../../spec/driver.ts';
+import { createDefaultHealth, ServiceHealth } from '../service-health.ts';
+import { measureGroupMemoryMib } from './group-memory.ts';
 import {
+  findStrayPids,
   isAlive,
   type ProcessRecord,
   removeRecord,
   signalGroup,
-  straysOf,
 } from './process-record.ts';
 import { sendSignal } from './process-table.ts';
 import { runInGroup } from './run-in-group.ts';
@@ -19,18 +19,18 @@ const pollMs = 100;
 /**
  * Fraction of time spent measuring memory, which is slow for processes with large shared buffers.
  */
-const countingShare = 0.1;
+const measureDutyCycle = 0.1;
 const now = (): number => performance.now();
 
 /** Monitors the process of one service, whether spawned by this agent or adopted. */
 export class ServiceProcess {
   readonly record: ProcessRecord;
   /** Resolves once the process and all its descendants have exited. */
-  readonly ended: Promise<End>;
+  readonly ended: Promise<ExitResult>;
   readonly #health: ServiceHealth;
-  #isOver = false;
+  #hasExited = false;
   /** The exit message, if the process was killed for exceeding its memory limit. */
-  #excess: string | undefined;
+  #killReason: string | undefined;
 
   /** `exited` is absent for an adopted process, whose exit status cannot be known. */
   constructor(record: ProcessRecord, folder: string, exited?: Promise<Exit>) {
@@ -38,9 +38,9 @@ export class ServiceProcess {
     const { health, addresses } = record;
     this.#health =
       health === undefined
-        ? usualHealth(addresses[0]?.address, 0, now)
+        ? createDefaultHealth(addresses[0]?.address, 0, now)
         : new ServiceHealth(health, () => runCheck(record), now);
-    this.ended = this.#untilEnded(folder, exited);
+    this.ended = this.#waitForExit(folder, exited);
     this.#watchMemory().catch(() => undefined);
   }
 
@@ -68,22 +68,22 @@ export class ServiceProcess {
     return this.#health.check();
   }
 
-  async #untilEnded(folder: string, exited: Promise<Exit> | undefined): Promise<End> {
+  async #waitForExit(folder: string, exited: Promise<Exit> | undefined): Promise<ExitResult> {
     // An adopted process emits no exit event, so poll for its exit.
-    if (exited === undefined) await untilNot(() => isAlive(this.record));
-    const [code, by] = (await exited) ?? [null, null];
-    this.#isOver = true;
+    if (exited === undefined) await waitWhile(() => isAlive(this.record));
+    const [code, signal] = (await exited) ?? [null, null];
+    this.#hasExited = true;
     // Report the exit, which allows a replacement to start, only after all descendants are gone.
-    await untilNot(() => signalGroup(this.record, 'SIGKILL'));
-    await untilNot(() => this.#killStrays(folder));
+    await waitWhile(() => signalGroup(this.record, 'SIGKILL'));
+    await waitWhile(() => this.#killStrays(folder));
     removeRecord(folder, this.record);
-    const how = by === null ? `exit code ${code ?? 'unknown'}` : `killed by ${by}`;
-    return { isSuccess: code === 0, message: this.#excess ?? how };
+    const outcome = signal === null ? `exit code ${code ?? 'unknown'}` : `killed by ${signal}`;
+    return { isSuccess: code === 0, message: this.#killReason ?? outcome };
   }
 
   /** Kills descendants that left the process group. Returns true if there were any. */
   #killStrays(folder: string): boolean {
-    const strays = straysOf(this.record, folder);
+    const strays = findStrayPids(this.record, folder);
     for (const pid of strays) sendSignal(pid, 'SIGKILL');
     return strays.length > 0;
   }
@@ -91,44 +91,46 @@ export class ServiceProcess {
   /** Kills the process group if it exceeds its memory limit. */
   async #watchMemory(): Promise<void> {
     const { pid, memoryMib } = this.record;
-    while (memoryMib > 0 && !this.#isOver) {
-      const beganAtMs = now();
-      const taken = Math.ceil(await memoryMibOf(pid, memoryMib).catch(() => 0));
-      if (taken > memoryMib) {
-        this.#excess = `killed: used ${taken} MiB of memory, the limit is ${memoryMib} MiB`;
+    while (memoryMib > 0 && !this.#hasExited) {
+      const startedAtMs = now();
+      const usedMib = Math.ceil(await measureGroupMemoryMib(pid, memoryMib).catch(() => 0));
+      if (usedMib > memoryMib) {
+        this.#killReason = `killed: used ${usedMib} MiB of memory, the limit is ${memoryMib} MiB`;
         this.kill();
         return;
       }
-      await wait(Math.max(pollMs, (now() - beganAtMs) / countingShare));
+      await wait(Math.max(pollMs, (now() - startedAtMs) / measureDutyCycle));
     }
   }
 }
 
 /** Polls while the condition holds. An error, such as EMFILE, counts as true. */
-async function untilNot(isSo: () => boolean): Promise<void> {
-  const mayBeSo = (): boolean => {
+async function waitWhile(condition: () => boolean): Promise<void> {
+  const mayHold = (): boolean => {
     try {
-      return isSo();
+      return condition();
     } catch {
       return true;
     }
   };
-  while (mayBeSo()) await wait(pollMs);
+  while (mayHold()) await wait(pollMs);
 }
 
 /** Runs the health check with the service's environment and working directory. */
 async function runCheck({ pid, health, environment }: ProcessRecord): Promise<string> {
   const { command = [], timeoutMs = 0 } = health ?? {};
-  const env = environment ?? environmentOf(pid);
+  const env = environment ?? readEnvironment(pid);
   const options = { cwd: `/proc/${pid}/cwd`, env, timeoutMs };
-  const how = await runInGroup(command, options).catch(({ code }: NodeJS.ErrnoException) => code);
-  if (how === 0) return '';
-  return how === 'timeout'
+  const outcome = await runInGroup(command, options).catch(
+    ({ code }: NodeJS.ErrnoException) => code,
+  );
+  if (outcome === 0) return '';
+  return outcome === 'timeout'
     ? `health check timed out after ${timeoutMs} ms`
-    : `health check failed (${how})`;
+    : `health check failed (${outcome})`;
 }
 
-const environmentOf = (pid: number): NodeJS.ProcessEnv =>
+const readEnvironment = (pid: number): NodeJS.ProcessEnv =>
   Object.fromEntries(
     readFileSync(`/proc/${pid}/environ`, 'utf8')
       .split('\0')

@@ -1,77 +1,77 @@
 import test from 'ava';
 import type { Exchange } from '../../../../src/gateway/http/exchange.ts';
-import { Turnstile } from '../../../../src/gateway/http/guards/concurrency-limiter.ts';
+import { ConcurrencyLimiter } from '../../../../src/gateway/http/guards/concurrency-limiter.ts';
 
 /** How the admitted writes end. */
-type End = 'answered' | 'refused' | 'incompleteBody' | 'longPoll';
+type Outcome = 'answered' | 'refused' | 'incompleteBody' | 'longPoll';
 
 /**
  * Starts `count` writes on separate sockets and ends them together. Returns the number admitted.
  */
 async function flood(
-  turnstile: Turnstile,
+  limiter: ConcurrencyLimiter,
   count: number,
-  pass: () => void,
-  how: End = 'answered',
+  advanceClock: () => void,
+  outcome: Outcome = 'answered',
 ): Promise<number> {
-  let letIn = 0;
+  let admitted = 0;
   let end = (): void => undefined;
-  const over = new Promise<void>((resolve, reject) => {
-    end = how === 'refused' || how === 'incompleteBody' ? reject : resolve;
+  const finished = new Promise<void>((resolve, reject) => {
+    end = outcome === 'refused' || outcome === 'incompleteBody' ? reject : resolve;
   });
-  const visits = Array.from({ length: count }, () => {
-    const req = { socket: {}, headers: {}, complete: how !== 'incompleteBody' };
+  const writes = Array.from({ length: count }, () => {
+    const req = { socket: {}, headers: {}, complete: outcome !== 'incompleteBody' };
     const ctx = { req, state: {} } as unknown as Exchange;
-    return turnstile.pass(ctx, () => {
-      letIn += 1;
-      if (how === 'longPoll') ctx.state.visit?.leave();
-      return over;
+    return limiter.run(ctx, () => {
+      admitted += 1;
+      if (outcome === 'longPoll') ctx.state.permit?.release();
+      return finished;
     });
   });
   // One event-loop iteration is enough to admit or reject every write.
   await new Promise(resolve => setImmediate(resolve));
-  pass();
+  advanceClock();
   end();
-  await Promise.allSettled(visits);
-  return letIn;
+  await Promise.allSettled(writes);
+  return admitted;
 }
 
 test('the concurrency limit shrinks under sustained high latency and then recovers', async t => {
   let nowMs = 0;
-  let leads = true;
-  const options = { bytesMax: 1, hasLeader: () => leads, nowMs: () => nowMs };
-  const turnstile = new Turnstile({ writesMax: 4000, ...options });
-  const takes = (ms: number) => () => {
+  let hasLeader = true;
+  const options = { bytesMax: 1, hasLeader: () => hasLeader, nowMs: () => nowMs };
+  const limiter = new ConcurrencyLimiter({ writesMax: 4000, ...options });
+  const latency = (ms: number) => () => {
     nowMs += ms;
   };
-  leads = false;
-  t.is(await flood(turnstile, 5000, takes(5000)), 1024, 'the initial limit applies');
-  leads = true;
-  await flood(turnstile, 1, takes(1));
-  t.is(await flood(turnstile, 1000, takes(10_000)), 1000);
-  t.is(await flood(turnstile, 1000, takes(10_000)), 1000, 'one slow round is ignored');
-  const slow = await flood(turnstile, 5000, takes(60_000));
+  hasLeader = false;
+  t.is(await flood(limiter, 5000, latency(5000)), 1024, 'the initial limit applies');
+  hasLeader = true;
+  await flood(limiter, 1, latency(1));
+  t.is(await flood(limiter, 1000, latency(10_000)), 1000);
+  t.is(await flood(limiter, 1000, latency(10_000)), 1000, 'one slow round is ignored');
+  const slow = await flood(limiter, 5000, latency(60_000));
   t.true(slow >= 100 && slow <= 200, `${slow} admitted after 1000 writes took 10 s`);
-  t.is(await flood(turnstile, 5000, takes(1), 'refused'), 16, 'the minimum limit applies');
-  t.is(await flood(turnstile, 5000, takes(1)), 16, 'fast failures do not raise the limit');
-  for (let round = 0; round < 20; round += 1) await flood(turnstile, 5000, takes(1));
-  t.is(await flood(turnstile, 5000, takes(1)), 4000, 'the limit grows to its maximum');
+  t.is(await flood(limiter, 5000, latency(1), 'refused'), 16, 'the minimum limit applies');
+  t.is(await flood(limiter, 5000, latency(1)), 16, 'fast failures do not raise the limit');
+  for (let round = 0; round < 20; round += 1) await flood(limiter, 5000, latency(1));
+  t.is(await flood(limiter, 5000, latency(1)), 4000, 'the limit grows to its maximum');
 });
 
 test('incomplete uploads and long polls do not affect the concurrency limit', async t => {
   let nowMs = 0;
-  const turnstile = new Turnstile({
+  const limiter = new ConcurrencyLimiter({
     ...{ writesMax: 4000, bytesMax: 1, hasLeader: () => true, nowMs: () => nowMs },
   });
-  const takes = (ms: number) => () => {
+  const latency = (ms: number) => () => {
     nowMs += ms;
   };
   for (let round = 0; round < 5; round += 1)
-    await flood(turnstile, 2, takes(10_000), 'incompleteBody');
-  t.is(turnstile.limit, 1024, 'stalled uploads do not lower the limit');
+    await flood(limiter, 2, latency(10_000), 'incompleteBody');
+  t.is(limiter.limit, 1024, 'stalled uploads do not lower the limit');
   for (let round = 0; round < 5; round += 1) {
-    await flood(turnstile, 1000, takes(10_000));
-    await flood(turnstile, 1, takes(1), 'longPoll');
+    await flood(limiter, 1000, latency(10_000));
+    await flood(limiter, 1, latency(1), 'longPoll');
   }
-  t.true(turnstile.limit < 300, `the limit is ${turnstile.limit} after 1000 writes took 10 s`);
+  t.true(limiter.limit < 300, `the limit is ${limiter.limit} after 1000 writes took 10 s`);
 });

@@ -1,7 +1,7 @@
 import { request } from 'node:http';
 import test from 'ava';
-import { exposureOf } from '../../../../src/gateway/http/guards/host-check.ts';
-import { Owner } from '../../../fixtures/owner.ts';
+import { getExposureWarning } from '../../../../src/gateway/http/guards/host-check.ts';
+import { TeardownScope } from '../../../fixtures/owner.ts';
 import { TestCluster } from '../../../fixtures/test-cluster.ts';
 import { checkHosts } from '../../known-hosts.ts';
 
@@ -10,7 +10,7 @@ import { checkHosts } from '../../known-hosts.ts';
  * requests, including the headers that a browser adds.
  */
 
-const owner = new Owner();
+const owner = new TeardownScope();
 let cluster: TestCluster;
 test.before(async () => {
   cluster = await TestCluster.start(owner, { count: 1 });
@@ -29,7 +29,7 @@ type Reply = {
 function send(method: string, path: string, headers: Headers, body = ''): Promise<Reply> {
   return new Promise((resolve, reject) => {
     const outgoing = request(
-      { port: cluster.clientPort, method, path, headers, setHost: headers['host'] === undefined },
+      { port: cluster.gatewayPort, method, path, headers, setHost: headers['host'] === undefined },
       response => {
         let text = '';
         response.setEncoding('utf8').on('data', chunk => {
@@ -56,7 +56,7 @@ const simpleTypes: readonly Headers[] = [
   { 'content-type': 'multipart/form-data; boundary=x' },
 ];
 /** Headers with which a browser identifies the sending page. */
-const pages: readonly Headers[] = [
+const browserHeaders: readonly Headers[] = [
   { 'sec-fetch-site': 'same-origin' },
   { host: 'localhost', origin: 'http://localhost' },
   { origin: evil },
@@ -79,11 +79,11 @@ const writes: readonly (readonly [path: string, body: string])[] = [
 test('browser POSTs that need no CORS preflight are rejected and change nothing', async t => {
   for (const [path, body] of writes) {
     for (const type of simpleTypes) {
-      for (const page of pages) {
+      for (const page of browserHeaders) {
         const { status, text } = await send('POST', path, { ...type, ...page }, body);
-        const what = `${path} ${JSON.stringify({ ...type, ...page })}: ${status} ${text}`;
-        t.true(status === 403 || status === 415, what);
-        t.like(JSON.parse(text), { outcome: 'rejected' }, what);
+        const label = `${path} ${JSON.stringify({ ...type, ...page })}: ${status} ${text}`;
+        t.true(status === 403 || status === 415, label);
+        t.like(JSON.parse(text), { outcome: 'rejected' }, label);
       }
     }
   }
@@ -102,11 +102,11 @@ test('CORS preflight requests are denied', async t => {
     ['PUT', '/v1/kv/a'],
     ['POST', '/v1/members/n0/replace'],
   ] as const) {
-    const asking = { origin: evil, 'access-control-request-method': method };
-    const { status, headers } = await send('OPTIONS', path, asking);
+    const preflight = { origin: evil, 'access-control-request-method': method };
+    const { status, headers } = await send('OPTIONS', path, preflight);
     t.is(status, 403, path);
-    const leave = Object.keys(headers).filter(name => name.startsWith('access-control-'));
-    t.deepEqual(leave, [], path);
+    const corsHeaders = Object.keys(headers).filter(name => name.startsWith('access-control-'));
+    t.deepEqual(corsHeaders, [], path);
     // The request is also rejected if a browser skips the preflight.
     t.is((await send(method, path, { origin: evil, 'x-gossip-raft': '1' })).status, 403, path);
   }
@@ -116,10 +116,10 @@ test('cross-origin requests can read only the probes and metrics', async t => {
   await cluster.send('PUT', '/v1/kv/page', '<script>alert(1)</script>', {
     'content-type': 'text/html',
   });
-  const kept = ['/v1/kv/page', '/v1/kv', '/v1/entries', '/v1/cluster', '/v1/gossip?server=n0'];
+  const dataPaths = ['/v1/kv/page', '/v1/kv', '/v1/entries', '/v1/cluster', '/v1/gossip?server=n0'];
   const foreign = [{ origin: evil }, { 'sec-fetch-site': 'cross-site' }, { origin: 'null' }];
   for (const headers of foreign) {
-    for (const path of [...kept, '/v1/watch', '/v1/batches/x']) {
+    for (const path of [...dataPaths, '/v1/watch', '/v1/batches/x']) {
       const { status, text } = await send('GET', path, headers);
       t.is(status, 403, path);
       t.is(JSON.parse(text).code, 'foreignOrigin', path);
@@ -129,10 +129,14 @@ test('cross-origin requests can read only the probes and metrics', async t => {
       t.is((await send('POST', path, headers)).status, 403, path);
     }
   }
-  const own = `http://127.0.0.1:${cluster.clientPort}`;
-  const ours = { host: `127.0.0.1:${cluster.clientPort}`, origin: own };
-  for (const path of kept) {
-    t.is((await send('GET', path, { ...ours, 'sec-fetch-site': 'same-origin' })).status, 200, path);
+  const ownOrigin = `http://127.0.0.1:${cluster.gatewayPort}`;
+  const sameOrigin = { host: `127.0.0.1:${cluster.gatewayPort}`, origin: ownOrigin };
+  for (const path of dataPaths) {
+    t.is(
+      (await send('GET', path, { ...sameOrigin, 'sec-fetch-site': 'same-origin' })).status,
+      200,
+      path,
+    );
     t.is((await send('GET', path, { 'sec-fetch-site': 'none' })).status, 200, path);
   }
 });
@@ -179,9 +183,12 @@ test('responses set nosniff, and stored HTML is served with a sandbox CSP', asyn
 
 test('listening on a non-loopback address produces a warning', t => {
   for (const host of ['127.0.0.1', '127.8.8.8', 'localhost', '::1']) {
-    t.is(exposureOf(host), undefined, host);
+    t.is(getExposureWarning(host), undefined, host);
   }
   for (const host of ['0.0.0.0', '::', '10.0.0.7', 'raft.example.com']) {
-    t.regex(exposureOf(host) ?? '', /anyone who can reach the port can read and change all data/);
+    t.regex(
+      getExposureWarning(host) ?? '',
+      /anyone who can reach the port can read and change all data/,
+    );
   }
 });

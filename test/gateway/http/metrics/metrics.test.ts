@@ -1,7 +1,7 @@
 import test from 'ava';
 import type { ClusterView } from '../../../../src/client/cluster/cluster-view.ts';
 import { GatewayMetrics } from '../../../../src/gateway/http/metrics/metrics.ts';
-import { openTurnstile } from '../../jobs-app.ts';
+import { permissiveLimiter } from '../../jobs-app.ts';
 
 const members = (...ids: readonly string[]): ClusterView =>
   ({
@@ -17,7 +17,7 @@ test("a server's metrics disappear when it leaves the cluster", async t => {
       lockWaiters: { waiterCount: 0 },
       claims: { waitingCount: 0 },
     },
-    turnstile: openTurnstile,
+    limiter: permissiveLimiter,
   } as never);
   metrics.observeCluster(members('n0', 'n1'));
   t.regex(await metrics.text(), /^gossip_raft_server_leads\{server="n0"\} 1$/m);

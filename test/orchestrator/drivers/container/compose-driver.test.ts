@@ -12,11 +12,11 @@ import {
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import type { Home } from '../../../../src/orchestrator/drivers/container/container-labels.ts';
+import type { ResourceOwner } from '../../../../src/orchestrator/drivers/container/container-labels.ts';
 import { DockerDriver } from '../../../../src/orchestrator/drivers/container/docker-driver.ts';
 import { KubernetesDriver } from '../../../../src/orchestrator/drivers/container/kubernetes-driver.ts';
-import { outputOf } from '../../../../src/orchestrator/logs/log-files.ts';
-import type { Work } from '../../../../src/orchestrator/spec/driver.ts';
+import { instanceLogPath } from '../../../../src/orchestrator/logs/log-files.ts';
+import type { InstanceSpec } from '../../../../src/orchestrator/spec/driver.ts';
 
 /* Tests the CLI-based drivers against fake `docker` and `kubectl` programs. */
 
@@ -29,16 +29,16 @@ function fakeProgram(t: ExecutionContext, name: string, script: string) {
   writeFileSync(path, `#!/bin/sh\necho "$*" >> ${calls}\nstate=${folder}/state\n${script}\n`);
   chmodSync(path, 0o755);
   process.env['PATH'] = `${folder}${delimiter}${process.env['PATH']}`;
-  const home: Home = { cluster: 'test', node: 'n0', folder: join(folder, 'home') };
+  const home: ResourceOwner = { cluster: 'test', node: 'n0', folder: join(folder, 'home') };
   mkdirSync(home.folder);
   return { home, called: () => readFileSync(calls, 'utf8').trim().split('\n') };
 }
 
-const work = (unit: object): Work => ({
+const toSpec = (unit: object): InstanceSpec => ({
   ...{ instance: 'calm-otter-3', epoch: 7, deployment: 'shop', unit: 'web', replica: 0 },
   content: JSON.stringify(unit),
 });
-const wanted = new AbortController().signal;
+const signal = new AbortController().signal;
 const allow = { images: ['nginx'], mounts: [], pull: false };
 const hasDeployment = async () => true;
 
@@ -56,11 +56,11 @@ test.serial('without an engine socket, each instance runs as a docker compose pr
     esac`,
   );
   const driver = new DockerDriver({ home, allow, hasDeployment });
-  t.is(await driver.problem(), undefined);
+  t.is(await driver.checkAvailability(), undefined);
   const service = { name: 'web', image: 'nginx:1.27', ports: [80], environment: { PRICE: '$5' } };
-  const running = await driver.start(work({ services: [service] }), wanted);
+  const running = await driver.start(toSpec({ services: [service] }), signal);
   t.deepEqual(running.addresses, [{ service: 'web', port: 80, address: '127.0.0.1:1' }]);
-  const [name = ''] = readdirSync(home.folder).filter(one => one.endsWith('.compose.json'));
+  const [name = ''] = readdirSync(home.folder).filter(entry => entry.endsWith('.compose.json'));
   const file = JSON.parse(readFileSync(join(home.folder, name), 'utf8'));
   t.like(file.services.web, {
     image: 'nginx:1.27',
@@ -72,21 +72,21 @@ test.serial('without an engine socket, each instance runs as a docker compose pr
   // The dollar sign must be escaped, or Compose would interpolate it.
   t.true(file.services.web.environment.includes('PRICE=$$5'));
 
-  const later = new DockerDriver({ home, allow, hasDeployment });
-  const found = await later.found();
-  t.like(found, [{ instance: 'calm-otter-3', epoch: 7 }]);
+  const restarted = new DockerDriver({ home, allow, hasDeployment });
+  const adopted = await restarted.listRunning();
+  t.like(adopted, [{ instance: 'calm-otter-3', epoch: 7 }]);
   running.stop();
   const end = await running.ended;
   // Wait for the adopted handle too, or it would poll forever after the fake program is removed.
-  await found[0]?.ended;
+  await adopted[0]?.ended;
   t.false(end.isSuccess);
   // Both handles may have appended the output to the same log file.
   t.regex(end.message, /^web: exit code 3(\nweb {2}\| why)+$/);
   const project = name.replace('.compose.json', '');
   const commands = called().filter(line => line.startsWith(`compose -p ${project} -f `));
-  const said = commands.map(line => line.split('.compose.json ')[1]);
+  const subcommands = commands.map(line => line.split('.compose.json ')[1]);
   for (const command of ['up --detach', 'stop', 'down --timeout 0']) {
-    t.true(said.includes(command), said.join('\n'));
+    t.true(subcommands.includes(command), subcommands.join('\n'));
   }
   t.false(existsSync(join(home.folder, name)));
 });
@@ -102,9 +102,12 @@ test.serial('logs copied from docker compose are rotated', async t => {
     esac`,
   );
   const driver = new DockerDriver({ home, allow, hasDeployment });
-  const running = await driver.start(work({ services: [{ name: 'web', image: 'nginx' }] }), wanted);
+  const running = await driver.start(
+    toSpec({ services: [{ name: 'web', image: 'nginx' }] }),
+    signal,
+  );
   t.regex((await running.ended).message, /^web: exit code 0\nwords\n/);
-  const output = outputOf(home.folder, 'calm-otter-3');
+  const output = instanceLogPath(home.folder, 'calm-otter-3');
   t.deepEqual(
     [output, `${output}.1`].map(path => statSync(path).size),
     [0, 3_000_000],
@@ -116,10 +119,10 @@ test.serial('a failed docker compose start reports its stderr and is cleaned up'
   const script = `case "$*" in *' up --detach') echo 'no such image' >&2; exit 17 ;; esac`;
   const { home, called } = fakeProgram(t, 'docker', script);
   const driver = new DockerDriver({ home, allow, hasDeployment });
-  const starting = driver.start(work({ services: [{ name: 'web', image: 'nginx' }] }), wanted);
+  const starting = driver.start(toSpec({ services: [{ name: 'web', image: 'nginx' }] }), signal);
   await t.throwsAsync(starting, { message: 'docker: no such image' });
   t.regex(called().at(-1) ?? '', / down --timeout 0$/);
-  t.deepEqual(await new DockerDriver({ home, allow, hasDeployment }).found(), []);
+  t.deepEqual(await new DockerDriver({ home, allow, hasDeployment }).listRunning(), []);
 });
 
 test.serial('a directory containing an engine socket cannot be mounted', async t => {
@@ -136,8 +139,8 @@ test.serial('a directory containing an engine socket cannot be mounted', async t
   const mounts = [{ kind: 'folder', source: home.folder, target: '/host', isReadOnly: true }];
   const options = { home, allow: { ...allow, mounts: [home.folder] }, hasDeployment };
   const starting = new DockerDriver(options).start(
-    work({ services: [{ name: 'web', image: 'nginx', mounts }] }),
-    wanted,
+    toSpec({ services: [{ name: 'web', image: 'nginx', mounts }] }),
+    signal,
   );
   await t.throwsAsync(starting, { message: /leads to the socket of a container engine$/ });
 });
@@ -148,8 +151,8 @@ test.serial('the Docker driver rediscovers its backend if the marker file is emp
   // A full disk leaves the marker file empty.
   writeFileSync(join(home.folder, 'containers'), '');
   const driver = new DockerDriver({ home, allow, hasDeployment });
-  t.is(await driver.problem(), undefined);
-  t.deepEqual(await driver.found(), []);
+  t.is(await driver.checkAvailability(), undefined);
+  t.deepEqual(await driver.listRunning(), []);
 });
 
 const kubectl = `case "$*" in
@@ -165,15 +168,15 @@ esac`;
 test.serial('the Kubernetes driver creates and deletes one Deployment per instance', async t => {
   const { home, called } = fakeProgram(t, 'kubectl', kubectl);
   const driver = new KubernetesDriver({ home, images: ['nginx'] });
-  t.is(await driver.problem(), undefined);
+  t.is(await driver.checkAvailability(), undefined);
   const service = { name: 'web', image: 'nginx', ports: [80], memoryMib: 64 };
-  const running = await driver.start(work({ services: [service] }), wanted);
+  const running = await driver.start(toSpec({ services: [service] }), signal);
   t.deepEqual(running.addresses, [{ service: 'web', port: 80, address: '10.0.0.9:80' }]);
-  const found = await driver.found();
-  t.like(found, [{ instance: 'calm-otter-3', epoch: 7 }]);
+  const adopted = await driver.listRunning();
+  t.like(adopted, [{ instance: 'calm-otter-3', epoch: 7 }]);
   running.stop();
   t.like(await running.ended, { isSuccess: false });
-  await found[0]?.ended;
+  await adopted[0]?.ended;
   const name = /deployment\/(\S+)/.exec(called().find(line => line.startsWith('wait ')) ?? '')?.[1];
   t.true(called().some(line => line.startsWith(`delete deployment ${name} `)));
   // The driver first deletes earlier runs, which a lost node may have left behind.
@@ -182,18 +185,18 @@ test.serial('the Kubernetes driver creates and deletes one Deployment per instan
     first,
     /^delete deployments --selector gossip-raft\/cluster=\w+,\S+instance=calm-otter-3 /,
   );
-  t.deepEqual(await driver.found(), []);
+  t.deepEqual(await driver.listRunning(), []);
 });
 
 test.serial('an instance ends when Kubernetes replaces its pod', async t => {
   const { home } = fakeProgram(t, 'kubectl', kubectl);
   const driver = new KubernetesDriver({ home, images: ['nginx'] });
   const service = { name: 'web', image: 'nginx', ports: [80] };
-  const running = await driver.start(work({ services: [service] }), wanted);
+  const running = await driver.start(toSpec({ services: [service] }), signal);
   writeFileSync(join(home.folder, '../state.host'), '10.0.0.10');
   const message = 'Kubernetes has replaced its pod';
   t.deepEqual(await running.ended, { isSuccess: false, message });
-  t.deepEqual(await driver.found(), []);
+  t.deepEqual(await driver.listRunning(), []);
 });
 
 test.serial(
@@ -201,12 +204,12 @@ test.serial(
   async t => {
     const { home } = fakeProgram(t, 'kubectl', 'echo "connection refused" >&2; exit 1');
     const driver = new KubernetesDriver({ home, images: ['nginx'] });
-    t.is(await driver.problem(), 'kubectl: connection refused');
+    t.is(await driver.checkAvailability(), 'kubectl: connection refused');
     const path = process.env['PATH'];
     process.env['PATH'] = '/nowhere';
     t.teardown(() => {
       process.env['PATH'] = path;
     });
-    t.regex((await driver.problem()) ?? '', /^kubectl: .*ENOENT/);
+    t.regex((await driver.checkAvailability()) ?? '', /^kubectl: .*ENOENT/);
   },
 );

@@ -13,33 +13,40 @@ import test from 'ava';
 import { engineSockets } from '../../../../src/orchestrator/drivers/container/container-engine.ts';
 import {
   readLabels,
+  runLabels,
   serviceLabels,
-  startLabels,
 } from '../../../../src/orchestrator/drivers/container/container-labels.ts';
 import { containerRequest } from '../../../../src/orchestrator/drivers/container/container-request.ts';
-import { endText } from '../../../../src/orchestrator/drivers/container/container-unit.ts';
-import { manifestOf } from '../../../../src/orchestrator/drivers/container/kubernetes-manifest.ts';
+import { describeUnexpectedExit } from '../../../../src/orchestrator/drivers/container/container-unit.ts';
+import { buildManifest } from '../../../../src/orchestrator/drivers/container/kubernetes-manifest.ts';
 import { ServiceHealth } from '../../../../src/orchestrator/drivers/service-health.ts';
-import { allowedPath, isImageAllowed } from '../../../../src/orchestrator/spec/allow-list.ts';
-import { serviceWorkShape } from '../../../../src/orchestrator/spec/unit-spec.ts';
+import {
+  isImageAllowed,
+  resolveAllowedPath,
+} from '../../../../src/orchestrator/spec/allow-list.ts';
+import { serviceSpecSchema } from '../../../../src/orchestrator/spec/unit-spec.ts';
 
 /* Tests container requests and the allow-list checks that guard them. */
 
-const service = serviceWorkShape.parse({
+const service = serviceSpecSchema.parse({
   ...{ name: 'web', image: 'nginx', command: ['serve'], ports: [80], isReadOnly: true },
   ...{ memoryMib: 64, cpuMille: 500, environment: { KEY: 'secret' }, memoryFolders: ['/tmp'] },
   mounts: [{ kind: 'volume', source: 'files', target: '/data', isReadOnly: false }],
   files: [{ source: '/etc/key', target: '/run/secrets/key' }],
   labels: { 'gossip-raft.instance': 'somebody-else' },
 });
-const home = { cluster: 'test', node: 'n0', folder: '/data/services/n0' };
-const start = { instance: 'one', epoch: 7 };
+const owner = { cluster: 'test', node: 'n0', folder: '/data/services/n0' };
+const run = { instance: 'one', epoch: 7 };
 
 test('a container request sets resource limits and drops all privileges', t => {
   const request = containerRequest(service, {
     ...{ name: 'one.7.web', environment: { KEY: 'secret' }, networks: ['inner'] },
-    labels: { ...startLabels(home, start), ...serviceLabels(service, 1) },
-    ...{ sourceOf: ({ source }) => `shop.${source}`, pathOf: path => path, hasHealthCommand: true },
+    labels: { ...runLabels(owner, run), ...serviceLabels(service, 1) },
+    ...{
+      resolveMount: ({ source }) => `shop.${source}`,
+      resolvePath: path => path,
+      hasHealthCommand: true,
+    },
   });
   t.like(request, { Image: 'nginx', Cmd: ['serve'], Env: ['KEY=secret'] });
   t.like(request.HostConfig, {
@@ -53,18 +60,18 @@ test('a container request sets resource limits and drops all privileges', t => {
   });
   // A service cannot override the ownership labels, and the labels contain no secrets.
   const labels = request.Labels ?? {};
-  t.like(readLabels(labels), { ...start, serviceCount: 1, service: { name: 'web', ports: [80] } });
+  t.like(readLabels(labels), { ...run, serviceCount: 1, service: { name: 'web', ports: [80] } });
   t.false(JSON.stringify(labels).includes('secret'));
 });
 
 test('the Kubernetes manifest maps service settings and rejects a non-numeric user', t => {
-  const manifestFor = (fields: object) => {
+  const buildPodSpec = (fields: object) => {
     const content = JSON.stringify({ services: [{ name: 'web', image: 'nginx', ...fields }] });
-    const work = { ...start, deployment: 'shop', unit: 'web', replica: 0, content };
-    return manifestOf(work, { home, images: ['nginx'] }).spec.template.spec;
+    const spec = { ...run, deployment: 'shop', unit: 'web', replica: 0, content };
+    return buildManifest(spec, { home: owner, images: ['nginx'] }).spec.template.spec;
   };
   const health = { command: ['look'], intervalMs: 2500, timeoutMs: 100, retries: 4, startMs: 0 };
-  const pod = manifestFor({
+  const pod = buildPodSpec({
     ...{ user: '1000:100', workingFolder: '/srv', memoryFolders: ['/tmp', '/run'] },
     ...{ stopGraceMs: 90_000, health },
   });
@@ -83,7 +90,7 @@ test('the Kubernetes manifest maps service settings and rejects a non-numeric us
     },
     securityContext: { runAsUser: 1000, runAsGroup: 100 },
   });
-  t.throws(() => manifestFor({ user: 'www' }), { message: /requires a numeric user ID/ });
+  t.throws(() => buildPodSpec({ user: 'www' }), { message: /requires a numeric user ID/ });
 });
 
 test('an allow-list entry matches one image tag, or all tags if it has none', t => {
@@ -112,21 +119,22 @@ test('only listed host paths are allowed, not paths inside them', t => {
   symlinkSync(at('key'), at('link'));
   symlinkSync(at('open/release'), at('current'));
   const allowed = ['open/', 'link', 'current', 'open/file', 'engine', 'nothing'].map(at);
-  const look = (path: string): string => allowedPath(at(path), allowed, [at('engine/socket')]);
-  t.is(look('open'), at('open'));
-  t.is(look('link'), at('key'));
+  const resolve = (path: string): string =>
+    resolveAllowedPath(at(path), allowed, [at('engine/socket')]);
+  t.is(resolve('open'), at('open'));
+  t.is(resolve('link'), at('key'));
   for (const path of ['key', 'open/release', 'open/../key']) {
-    t.throws(() => look(path), { message: /is not allowed on this server$/ }, path);
+    t.throws(() => resolve(path), { message: /is not allowed on this server$/ }, path);
   }
-  t.throws(() => look('nothing'), { message: /does not exist on this server$/ });
-  t.throws(() => look('engine'), { message: /leads to the socket of a container engine$/ });
-  t.throws(() => look('open/file'), { message: /open, which services may change$/ });
-  t.throws(() => look('current'), { message: /open, which services may change$/ });
+  t.throws(() => resolve('nothing'), { message: /does not exist on this server$/ });
+  t.throws(() => resolve('engine'), { message: /leads to the socket of a container engine$/ });
+  t.throws(() => resolve('open/file'), { message: /open, which services may change$/ });
+  t.throws(() => resolve('current'), { message: /open, which services may change$/ });
   // A service that mounts `open` plants a symlink, which would expose the entire host to the next.
   rmdirSync(at('open/release'));
   symlinkSync('/', at('open/release'));
-  t.throws(() => look('open/release'), { message: /is not allowed on this server$/ });
-  t.throws(() => look('current'), { message: /which services may change$/ });
+  t.throws(() => resolve('open/release'), { message: /is not allowed on this server$/ });
+  t.throws(() => resolve('current'), { message: /which services may change$/ });
 });
 
 test('DOCKER_HOST replaces the default engine sockets', t => {
@@ -136,26 +144,29 @@ test('DOCKER_HOST replaces the default engine sockets', t => {
 });
 
 test('container exit messages give the code, the signal and a likely memory limit kill', t => {
-  t.is(endText(service, 3), 'exit code 3');
-  t.is(endText(service, 143), 'exit code 143, killed by SIGTERM');
-  t.regex(endText(service, 137), /most likely over its memory limit of 64 MiB$/);
-  t.is(endText({ ...service, memoryMib: 0 }, 137), 'exit code 137, killed by SIGKILL');
+  t.is(describeUnexpectedExit(service, 3), 'exit code 3');
+  t.is(describeUnexpectedExit(service, 143), 'exit code 143, killed by SIGTERM');
+  t.regex(describeUnexpectedExit(service, 137), /most likely over its memory limit of 64 MiB$/);
+  t.is(
+    describeUnexpectedExit({ ...service, memoryMib: 0 }, 137),
+    'exit code 137, killed by SIGKILL',
+  );
 });
 
 test('a service becomes unhealthy only after its start period and retries have passed', async t => {
   let nowMs = 0;
-  let found: string | undefined = 'no';
-  const rule = { intervalMs: 1000, retries: 3, startMs: 2000 };
+  let probeResult: string | undefined = 'no';
+  const policy = { intervalMs: 1000, retries: 3, startMs: 2000 };
   const health = new ServiceHealth(
-    rule,
-    async () => found,
+    policy,
+    async () => probeResult,
     () => nowMs,
   );
-  const verdicts: (string | undefined)[] = [];
+  const results: (string | undefined)[] = [];
   const checkAt = async (atMs: number, problem: string | undefined): Promise<void> => {
     nowMs = atMs;
-    found = problem;
-    verdicts.push(await health.check());
+    probeResult = problem;
+    results.push(await health.check());
   };
   await checkAt(0, 'no');
   await checkAt(4900, 'no');
@@ -166,5 +177,5 @@ test('a service becomes unhealthy only after its start period and retries have p
   await checkAt(7000, 'no');
   await checkAt(8000, undefined);
   await checkAt(9000, 'no');
-  t.deepEqual(verdicts, [undefined, undefined, 'no', '', '', '', '', 'no']);
+  t.deepEqual(results, [undefined, undefined, 'no', '', '', '', '', 'no']);
 });

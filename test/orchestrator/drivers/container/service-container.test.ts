@@ -6,18 +6,18 @@ import test from 'ava';
 import type { Container } from 'dockerode';
 import type { ContainerEngine } from '../../../../src/orchestrator/drivers/container/container-engine.ts';
 import { ServiceContainer } from '../../../../src/orchestrator/drivers/container/service-container.ts';
-import { serviceWorkShape } from '../../../../src/orchestrator/spec/unit-spec.ts';
+import { serviceSpecSchema } from '../../../../src/orchestrator/spec/unit-spec.ts';
 
 test('container output is dropped on a full disk without crashing the agent', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const output = join(folder, 'output.log');
   symlinkSync('/dev/full', output);
-  const said = new PassThrough();
+  const logStream = new PassThrough();
   const State = { Status: 'exited', ExitCode: 3 };
   const container = {
     inspect: async () => ({ State, NetworkSettings: { Ports: {}, Networks: {} } }),
-    logs: async () => said,
+    logs: async () => logStream,
     modem: {
       demuxStream: (stream: Readable, copy: Writable) => {
         stream.on('data', chunk => copy.write(chunk));
@@ -26,8 +26,8 @@ test('container output is dropped on a full disk without crashing the agent', as
   } as unknown as Container;
   const { ended } = await ServiceContainer.follow({
     ...{ container, output, engine: {} as ContainerEngine, isAlone: true, copiedUntilMs: 0 },
-    service: serviceWorkShape.parse({ name: 'web', image: 'nginx' }),
+    service: serviceSpecSchema.parse({ name: 'web', image: 'nginx' }),
   });
-  said.end('words\n');
+  logStream.end('words\n');
   t.is(await ended, 3);
 });

@@ -12,16 +12,16 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
-import { memoryMibOf } from '../../../../src/orchestrator/drivers/process/group-memory.ts';
+import { measureGroupMemoryMib } from '../../../../src/orchestrator/drivers/process/group-memory.ts';
 import { ProcessDriver } from '../../../../src/orchestrator/drivers/process/process-driver.ts';
 import {
-  hasGroup,
+  isGroupAlive,
   type ProcessRecord,
-  recordsIn,
-  startOf,
+  readRecords,
+  readStartTime,
 } from '../../../../src/orchestrator/drivers/process/process-record.ts';
 import { ServicePorts } from '../../../../src/orchestrator/drivers/process/service-ports.ts';
-import type { Running, Work } from '../../../../src/orchestrator/spec/driver.ts';
+import type { InstanceSpec, RunningInstance } from '../../../../src/orchestrator/spec/driver.ts';
 import { until } from '../../../fixtures/until.ts';
 
 /* Tests the process driver with real processes. */
@@ -32,101 +32,115 @@ const server = `
   console.log(JSON.stringify({ ...process.env, cwd: process.cwd(), pid: process.pid }));
   require('node:http').createServer((_, answer) => answer.end('well')).listen(process.env.PORT);`;
 
-const lasts = 'setInterval(() => {}, 1000);';
+const runForever = 'setInterval(() => {}, 1000);';
 
-function driverIn(t: ExecutionContext, commands: readonly string[] = [node]) {
+function createFixture(t: ExecutionContext, commands: readonly string[] = [node]) {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-agent-'));
-  const running: Running[] = [];
+  const running: RunningInstance[] = [];
   t.teardown(async () => {
-    for (const one of running) one.kill();
+    for (const handle of running) handle.kill();
     await Promise.all(running.map(({ ended }) => ended));
     rmSync(folder, { recursive: true });
   });
   const open = (): ProcessDriver => new ProcessDriver({ folder, node: 'n0', commands });
   const driver = open();
-  const start = (instance: string, content: object): Promise<Running> =>
+  const start = (instance: string, content: object): Promise<RunningInstance> =>
     startAll(instance, [{ name: 'web', ...content }]);
-  const startAll = async (instance: string, services: readonly object[]): Promise<Running> => {
-    const work: Work = {
+  const startAll = async (
+    instance: string,
+    services: readonly object[],
+  ): Promise<RunningInstance> => {
+    const work: InstanceSpec = {
       ...{ instance, epoch: 7, deployment: 'shop', unit: 'web', replica: 0 },
       content: JSON.stringify({ services }),
     };
-    const one = await driver.start(work);
-    running.push(one);
-    return one;
+    const handle = await driver.start(work);
+    running.push(handle);
+    return handle;
   };
   const output = (instance: string): string =>
     readFileSync(join(folder, instance, 'output.log'), 'utf8');
   return { driver, open, start, startAll, output, running, folder };
 }
 
-const isWell = (running: Running): Promise<true> =>
+const waitUntilHealthy = (running: RunningInstance): Promise<true> =>
   until('the instance is healthy', async () => (await running.check()) === '' || undefined);
 
 test("a process gets a directory, a port and its epoch, but not the agent's environment", async t => {
   process.env['SECRET_OF_OURS'] = 'x';
-  const { start, output } = driverIn(t);
+  const { start, output } = createFixture(t);
   const command = [node, '-e', server];
   const running = await start('one', { command, ports: [80], environment: { COLOUR: 'blue' } });
-  await isWell(running);
+  await waitUntilHealthy(running);
   const [{ address = '', port } = {}] = running.addresses;
   t.is(port, 80);
   t.is(await (await fetch(`http://${address}`)).text(), 'well');
-  const told = JSON.parse(output('one'));
-  t.like(told, { COLOUR: 'blue', SERVICE_EPOCH: '7', SERVICE_INSTANCE: 'one', SERVICE_NODE: 'n0' });
-  t.is(told.PORT, address.split(':')[1]);
-  t.is(told.PORT_80, told.PORT);
-  t.is(told.SECRET_OF_OURS, undefined);
-  t.regex(told.cwd, /one\/home$/);
-  t.is(told.HOME, told.cwd);
+  const reported = JSON.parse(output('one'));
+  t.like(reported, {
+    COLOUR: 'blue',
+    SERVICE_EPOCH: '7',
+    SERVICE_INSTANCE: 'one',
+    SERVICE_NODE: 'n0',
+  });
+  t.is(reported.PORT, address.split(':')[1]);
+  t.is(reported.PORT_80, reported.PORT);
+  t.is(reported.SECRET_OF_OURS, undefined);
+  t.regex(reported.cwd, /one\/home$/);
+  t.is(reported.HOME, reported.cwd);
   running.stop();
   t.like(await running.ended, { isSuccess: false });
 });
 
 test('each run starts in an empty directory that contains no agent files', async t => {
-  const { start, output } = driverIn(t, ['sh']);
+  const { start, output } = createFixture(t, ['sh']);
   const command = ['sh', '-c', 'ls -A; touch left; rm -rf ./* && echo removed && touch left'];
   for (const _ of ['first', 'second']) await (await start('one', { command })).ended;
   t.is(output('one'), 'removed\nremoved\n');
 });
 
 test("a health check gets the service's original environment", async t => {
-  const { start } = driverIn(t, [node, 'env']);
+  const { start } = createFixture(t, [node, 'env']);
   // Wipe /proc/PID/environ, as databases do when they set their process title.
   const command = ['env', '-i', 'sleep', '60'];
-  const isGiven = 'process.exit(process.env.PORT && process.env.PATH ? 0 : 1)';
+  const checkEnvironment = 'process.exit(process.env.PORT && process.env.PATH ? 0 : 1)';
   const health = {
-    command: [node, '-e', isGiven],
+    command: [node, '-e', checkEnvironment],
     ...{ intervalMs: 100, timeoutMs: 5000, retries: 100, startMs: 0 },
   };
-  await isWell(await start('one', { command, ports: [80], health }));
+  await waitUntilHealthy(await start('one', { command, ports: [80], health }));
   t.pass();
 });
 
 test('shared memory counts only once towards the memory limit', async t => {
-  const { start, folder } = driverIn(t);
+  const { start, folder } = createFixture(t);
   // The processes share at least the pages of the Node.js binary.
-  const family = `const { spawn } = require('node:child_process');
-    for (let child = 0; child < 3; child += 1) spawn('${node}', ['-e', '${lasts}']);
-    ${lasts}`;
-  await start('one', { command: [node, '-e', family] });
-  const [{ pid = 0 } = {}] = recordsIn(folder);
-  const [sum, taken] = await until('all processes are running', async () => {
-    const counts = [await memoryMibOf(pid, Number.POSITIVE_INFINITY), await memoryMibOf(pid, 0)];
+  const spawnChildren = `const { spawn } = require('node:child_process');
+    for (let child = 0; child < 3; child += 1) spawn('${node}', ['-e', '${runForever}']);
+    ${runForever}`;
+  await start('one', { command: [node, '-e', spawnChildren] });
+  const [{ pid = 0 } = {}] = readRecords(folder);
+  const [rssMib, pssMib] = await until('all processes are running', async () => {
+    const counts = [
+      await measureGroupMemoryMib(pid, Number.POSITIVE_INFINITY),
+      await measureGroupMemoryMib(pid, 0),
+    ];
     return (counts[0] ?? 0) > 120 && counts;
   });
-  t.true(Number(taken) > 10 && Number(taken) < 0.8 * Number(sum), `${taken} of ${sum} MiB`);
+  t.true(
+    Number(pssMib) > 10 && Number(pssMib) < 0.8 * Number(rssMib),
+    `${pssMib} of ${rssMib} MiB`,
+  );
 });
 
 test('a service that exceeds its memory limit is killed with an explanation', async t => {
-  const { start } = driverIn(t);
-  const eats = 'const all = []; setInterval(() => all.push(Buffer.alloc(1e7, 1)), 50);';
-  const { ended } = await start('one', { command: [node, '-e', eats], memoryMib: 150 });
+  const { start } = createFixture(t);
+  const leakMemory = 'const all = []; setInterval(() => all.push(Buffer.alloc(1e7, 1)), 50);';
+  const { ended } = await start('one', { command: [node, '-e', leakMemory], memoryMib: 150 });
   t.regex((await ended).message, /^killed: used \d+ MiB of memory, the limit is 150/);
 });
 
 test('a failed start leaks no file descriptor', async t => {
-  const { start, folder } = driverIn(t);
+  const { start, folder } = createFixture(t);
   // A directory in the way makes writing the process record fail.
   mkdirSync(join(folder, 'one.web.process.json.new'));
   await t.throwsAsync(start('one', { command: [node] }), { code: 'EISDIR' });
@@ -142,67 +156,67 @@ test('a failed start leaks no file descriptor', async t => {
 });
 
 test('a reserved port is not assigned again until its instance ends', async t => {
-  const drawn = [5, 5, 5, 6, 5, 7];
-  const ports = new ServicePorts(async () => drawn.shift() ?? 8);
-  t.deepEqual(await ports.take(1), [5]);
-  t.deepEqual(await ports.take(1), [6]);
+  const candidates = [5, 5, 5, 6, 5, 7];
+  const ports = new ServicePorts(async () => candidates.shift() ?? 8);
+  t.deepEqual(await ports.reserve(1), [5]);
+  t.deepEqual(await ports.reserve(1), [6]);
   const unit = new EventEmitter();
   const ended = once(unit, 'end');
-  ports.keep([5, 7], ended);
-  t.deepEqual(await ports.take(1), [8]);
+  ports.holdUntil([5, 7], ended);
+  t.deepEqual(await ports.reserve(1), [8]);
   unit.emit('end');
   await ended;
-  drawn.push(5, 7);
-  t.deepEqual(await ports.take(2), [5, 7]);
+  candidates.push(5, 7);
+  t.deepEqual(await ports.reserve(2), [5, 7]);
 });
 
 test('a restarted agent adopts a running service and can stop it with its children', async t => {
-  const { start, open, output } = driverIn(t);
-  const family = `
+  const { start, open, output } = createFixture(t);
+  const spawnChildren = `
     const { spawn } = require('node:child_process');
     console.log(spawn('${node}', ['-e', 'setInterval(() => {}, 1000)']).pid);
     process.on('SIGTERM', () => {});
     setInterval(() => {}, 1000);`;
-  await start('two', { command: [node, '-e', family], stopGraceMs: 300 });
+  await start('two', { command: [node, '-e', spawnChildren], stopGraceMs: 300 });
   const child = await until('the child PID is logged', () => {
     const pid = Number(output('two').trim());
     return pid > 0 ? pid : undefined;
   });
-  const [found, ...others] = await open().found();
-  t.like(found, { instance: 'two', epoch: 7 });
+  const [adopted, ...others] = await open().listRunning();
+  t.like(adopted, { instance: 'two', epoch: 7 });
   t.is(others.length, 0);
-  found?.stop();
-  t.like(await found?.ended, { isSuccess: false });
-  await until('the child has exited', () => startOf(child) === undefined);
-  t.deepEqual(await open().found(), []);
+  adopted?.stop();
+  t.like(await adopted?.ended, { isSuccess: false });
+  await until('the child has exited', () => readStartTime(child) === undefined);
+  t.deepEqual(await open().listRunning(), []);
 });
 
 test('a process whose PID was never recorded is found by its environment and killed', async t => {
-  const { start, open, folder } = driverIn(t);
+  const { start, open, folder } = createFixture(t);
   const running = await start('six', { command: [node, '-e', 'setInterval(() => {}, 1000)'] });
   const [path = ''] = readdirSync(folder).filter(name => name.endsWith('.process.json'));
   const record = JSON.parse(readFileSync(join(folder, path), 'utf8'));
   // Simulate an agent that was killed right after spawning the process.
   writeFileSync(join(folder, path), JSON.stringify({ ...record, pid: 0, startedAt: '' }));
-  const [found] = await open().found();
-  t.is(found?.instance, 'six');
-  await found?.ended;
+  const [adopted] = await open().listRunning();
+  t.is(adopted?.instance, 'six');
+  await adopted?.ended;
   await running.ended;
-  t.is(startOf(record.pid), undefined);
+  t.is(readStartTime(record.pid), undefined);
 });
 
 test('the exit result contains the exit code and the last log lines', async t => {
-  const { start } = driverIn(t);
-  const fails = await start('three', {
+  const { start } = createFixture(t);
+  const failing = await start('three', {
     command: [node, '-e', 'console.error("why"); process.exit(3)'],
   });
-  t.deepEqual(await fails.ended, { isSuccess: false, message: 'exit code 3\nwhy' });
+  t.deepEqual(await failing.ended, { isSuccess: false, message: 'exit code 3\nwhy' });
   const succeeds = await start('four', { command: [node, '-e', ''] });
   t.like(await succeeds.ended, { isSuccess: true });
 });
 
 test('a disallowed or missing command is not started', async t => {
-  const { start, driver, open } = driverIn(t, ['/usr/bin/env', '/nowhere/nothing']);
+  const { start, driver, open } = createFixture(t, ['/usr/bin/env', '/nowhere/nothing']);
   await t.throwsAsync(start('five', { command: [node] }), {
     message: /is not allowed on this server/,
   });
@@ -211,12 +225,12 @@ test('a disallowed or missing command is not started', async t => {
   });
   await t.throwsAsync(start('seven', { command: ['/nowhere/nothing'] }), { message: /ENOENT/ });
   t.like(await (await start('eight', { command: ['env'] })).ended, { isSuccess: true });
-  t.is(await driver.problem(), undefined);
-  t.deepEqual(await open().found(), []);
+  t.is(await driver.checkAvailability(), undefined);
+  t.deepEqual(await open().listRunning(), []);
 });
 
 test('orphaned children are killed before the exit is reported', async t => {
-  const { start } = driverIn(t);
+  const { start } = createFixture(t);
   const orphan = `
     const { spawn } = require('node:child_process');
     const child = spawn('${node}', ['-e', 'process.on("SIGTERM", () => {}); setInterval(() => {}, 1000)']);
@@ -224,61 +238,69 @@ test('orphaned children are killed before the exit is reported', async t => {
     setTimeout(() => process.exit(1), 300);`;
   const ended = await (await start('nine', { command: [node, '-e', orphan] })).ended;
   const [, pid = '0'] = ended.message.split('\n');
-  t.is(startOf(Number(pid)), undefined);
+  t.is(readStartTime(Number(pid)), undefined);
 });
 
-const says = (text: string, then = ''): string[] => [node, '-e', `console.log('${text}'); ${then}`];
-const serves = "require('node:net').createServer().listen(process.env.PORT);";
+const printCommand = (text: string, then = ''): string[] => [
+  node,
+  '-e',
+  `console.log('${text}'); ${then}`,
+];
+const listenScript = "require('node:net').createServer().listen(process.env.PORT);";
 
 test('services of a unit start in dependency order, discover each other and stop together', async t => {
-  const { startAll, open, output } = driverIn(t);
-  const isThere = "require('node:fs').existsSync('well') ? 0 : 1";
-  const isWellLater = "setTimeout(() => require('node:fs').writeFileSync('well', ''), 300);";
+  const { startAll, open, output } = createFixture(t);
+  const checkMarker = "require('node:fs').existsSync('well') ? 0 : 1";
+  const writeMarkerLater = "setTimeout(() => require('node:fs').writeFileSync('well', ''), 300);";
   const running = await startAll('ten', [
     {
       name: 'web',
-      command: [node, '-e', `console.log('web', process.env.ADDRESS_MY_DB); ${serves}`],
+      command: [node, '-e', `console.log('web', process.env.ADDRESS_MY_DB); ${listenScript}`],
       ports: [80],
       after: [{ service: 'my-db', is: 'healthy' }],
     },
     {
       name: 'my-db',
-      command: says('db', `${isWellLater} ${lasts} process.on('SIGUSR2', () => process.exit(0))`),
+      command: printCommand(
+        'db',
+        `${writeMarkerLater} ${runForever} process.on('SIGUSR2', () => process.exit(0))`,
+      ),
       ...{ ports: [5432], workingFolder: 'data', stopSignal: 'SIGUSR2' },
       after: [{ service: 'prepare', is: 'completed' }],
       health: {
-        command: [node, '-e', `process.exit(${isThere})`],
+        command: [node, '-e', `process.exit(${checkMarker})`],
         ...{ intervalMs: 100, timeoutMs: 5000, retries: 50, startMs: 0 },
       },
     },
-    { name: 'prepare', command: says('prepared') },
+    { name: 'prepare', command: printCommand('prepared') },
   ]);
-  await isWell(running);
-  const place = running.addresses.find(({ service }) => service === 'my-db')?.address;
-  t.deepEqual(output('ten').trim().split('\n'), ['prepared', 'db', `web ${place}`]);
-  const [found, ...others] = await open().found();
+  await waitUntilHealthy(running);
+  const dbAddress = running.addresses.find(({ service }) => service === 'my-db')?.address;
+  t.deepEqual(output('ten').trim().split('\n'), ['prepared', 'db', `web ${dbAddress}`]);
+  const [adopted, ...others] = await open().listRunning();
   t.is(others.length, 0);
-  const places = (one: Running | undefined) => one?.addresses.map(({ address }) => address).sort();
-  t.deepEqual(places(found), places(running));
-  await isWell(found as Running);
+  const listAddresses = (handle: RunningInstance | undefined) =>
+    handle?.addresses.map(({ address }) => address).sort();
+  t.deepEqual(listAddresses(adopted), listAddresses(running));
+  await waitUntilHealthy(adopted as RunningInstance);
   running.stop();
   t.regex((await running.ended).message, /^(web: killed by SIGTERM|my-db: exit code 0)/);
-  t.deepEqual(await open().found(), []);
+  t.deepEqual(await open().listRunning(), []);
 });
 
 test('a unit ends when one of its services exits or fails to start', async t => {
-  const { startAll, open } = driverIn(t);
-  const web = { name: 'web', command: says('web', lasts) };
-  const fails = { name: 'job', command: says('job', 'process.exit(3);') };
-  const ended = await (await startAll('eleven', [web, fails])).ended;
+  const { startAll, open } = createFixture(t);
+  const web = { name: 'web', command: printCommand('web', runForever) };
+  const failing = { name: 'job', command: printCommand('job', 'process.exit(3);') };
+  const ended = await (await startAll('eleven', [web, failing])).ended;
   t.like(ended, { isSuccess: false });
   t.regex(ended.message, /^job: exit code 3\n/);
-  const waits = { ...web, after: [{ service: 'job', is: 'completed' }] };
-  const never = await (await startAll('twelve', [waits, fails])).ended;
-  t.deepEqual(never, { isSuccess: false, message: 'exit code 3\njob' });
+  const dependent = { ...web, after: [{ service: 'job', is: 'completed' }] };
+  const blocked = await (await startAll('twelve', [dependent, failing])).ended;
+  t.deepEqual(blocked, { isSuccess: false, message: 'exit code 3\njob' });
   const stopped = await startAll('thirteen', [
     { ...web, after: [{ service: 'job', is: 'completed' }] },
-    { name: 'job', command: says('job', lasts) },
+    { name: 'job', command: printCommand('job', runForever) },
   ]);
   t.is(await stopped.check(), undefined);
   stopped.stop();
@@ -288,7 +310,7 @@ test('a unit ends when one of its services exits or fails to start', async t => 
   );
   const outside = startAll('fourteen', [{ ...web, workingFolder: '../eleven' }]);
   await t.throwsAsync(outside, { message: /is outside the instance's directory/ });
-  t.deepEqual(await open().found(), []);
+  t.deepEqual(await open().listRunning(), []);
 });
 
 test('a zombie process counts as exited', async t => {
@@ -296,19 +318,19 @@ test('a zombie process counts as exited', async t => {
   const child = "setsid sh -c 'until grep -q sleep /proc/$PPID/comm; do :; done'";
   const parent = spawn('sh', ['-c', `${child} & echo $!; exec sleep 60`]);
   t.teardown(() => parent.kill());
-  const [said] = await once(parent.stdout, 'data');
-  const pid = Number(said);
-  await until('the child has exited', () => startOf(pid) === undefined);
+  const [stdout] = await once(parent.stdout, 'data');
+  const pid = Number(stdout);
+  await until('the child has exited', () => readStartTime(pid) === undefined);
   t.notThrows(() => process.kill(pid, 0), 'the zombie still holds its PID');
-  t.false(hasGroup({ pid, startedAt: '1' } as ProcessRecord));
+  t.false(isGroupAlive({ pid, startedAt: '1' } as ProcessRecord));
 });
 
 test('a child that moved to its own session is killed with the service', async t => {
-  const { start, output } = driverIn(t, ['sh']);
+  const { start, output } = createFixture(t, ['sh']);
   const running = await start('one', { command: ['sh', '-c', 'setsid sleep 60 & echo $!; wait'] });
   const pid = await until('the child PID is logged', () => Number(output('one')));
-  t.not(startOf(pid), undefined);
+  t.not(readStartTime(pid), undefined);
   running.kill();
   await running.ended;
-  t.is(startOf(pid), undefined);
+  t.is(readStartTime(pid), undefined);
 });

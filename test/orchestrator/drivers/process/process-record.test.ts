@@ -3,14 +3,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import {
-  hasGroup,
+  findStrayPids,
+  isGroupAlive,
   type ProcessRecord,
-  startOf,
-  straysOf,
+  readStartTime,
 } from '../../../../src/orchestrator/drivers/process/process-record.ts';
 import { bootId, sendSignal } from '../../../../src/orchestrator/drivers/process/process-table.ts';
 import { until } from '../../../fixtures/until.ts';
-import { moduleOf, sayLimited } from '../limited.ts';
+import { moduleUrl, runWithUlimit } from '../limited.ts';
 
 /* Tests whether process records identify the right processes. */
 
@@ -22,7 +22,7 @@ function run(t: ExecutionContext, script: string, environment: NodeJS.ProcessEnv
   return pid;
 }
 
-const recordOf = (fields: Partial<ProcessRecord>): ProcessRecord => ({
+const createRecord = (fields: Partial<ProcessRecord>): ProcessRecord => ({
   ...{ instance: 'one', epoch: 7, service: 'web', lasting: ['web'], pid: 0, startedAt: '' },
   ...{ stopGraceMs: 1000, stopSignal: 'SIGTERM', memoryMib: 0, addresses: [], health: undefined },
   ...fields,
@@ -30,28 +30,28 @@ const recordOf = (fields: Partial<ProcessRecord>): ProcessRecord => ({
 
 test('a PID recorded before a reboot does not match a live process group', async t => {
   const pid = run(t, 'sleep 60 & exec true');
-  await until('the group leader has exited', () => startOf(pid) === undefined);
-  t.true(hasGroup(recordOf({ pid, boot: bootId() })));
-  t.true(hasGroup(recordOf({ pid })), 'older records have no boot ID');
-  t.false(hasGroup(recordOf({ pid, boot: 'yesterday' })));
+  await until('the group leader has exited', () => readStartTime(pid) === undefined);
+  t.true(isGroupAlive(createRecord({ pid, boot: bootId() })));
+  t.true(isGroupAlive(createRecord({ pid })), 'older records have no boot ID');
+  t.false(isGroupAlive(createRecord({ pid, boot: 'yesterday' })));
 });
 
 test('processes started with the HOME of an older version are found', async t => {
   const env = { HOME: join(tmpdir(), 'one'), SERVICE_EPOCH: '7', SERVICE_NAME: 'web' };
   const pid = run(t, 'exec sleep 60', env);
-  const found = (epoch: number) => straysOf(recordOf({ epoch }), tmpdir());
-  await until('the process is found', () => found(7).length === 1);
-  t.deepEqual(found(7), [pid]);
-  t.deepEqual(found(8), []);
+  const findPids = (epoch: number) => findStrayPids(createRecord({ epoch }), tmpdir());
+  await until('the process is found', () => findPids(7).length === 1);
+  t.deepEqual(findPids(7), [pid]);
+  t.deepEqual(findPids(8), []);
 });
 
 test('running out of file descriptors is not mistaken for a process exit', async t => {
   const pid = run(t, 'exec sleep 60');
-  const record = recordOf({ pid, startedAt: startOf(pid) ?? '' });
+  const record = createRecord({ pid, startedAt: readStartTime(pid) ?? '' });
   const script = `
     import { closeSync, openSync } from 'node:fs';
     import { setTimeout as wait } from 'node:timers/promises';
-    import { ServiceProcess } from '${moduleOf('orchestrator/drivers/process/service-process')}';
+    import { ServiceProcess } from '${moduleUrl('orchestrator/drivers/process/service-process')}';
     const files = [];
     try {
       for (;;) files.push(openSync('/dev/null'));
@@ -61,5 +61,5 @@ test('running out of file descriptors is not mistaken for a process exit', async
     for (const file of files) closeSync(file);
     process.kill(${pid}, 'SIGKILL');
     console.log((await ended).message);`;
-  t.is(sayLimited('-n 100', script), 'runs\nexit code unknown\n');
+  t.is(runWithUlimit('-n 100', script), 'runs\nexit code unknown\n');
 });
