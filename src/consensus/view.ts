@@ -1,6 +1,6 @@
+import { describe, type ReplicaDescription } from './gossip/describe.ts';
 import { buildBareEnvelope } from './gossip/envelope.ts';
 import { isKnownOwner } from './gossip/gossip.ts';
-import { describe, type ReplicaDescription } from './gossip/own-fact.ts';
 import { isInstalled } from './membership/reconfigure.ts';
 import { type ConfigRejection, checkConfig, type Sender } from './membership/validate-config.ts';
 import { getHorizon, getStalenessMs } from './reads/bounded-staleness.ts';

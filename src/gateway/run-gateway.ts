@@ -26,9 +26,9 @@ import {
   getExposureWarning,
   parseAllowedHost,
 } from './http/guards/host-check.ts';
-import { StreamLimiter } from './http/guards/stream-limiter.ts';
 import { GatewayMetrics } from './http/metrics/metrics.ts';
 import { createHttpServer, defaultHttpLimits } from './http/server.ts';
+import { StreamLimiter } from './watch/stream-limiter.ts';
 import { WatchHub } from './watch/watch-hub.ts';
 
 export type GatewayOptions = {

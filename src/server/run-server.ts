@@ -40,7 +40,7 @@ import { SqliteMirror } from './mirrors/sqlite-mirror.ts';
 import type { TextMirror } from './mirrors/text-mirror.ts';
 import { createClientServices } from './rpc/client-service.ts';
 import { serveClient } from './rpc/serve-client.ts';
-import { ServiceReporter } from './services/service-records.ts';
+import { ServiceReporter } from './services/service-reporter.ts';
 import { type LoadedState, loadState } from './snapshot/load-state.ts';
 import { Scrubber } from './snapshot/scrubber.ts';
 import { SnapshotFetcher } from './snapshot/snapshot-fetcher.ts';

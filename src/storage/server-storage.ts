@@ -1,12 +1,12 @@
 import { StartupError } from '../common/errors/startup-error.ts';
 import { JournalArchive } from './archive/journal-archive.ts';
+import { openDataDirectory } from './directory/data-directory.ts';
 import { DiskSpace } from './fs/disk-space.ts';
 import { type FileSystem, nodeFileSystem } from './fs/file-system.ts';
 import { quarantineFiles } from './fs/quarantine.ts';
 import type { SnapshotInfo } from './log/log-base.ts';
 import { type OpenedLog, WriteAheadLog } from './log/write-ahead-log.ts';
 import type { LogStoreListener, RecoveredLog } from './log-store.ts';
-import { openDataDirectory } from './metadata/data-directory.ts';
 import type { Metadata } from './metadata/metadata.ts';
 
 /** The newest valid snapshot, and the paths of any newer corrupt ones. */

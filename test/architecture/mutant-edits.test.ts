@@ -1,6 +1,6 @@
 import test from 'ava';
+import { applyEdits } from '../mutants/mutant-build.ts';
 import { mutants } from '../mutants/mutants.ts';
-import { applyEdits } from '../mutants/plant.ts';
 
 test('every mutant has a unique name, and each of its edits matches exactly once', t => {
   t.is(new Set(mutants.map(({ name }) => name)).size, mutants.length);

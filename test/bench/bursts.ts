@@ -1,11 +1,11 @@
-import { startNoopServer } from './answer-at-once.ts';
-import { type Metrics, type Result, summarizeLatencies } from './figures.ts';
+import { startBuild } from './gossip-raft-target.ts';
 import { type HttpLoad, type HttpRequest, sendAll } from './http-load.ts';
-import { readCpuTimeUs } from './job-peers.ts';
-import { startBuild } from './own-side.ts';
+import { type Metrics, type Result, summarizeLatencies } from './metrics.ts';
+import { startNoopServer } from './noop-server.ts';
 import { bytesSent, residentMiB } from './processes.ts';
-import type { Member, Sender, Target, Workload } from './side.ts';
+import { readCpuTimeUs } from './queue-targets.ts';
 import type { LoadRow } from './suites.ts';
+import type { Member, Sender, Target, Workload } from './target.ts';
 
 /*
  * Load is sent in bursts that alternate between the targets, so background noise affects all of

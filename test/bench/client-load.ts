@@ -1,6 +1,6 @@
 import type { TextKeys } from '../../src/sdk/client.ts';
 import type { HttpLoad, LoadResult } from './http-load.ts';
-import { type KeyWorkload, value } from './side.ts';
+import { type KeyWorkload, value } from './target.ts';
 
 const key = 'bench';
 

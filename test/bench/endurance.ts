@@ -1,11 +1,11 @@
-import { TeardownScope } from '../fixtures/owner.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { type BenchOptions, singlePut, warmUp } from './bursts.ts';
-import { summarizeLatencies } from './figures.ts';
+import { buildRequests } from './gossip-raft-target.ts';
 import { sendAll } from './http-load.ts';
-import { buildRequests } from './own-side.ts';
-import { parseStalls, startWithStallLogging } from './pauses.ts';
+import { summarizeLatencies } from './metrics.ts';
 import { processMemoryMiB } from './processes.ts';
+import { parseStalls, startWithStallLogging } from './stalls.ts';
 import type { EnduranceRow } from './suites.ts';
 
 const clients = 64;

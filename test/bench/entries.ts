@@ -10,7 +10,7 @@ import type { Operation } from '../../src/machines/runtime/registry.ts';
 import { applyEntry, createReplicatedState } from '../../src/machines/runtime/replicated-state.ts';
 import { decodeResult, encodeResult, type Result } from '../../src/machines/runtime/result.ts';
 import { putKey } from '../fixtures/commands.ts';
-import { formatMedian, measureCpuUs, measureRounds, print } from './measured.ts';
+import { formatMedian, measureCpuUs, measureRounds, print } from './measure.ts';
 
 /*
  * Measures the CPU cost of a write: encoding the entry at the gateway, decoding and applying it on

@@ -1,11 +1,11 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { percentile } from '../../src/cli/tools/evaluation/verdict.ts';
+import { percentile } from '../../src/cli/tools/evaluation/trial-result.ts';
 import { etcdStatus } from '../fixtures/etcd.ts';
-import { TeardownScope } from '../fixtures/owner.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import { EtcdServers } from './etcd-servers.ts';
-import { formatMedian, print } from './measured.ts';
+import { formatMedian, print } from './measure.ts';
 
 /*
  * `npm run bench -- failover 20 [etcd]`: repeatedly kills the leader, suspends it or transfers

@@ -1,8 +1,8 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { TeardownScope } from '../fixtures/owner.ts';
-import { type QueueTarget, startBullMq, startGossipRaft } from './job-peers.ts';
-import { median } from './measured.ts';
-import { startNats } from './nats-peer.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
+import { median } from './measure.ts';
+import { startNats } from './nats-target.ts';
+import { type QueueTarget, startBullMq, startGossipRaft } from './queue-targets.ts';
 
 /*
  * `npm run bench -- jobs`: compares job throughput and latency with BullMQ and NATS. Runs alternate

@@ -3,8 +3,8 @@ import type { Draft } from '../../src/machines/contract/draft.ts';
 import { keyRange } from '../../src/machines/kv/key-range.ts';
 import { keys } from '../../src/machines/kv/machine.ts';
 import { leases } from '../../src/machines/leases/machine.ts';
-import { followerContext, MachineHarness } from '../machines/stage.ts';
-import { fewRounds, formatMedian, measureCpuUs, measureRounds, print } from './measured.ts';
+import { followerContext, MachineHarness } from '../machines/machine-harness.ts';
+import { fewRounds, formatMedian, measureCpuUs, measureRounds, print } from './measure.ts';
 
 /* Measures the CPU cost of key writes, historical reads and lease revocation, without the log. */
 

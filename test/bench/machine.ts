@@ -4,7 +4,7 @@ import { cpus, release, tmpdir, totalmem } from 'node:os';
 import { join } from 'node:path';
 import { packageRoot, version } from '../../src/common/platform/package.ts';
 import { etcdVersion } from './etcd-servers.ts';
-import { formatMedian } from './measured.ts';
+import { formatMedian } from './measure.ts';
 
 const syncCount = 300;
 const blockBytes = 4096;

@@ -1,12 +1,12 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
-import { TeardownScope } from '../fixtures/owner.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
-import { readCpuTimeUs } from './job-peers.ts';
-import { parseStalls, startWithStallLogging } from './pauses.ts';
 import { processMemoryMiB } from './processes.ts';
+import { readCpuTimeUs } from './queue-targets.ts';
+import { parseStalls, startWithStallLogging } from './stalls.ts';
 
 /*
  * `npm run bench -- many-jobs 1000000`: measures the server resources used by a large backlog of

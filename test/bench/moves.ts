@@ -1,9 +1,9 @@
-import { createProcessUnit, ServiceCluster } from '../fixtures/fleet.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
-import { TeardownScope } from '../fixtures/owner.ts';
+import { PortProber } from '../fixtures/port-prober.ts';
+import { createProcessUnit, ServiceCluster } from '../fixtures/service-cluster.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { until } from '../fixtures/until.ts';
-import { PortProber } from '../fixtures/visitors.ts';
-import { formatMedian, print } from './measured.ts';
+import { formatMedian, print } from './measure.ts';
 
 /*
  * `npm run bench -- moves 20`: moves a service between servers while clients keep connecting to its

@@ -1,6 +1,6 @@
 import { captureState } from '../../src/machines/runtime/snapshot-records.ts';
-import { ServicesHarness } from '../fixtures/services-on-log.ts';
-import { formatMedian, measureCpuUs, measureRounds, print } from './measured.ts';
+import { ServicesHarness } from '../fixtures/services-harness.ts';
+import { formatMedian, measureCpuUs, measureRounds, print } from './measure.ts';
 
 /* Measures the CPU cost of placing one more service instance when many already exist. */
 

@@ -1,5 +1,5 @@
-import { type MetricName, metricFormats, metricValues, type Result } from './figures.ts';
-import { median } from './measured.ts';
+import { median } from './measure.ts';
+import { type MetricName, metricFormats, metricValues, type Result } from './metrics.ts';
 import type { Plot } from './suites.ts';
 
 /* Charts for the report. Points show the median and whiskers show the range over the runs. */

@@ -1,12 +1,12 @@
-import { TeardownScope } from '../fixtures/owner.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 import type { BenchOptions } from './bursts.ts';
-import type { Metrics } from './figures.ts';
-import { readCpuTimeUs } from './job-peers.ts';
+import type { Metrics } from './metrics.ts';
 import { residentMiB } from './processes.ts';
-import { deadlineHeaders, value } from './side.ts';
+import { readCpuTimeUs } from './queue-targets.ts';
 import type { RestartRow } from './suites.ts';
+import { deadlineHeaders, value } from './target.ts';
 
 const perRequest = 1000;
 const concurrency = 8;

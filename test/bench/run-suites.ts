@@ -1,8 +1,8 @@
 import { Presets, SingleBar } from 'cli-progress';
 import { type BenchOptions, runLoads } from './bursts.ts';
-import { runIntegrity } from './counted.ts';
 import { runEndurance } from './endurance.ts';
-import type { Result } from './figures.ts';
+import { runIntegrity } from './integrity.ts';
+import type { Result } from './metrics.ts';
 import { runRestarts } from './restarts.ts';
 import { runStarts } from './starts.ts';
 import { type Suite, type SuiteName, suites } from './suites.ts';

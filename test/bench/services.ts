@@ -1,10 +1,10 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Instance } from '../../src/machines/services/instance.ts';
-import { createProcessUnit, ServiceCluster } from '../fixtures/fleet.ts';
-import { TeardownScope } from '../fixtures/owner.ts';
+import { createProcessUnit, ServiceCluster } from '../fixtures/service-cluster.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { until } from '../fixtures/until.ts';
-import { readCpuTimeUs } from './job-peers.ts';
-import { formatMedian, print } from './measured.ts';
+import { formatMedian, print } from './measure.ts';
+import { readCpuTimeUs } from './queue-targets.ts';
 
 /*
  * `npm run bench -- services 20`: measures deployment latency, idle overhead, failover, and

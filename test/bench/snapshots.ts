@@ -1,7 +1,7 @@
 import { captureState } from '../../src/machines/runtime/snapshot-records.ts';
 import { putKey } from '../fixtures/commands.ts';
-import { LogHarness, restoreState } from '../machines/runtime/log-on.ts';
-import { fewRounds, formatMedian, measureCpuUs, measureRounds, print } from './measured.ts';
+import { LogHarness, restoreState } from '../machines/runtime/log-harness.ts';
+import { fewRounds, formatMedian, measureCpuUs, measureRounds, print } from './measure.ts';
 
 /* Measures how long a large snapshot blocks the event loop, and the cost of restoring it. */
 

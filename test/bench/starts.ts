@@ -1,11 +1,11 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { TeardownScope } from '../fixtures/owner.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { type BenchOptions, singlePut, warmUp } from './bursts.ts';
-import type { Metrics } from './figures.ts';
+import { buildRequests } from './gossip-raft-target.ts';
 import { type HttpLoad, sendAll } from './http-load.ts';
-import { readCpuTimeUs } from './job-peers.ts';
-import { buildRequests } from './own-side.ts';
+import type { Metrics } from './metrics.ts';
+import { readCpuTimeUs } from './queue-targets.ts';
 import type { StartRow } from './suites.ts';
 
 const firstPuts = 10_000;

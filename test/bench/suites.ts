@@ -1,5 +1,5 @@
-import type { MetricName } from './figures.ts';
-import type { Workload } from './side.ts';
+import type { MetricName } from './metrics.ts';
+import type { Workload } from './target.ts';
 
 /** A workload that is sent in bursts to every target that supports it. */
 export type LoadRow = {

@@ -1,15 +1,15 @@
 import { EventEmitter, once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import { createParser } from 'eventsource-parser';
-import { TeardownScope } from '../fixtures/owner.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { type BenchOptions, singlePut, warmUp } from './bursts.ts';
-import { type Metrics, summarizeLatencies } from './figures.ts';
-import { readCpuTimeUs } from './job-peers.ts';
-import { buildRequests } from './own-side.ts';
+import { buildRequests } from './gossip-raft-target.ts';
+import { type Metrics, summarizeLatencies } from './metrics.ts';
 import { processMemoryMiB } from './processes.ts';
-import { requestTimeoutMs, value } from './side.ts';
+import { readCpuTimeUs } from './queue-targets.ts';
 import type { WatchRow } from './suites.ts';
+import { requestTimeoutMs, value } from './target.ts';
 
 const writesPerRun = 100;
 

@@ -1,10 +1,10 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { drawCharts } from '../../src/cli/tools/evaluation/plots.ts';
-import { type MetricName, metricFormats, metricValues, type Result } from './figures.ts';
 import { describeMachine } from './machine.ts';
-import { formatMedian, median } from './measured.ts';
-import { type Block, renderHtml, renderMarkdown } from './pages.ts';
+import { formatMedian, median } from './measure.ts';
+import { type MetricName, metricFormats, metricValues, type Result } from './metrics.ts';
+import { type Block, renderHtml, renderMarkdown } from './render.ts';
 import { buildChart, computeRatios, listRows } from './report-plots.ts';
 import { type Suite, suites } from './suites.ts';
 

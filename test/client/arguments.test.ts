@@ -9,7 +9,7 @@ import {
 } from '../../src/machines/runtime/query.ts';
 import * as sdk from '../../src/sdk/client.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
-import { keySelectorCases } from './key-selector-cases.ts';
+import { keySelectorCases } from './kv/key-selector-cases.ts';
 
 const [port = 0] = await freePorts(1);
 const nodes = { n0: { host: '127.0.0.1', port } };

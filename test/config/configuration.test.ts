@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { parseConfiguration } from '../../src/config/cluster-configuration.ts';
 import { loadConfiguration } from '../../src/config/load-configuration.ts';
-import { checkFlawedFile, flawedFiles } from './odd-files.ts';
+import { checkFlawedFile, flawedFiles } from './flawed-files.ts';
 
 const node = { host: 'localhost', port: 50_051 };
 

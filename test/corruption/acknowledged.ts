@@ -1,4 +1,4 @@
-import type { InProcessCluster } from './hosted-cluster.ts';
+import type { InProcessCluster } from './in-process-cluster.ts';
 
 type EntriesPage = {
   readonly entries: readonly { readonly seq: number; readonly data: unknown }[];

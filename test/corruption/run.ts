@@ -1,6 +1,6 @@
-import type { Trial } from './damage-run.ts';
-import { forkCorruptionTrials } from './fork-damage.ts';
+import { forkCorruptionTrials } from './fork-trials.ts';
 import { mutations } from './mutations.ts';
+import type { Trial } from './trials.ts';
 
 /*
  * `npm run damage` applies every corruption to every kind of file on one server of a running

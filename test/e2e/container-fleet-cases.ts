@@ -1,11 +1,11 @@
 import type { ExecutionContext } from 'ava';
 import type { Instance } from '../../src/machines/services/instance.ts';
 import { readStartTime } from '../../src/orchestrator/drivers/process/process-record.ts';
-import { ServiceCluster } from '../fixtures/fleet.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import type { Podman } from '../fixtures/podman.ts';
+import { PortProber } from '../fixtures/port-prober.ts';
+import { ServiceCluster } from '../fixtures/service-cluster.ts';
 import { until } from '../fixtures/until.ts';
-import { PortProber } from '../fixtures/visitors.ts';
 import type { ContainerCase } from './container-cases.ts';
 
 const timeoutMs = 60_000;

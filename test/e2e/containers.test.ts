@@ -1,5 +1,5 @@
 import test from 'ava';
-import { checkIsolation, isIsolated, testIsolated } from '../fixtures/apart.ts';
+import { checkIsolation, isIsolated, testIsolated } from '../fixtures/namespaces.ts';
 import { Podman } from '../fixtures/podman.ts';
 import { testUnless } from '../fixtures/prerequisites.ts';
 import { containerCases } from './container-cases.ts';

@@ -1,6 +1,6 @@
 import test from 'ava';
 import { EventReader } from '../fixtures/event-reader.ts';
-import { TeardownScope } from '../fixtures/owner.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 

@@ -4,9 +4,9 @@ import { writeFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { join } from 'node:path';
 import type { ExecutionContext } from 'ava';
-import { createProcessUnit, ServiceCluster } from '../fixtures/fleet.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { missingProgram, testUnless } from '../fixtures/prerequisites.ts';
+import { createProcessUnit, ServiceCluster } from '../fixtures/service-cluster.ts';
 import type { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 

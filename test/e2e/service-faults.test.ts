@@ -1,6 +1,6 @@
 import test from 'ava';
 import type { Instance } from '../../src/machines/services/instance.ts';
-import { createProcessUnit, ServiceCluster } from '../fixtures/fleet.ts';
+import { createProcessUnit, ServiceCluster } from '../fixtures/service-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
 /* Tests process services while servers and agents are killed, restarted and suspended. */

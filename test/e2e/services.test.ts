@@ -1,5 +1,5 @@
 import test from 'ava';
-import { createProcessUnit, ServiceCluster, serverProgram } from '../fixtures/fleet.ts';
+import { createProcessUnit, ServiceCluster, serverProgram } from '../fixtures/service-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
 /* Tests services that run as processes on real servers. */

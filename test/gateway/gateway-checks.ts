@@ -1,15 +1,15 @@
+import { checkWatchEvents } from '../api/watch-event-checks.ts';
 import { checkHealth } from '../client/cluster/health-cases.ts';
-import { checkPages } from '../client/pages-check.ts';
-import { checkSseResponse } from './event-responses.ts';
-import { checkHosts } from './known-hosts.ts';
+import { checkPages } from '../client/read/journal-page-check.ts';
+import { checkHosts } from './http/guards/host-checks.ts';
+import { checkSseResponse } from './http/sse-response-checks.ts';
 import {
   checkBounds,
   checkCursors,
   checkFingerprints,
   checkPrevious,
   checkTypes,
-} from './told-apart.ts';
-import { checkWatchEvents } from './words-check.ts';
+} from './request-checks.ts';
 
 /** Runs the gateway checks that need no cluster. Returns the first failure. */
 export const checkGateway = (): string | undefined =>

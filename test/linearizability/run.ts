@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { StoreHistory } from '../../src/simulation/linearizability/store-history.ts';
 import { type LeaderFault, runLinearizabilityTest } from '../fixtures/linearizable-run.ts';
-import { TeardownScope } from '../fixtures/owner.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
 /*

@@ -5,7 +5,7 @@ import { mebibyte } from '../../src/common/types.ts';
 import { machinesBytes } from '../../src/machines/runtime/memory-usage.ts';
 import { sessionsMemoryBytes } from '../../src/machines/runtime/sessions.ts';
 import { putKey } from '../fixtures/commands.ts';
-import { ServicesHarness } from '../fixtures/services-on-log.ts';
+import { ServicesHarness } from '../fixtures/services-harness.ts';
 import { addJob, claimJobs, createBatch, stateFillers } from '../fixtures/state-fillers.ts';
 
 setFlagsFromString('--expose-gc');

@@ -28,12 +28,12 @@ import { validateTransaction } from '../../src/server/validation/transaction.ts'
 import { Random } from '../../src/simulation/core/random.ts';
 import { ModelLog } from '../../src/simulation/models/model-log.ts';
 import { models } from '../../src/simulation/models/models.ts';
-import { generateValue } from '../common/codec/chance-reader.ts';
 import { forEachSeed } from '../common/codec/mutate-bytes.ts';
+import { generateValue } from '../common/codec/random-reader.ts';
 import { transactCommand } from '../fixtures/commands.ts';
-import { changes, conditions, type NamedCodec, operations, queries } from './runtime/any-values.ts';
-import { LogHarness } from './runtime/log-on.ts';
-import { followerContext } from './stage.ts';
+import { followerContext } from './machine-harness.ts';
+import { changes, conditions, type NamedCodec, operations, queries } from './runtime/generators.ts';
+import { LogHarness } from './runtime/log-harness.ts';
 
 /*
  * An exception during apply stops every replica. Operations are applied here even if admission

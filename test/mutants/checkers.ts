@@ -8,7 +8,7 @@ const suites = {
   host: () => import('./checkers/host.ts'),
   storage: () => import('./checkers/storage.ts'),
   machines: () => import('./checkers/machines.ts'),
-  gateway: () => import('./checkers/doors.ts'),
+  gateway: () => import('./checkers/gateway.ts'),
 };
 type Suite = keyof typeof suites;
 

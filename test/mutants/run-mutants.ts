@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { runSeed } from '../../src/simulation/run-seed.ts';
 import type { Mutant } from './mutant.ts';
-import { MutantBuild } from './plant.ts';
+import { MutantBuild } from './mutant-build.ts';
 import { readWitnesses, type Witnesses } from './witnesses.ts';
 
 export type Kill = {

@@ -22,7 +22,11 @@ export const storageMutants: readonly Mutant[] = [
   ),
   mutant(
     'data directory: a start deletes foreign temporary files',
-    inFile('storage/fs/owned-files.ts', 'temporaryNames.has(name)', "name.endsWith('.part')"),
+    inFile(
+      'storage/directory/owned-files.ts',
+      'temporaryNames.has(name)',
+      "name.endsWith('.part')",
+    ),
   ),
   mutant(
     'data directory: quarantine deletes foreign directories',
@@ -30,11 +34,11 @@ export const storageMutants: readonly Mutant[] = [
   ),
   mutant(
     'data directory: a start ignores an interrupted installation',
-    inFile('storage/metadata/data-directory.ts', 'await finishInstall(fileSystem, path);', ''),
+    inFile('storage/directory/data-directory.ts', 'await finishInstall(fileSystem, path);', ''),
   ),
   mutant(
     'data directory: moved files are not synced',
-    inFile('storage/fs/install-state.ts', 'fileSystem.syncDirectory(to);', ''),
+    inFile('storage/directory/install-state.ts', 'fileSystem.syncDirectory(to);', ''),
   ),
   mutant(
     'a log reader reuses its cached offset after a truncation',

@@ -1,8 +1,8 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { scenarios } from './cuts.ts';
-import { countDroppedPackets, createNetwork } from './laboratory.ts';
-import { runScenario } from './play.ts';
+import { countDroppedPackets, createNetwork } from './network.ts';
+import { runScenario } from './run-scenario.ts';
+import { scenarios } from './scenarios.ts';
 import { startEtcd, startGossipRaft } from './systems.ts';
 
 /*

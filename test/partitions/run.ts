@@ -3,10 +3,10 @@ import { readFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { checkIsolation, runIsolated } from '../fixtures/apart.ts';
-import { type Scenario, scenarios } from './cuts.ts';
-import type { PartitionMetrics } from './figures.ts';
-import { formatRow, type Result, renderReport } from './page.ts';
+import { checkIsolation, runIsolated } from '../fixtures/namespaces.ts';
+import type { PartitionMetrics } from './metrics.ts';
+import { formatRow, type Result, renderReport } from './report.ts';
+import { type Scenario, scenarios } from './scenarios.ts';
 
 /*
  * `npm run --silent cuts > docs/benchmarks/cuts.md`: applies the same network partitions to real

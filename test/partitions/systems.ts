@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { nodeFlags } from '../../src/cli/node-command.ts';
 import { etcdFlags, etcdStatus } from '../fixtures/etcd.ts';
 import type { ClusterBody } from '../fixtures/test-cluster.ts';
-import { inNamespace, serverAddress } from './laboratory.ts';
+import { inNamespace, serverAddress } from './network.ts';
 
 /** The Raft status that a server reports. */
 export type ServerStatus = {

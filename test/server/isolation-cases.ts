@@ -12,9 +12,9 @@ import type { WatchReply } from '../../src/transport/generated/gossipraft/WatchR
 import type { Case } from '../fixtures/cases.ts';
 import { putKey, txn } from '../fixtures/commands.ts';
 import { connectToFakeServers } from '../fixtures/fake-servers.ts';
-import { TeardownScope } from '../fixtures/owner.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { until } from '../fixtures/until.ts';
-import { LogHarness } from '../machines/runtime/log-on.ts';
+import { LogHarness } from '../machines/runtime/log-harness.ts';
 
 const cluster = { clusterId: 'id', clusterName: 'test' };
 const throwBug = (): never => {

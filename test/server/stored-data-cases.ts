@@ -9,7 +9,7 @@ import { encodeChange, encodeQuery, encodeQueryResult } from '../../src/machines
 import { formatOperation } from '../../src/machines/runtime/transaction.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { addJobOperation } from '../fixtures/commands.ts';
-import { InMemoryGateway } from '../gateway/jobs-app.ts';
+import { InMemoryGateway } from '../gateway/in-memory-gateway.ts';
 
 /** Stored bytes in Latin-1, and the JSON that is restored from them. */
 const batches = [

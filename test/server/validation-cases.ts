@@ -5,7 +5,7 @@ import type { Operation } from '../../src/machines/runtime/registry.ts';
 import { InvalidTransactions, readTransactions } from '../../src/server/rpc/validate-commands.ts';
 import type { Case } from '../fixtures/cases.ts';
 import { append, putKey, txn } from '../fixtures/commands.ts';
-import { createProcessUnit } from '../fixtures/fleet.ts';
+import { createProcessUnit } from '../fixtures/service-cluster.ts';
 
 const template = { queue: 'q', type: 't', group: '', payload: encodeUtf8('"ü"') };
 const job = (fields: object) => ({

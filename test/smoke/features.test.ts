@@ -1,9 +1,9 @@
 import { join } from 'node:path';
 import test from 'ava';
 import { Queue, Worker } from '../../src/sdk/jobs/index.ts';
-import { createCliRunner } from '../fixtures/commands-at.ts';
-import { createProcessUnit, ServiceCluster } from '../fixtures/fleet.ts';
-import { TeardownScope } from '../fixtures/owner.ts';
+import { createCliRunner } from '../fixtures/cli-runner.ts';
+import { createProcessUnit, ServiceCluster } from '../fixtures/service-cluster.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 

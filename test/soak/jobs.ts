@@ -1,5 +1,5 @@
 import { runJobTrial } from '../fixtures/job-trial.ts';
-import { TeardownScope } from '../fixtures/owner.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
 /*

@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { setTimeout as wait } from 'node:timers/promises';
 import { Worker } from 'node:worker_threads';
 import { processMemoryMiB } from '../bench/processes.ts';
-import { TeardownScope } from '../fixtures/owner.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
-import type { LoadOptions, LoadStats } from './crowd.ts';
+import type { LoadOptions, LoadStats } from './load-generator.ts';
 
 /*
  * `npm run soak:overload -- 120 10`: measures the capacity of three servers and a gateway for small
@@ -21,7 +21,9 @@ const clientsMax = 4000;
 const recoveryTarget = { puts: 20, latencyMaxMs: 250 };
 
 async function send(options: LoadOptions): Promise<LoadStats> {
-  const worker = new Worker(new URL('./crowd.js', import.meta.url), { workerData: options });
+  const worker = new Worker(new URL('./load-generator.js', import.meta.url), {
+    workerData: options,
+  });
   const [stats] = (await once(worker, 'message')) as [LoadStats];
   await worker.terminate();
   return stats;

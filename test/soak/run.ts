@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
 import { ClusterClient } from '../../src/client/cluster-client.ts';
-import { median } from '../bench/measured.ts';
+import { median } from '../bench/measure.ts';
 import { processMemoryMiB } from '../bench/processes.ts';
 import { append, txn } from '../fixtures/commands.ts';
-import { TeardownScope } from '../fixtures/owner.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 
 /*

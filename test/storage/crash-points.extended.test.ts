@@ -1,6 +1,6 @@
 import test from 'ava';
 import { tryAllCrashPoints } from './crash-points.ts';
-import { checkMetadataCrashes, checkMetadataFlips } from './metadata-crashes.ts';
+import { checkMetadataCrashes, checkMetadataFlips } from './metadata/metadata-crashes.ts';
 
 test('the log recovers to a valid state after a crash at any write, sync or rename', async t => {
   const { points, violations } = await tryAllCrashPoints(8);

@@ -228,7 +228,8 @@ export class SimulatedDisk implements FileSystem {
     try {
       this.#operate();
     } catch (error) {
-      if (!(error instanceof PowerLoss)) Object.assign(inode, { unsynced: spared, hasFailedSync: true });
+      if (!(error instanceof PowerLoss))
+        Object.assign(inode, { unsynced: spared, hasFailedSync: true });
       throw error;
     }
   }

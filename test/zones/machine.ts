@@ -1,14 +1,14 @@
 import { execFileSync } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { summarizeLatencies } from '../bench/figures.ts';
+import { buildRequests } from '../bench/gossip-raft-target.ts';
 import { type HttpLoad, sendAll } from '../bench/http-load.ts';
-import { buildRequests } from '../bench/own-side.ts';
+import { summarizeLatencies } from '../bench/metrics.ts';
 import { until } from '../fixtures/until.ts';
-import { createNetwork, inNamespace, serverAddress } from '../partitions/laboratory.ts';
+import { createNetwork, inNamespace, serverAddress } from '../partitions/network.ts';
 import { type ServerStatus, serverPort, startGossipRaft } from '../partitions/systems.ts';
 import { linkSpec, loads, objectBytes, serversPerZone, type ZoneMetrics, zones } from './plan.ts';
-import { startZoneProxy, ZoneLink } from './way.ts';
+import { startZoneProxy, ZoneLink } from './zone-link.ts';
 
 /*
  * Started by `run.ts` in isolated namespaces. Runs servers in three zones and routes cross-zone

@@ -1,5 +1,5 @@
 import type { HttpLoad } from '../bench/http-load.ts';
-import type { LinkSpec } from './way.ts';
+import type { LinkSpec } from './zone-link.ts';
 
 export const zones = ['a', 'b', 'c'] as const;
 export const serversPerZone = 3;

@@ -2,7 +2,7 @@ import { mkdirSync, readFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
 import { StartupError } from '../../src/common/errors/startup-error.ts';
-import { checkIsolation, runIsolated } from '../fixtures/apart.ts';
+import { checkIsolation, runIsolated } from '../fixtures/namespaces.ts';
 import { linkSpec, objectBytes, serversPerZone, type ZoneMetrics } from './plan.ts';
 
 /*

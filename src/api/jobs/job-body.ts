@@ -1,8 +1,8 @@
 import { type ByteString, decodeUtf8 } from '../../common/codec/byte-string.ts';
 import { readStoredJson } from '../../common/codec/stored-json.ts';
-import { dateMaxMs } from '../../machines/contract/input-rules.ts';
 import type { NewJob } from '../../machines/jobs/add.ts';
 import { type Attempt, getJobId } from '../../machines/jobs/job.ts';
+import { dateMaxMs } from '../../machines/runtime/input-rules.ts';
 import type { ClaimedJob, OperationResult, QueryResult } from '../../machines/runtime/registry.ts';
 import { toRetryPolicyBody } from './retry-policy.ts';
 

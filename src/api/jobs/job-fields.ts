@@ -1,11 +1,6 @@
 import { z } from 'zod';
 import { boundedInteger } from '../../common/errors/validation-message.ts';
 import {
-  dateMaxMs,
-  findNameProblem,
-  findStringProblem,
-} from '../../machines/contract/input-rules.ts';
-import {
   customIdMaxBytes,
   durationMaxMs,
   errorMaxBytes,
@@ -13,6 +8,11 @@ import {
 } from '../../machines/jobs/job.ts';
 import type { JobCursor } from '../../machines/jobs/queue-index.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/worker-operations.ts';
+import {
+  dateMaxMs,
+  findNameProblem,
+  findStringProblem,
+} from '../../machines/runtime/input-rules.ts';
 import { customParam } from '../core/fields.ts';
 
 /* Schemas for job fields in request bodies and parameters. */

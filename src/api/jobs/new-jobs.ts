@@ -1,8 +1,8 @@
 import { z } from 'zod';
 import { type ByteString, encodeUtf8 } from '../../common/codec/byte-string.ts';
-import { isReservedId } from '../../machines/contract/input-rules.ts';
 import { jobsPerAddMax, type NewJob } from '../../machines/jobs/add.ts';
 import { customIdMaxBytes, parentsMax, payloadMaxBytes } from '../../machines/jobs/job.ts';
+import { isReservedId } from '../../machines/runtime/input-rules.ts';
 import { formatJobIndex } from '../abort-problem.ts';
 import { RequestProblem } from '../core/problem.ts';
 import type { JsonSizeLimit } from '../core/raw-json.ts';

@@ -1,6 +1,6 @@
 import { z } from 'zod';
-import { retainedJobsMax } from '../../machines/contract/input-rules.ts';
 import { defaultRetainedCounts } from '../../machines/jobs/lifecycle.ts';
+import { retainedJobsMax } from '../../machines/runtime/input-rules.ts';
 import type { Operation, QueryResult } from '../../machines/runtime/registry.ts';
 import { integerBetween, milliseconds } from './job-fields.ts';
 import { retryPolicyFields, toRetryPolicy, toRetryPolicyBody } from './retry-policy.ts';

@@ -1,7 +1,7 @@
 import { z } from 'zod';
 import { cronCalendar, isTimezone } from '../../common/platform/calendar.ts';
-import { scheduleIntervalMinMs } from '../../machines/contract/input-rules.ts';
 import { nameMaxBytes } from '../../machines/jobs/job.ts';
+import { scheduleIntervalMinMs } from '../../machines/runtime/input-rules.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Recurrence } from '../../machines/schedules/schedule.ts';
 import { extractRawMember } from '../core/raw-json.ts';

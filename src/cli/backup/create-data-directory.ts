@@ -8,11 +8,11 @@ import type { ReplicatedState } from '../../machines/runtime/replicated-state.ts
 import { createRestoredState, restoreBaseIndex } from '../../machines/runtime/restored-state.ts';
 import { captureState } from '../../machines/runtime/snapshot-records.ts';
 import { JournalArchive } from '../../storage/archive/journal-archive.ts';
+import { createDataDirectory, openDataDirectory } from '../../storage/directory/data-directory.ts';
+import { installState, isPendingInstall } from '../../storage/directory/install-state.ts';
+import { isDatabaseFile, isStateFile } from '../../storage/directory/owned-files.ts';
 import { lockDirectory } from '../../storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
-import { installState, isPendingInstall } from '../../storage/fs/install-state.ts';
-import { isDatabaseFile, isStateFile } from '../../storage/fs/owned-files.ts';
-import { createDataDirectory, openDataDirectory } from '../../storage/metadata/data-directory.ts';
 import { installFetched, writeSnapshot } from '../../storage/snapshot/snapshot-file.ts';
 
 /** State of an old cluster, to be written into a data directory of a new cluster. */

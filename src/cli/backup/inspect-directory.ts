@@ -16,9 +16,9 @@ import { applyEntry, UnreadableEntry, upgrade } from '../../machines/runtime/rep
 import { systemTimers } from '../../server/lifecycle/environment.ts';
 import { type LoadedState, loadState } from '../../server/snapshot/load-state.ts';
 import { JournalArchive } from '../../storage/archive/journal-archive.ts';
+import { isPendingInstall } from '../../storage/directory/install-state.ts';
+import { isStateFile } from '../../storage/directory/owned-files.ts';
 import { type LogFile, nodeFileSystem } from '../../storage/fs/file-system.ts';
-import { isPendingInstall } from '../../storage/fs/install-state.ts';
-import { isStateFile } from '../../storage/fs/owned-files.ts';
 import { readOnly } from '../../storage/fs/read-only.ts';
 import { findLogBase } from '../../storage/log/log-base.ts';
 import type { LogTail } from '../../storage/log/log-tail.ts';

@@ -8,10 +8,10 @@ import { type LoadedConfiguration, loadConfiguration } from '../../config/load-c
 import type { Config } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
 import { collectMachineMetrics, findMetric } from '../../machines/runtime/metrics.ts';
+import { createDataDirectory } from '../../storage/directory/data-directory.ts';
+import { finishInstall, isPendingInstall } from '../../storage/directory/install-state.ts';
 import { lockDirectory, lockDirectoryForReading } from '../../storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
-import { finishInstall, isPendingInstall } from '../../storage/fs/install-state.ts';
-import { createDataDirectory } from '../../storage/metadata/data-directory.ts';
 import { type DirectoryContent, replaceState } from './create-data-directory.ts';
 import {
   assertDataDirectory,

@@ -11,9 +11,9 @@ import { type JobState, jobStates } from '../../machines/jobs/job.ts';
 import type { JobCursor } from '../../machines/jobs/queue-index.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { Queue } from '../../sdk/jobs/queue.ts';
-import { runOperation } from '../support/one-operation.ts';
 import { parseJsonArgument, print, printRow } from '../support/print.ts';
 import { decodeUtf8 } from '../support/read-text.ts';
+import { runOperation } from '../support/run-operation.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 
 type Options = { readonly config: string };

@@ -4,8 +4,8 @@ import { scheduleSchema, toPutSchedule } from '../../api/jobs/schedule-fields.ts
 import type { Read } from '../../client/read/query.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { escapeControls } from '../../common/events/control-characters.ts';
-import { runOperation } from '../support/one-operation.ts';
 import { parseJsonArgument, print } from '../support/print.ts';
+import { runOperation } from '../support/run-operation.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 
 type Options = { readonly config: string };

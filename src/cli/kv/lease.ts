@@ -6,8 +6,8 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { keepLeasesAlive } from '../../gateway/kv/keep-alive.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
-import { runOperation } from '../support/one-operation.ts';
 import { print } from '../support/print.ts';
+import { runOperation } from '../support/run-operation.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 import { keepAlive } from './keep-alive.ts';
 

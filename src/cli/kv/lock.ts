@@ -5,7 +5,7 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import { type HeldLock, LockWaiters } from '../../client/kv/lock-waiters.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { TransactionResult } from '../../machines/runtime/transaction.ts';
-import { submitOperation } from '../support/one-operation.ts';
+import { submitOperation } from '../support/run-operation.ts';
 import { withClient } from '../support/with-client.ts';
 import { keepAlive } from './keep-alive.ts';
 

@@ -14,7 +14,7 @@ import { DeploymentListener, type DocumentSender } from '../../gateway/services/
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { nameMaxBytes, type Unit } from '../../machines/services/unit.ts';
 import { isParsableDocument } from '../../orchestrator/compose/read-deployment.ts';
-import { runOperation } from '../support/one-operation.ts';
+import { runOperation } from '../support/run-operation.ts';
 import { commandTimeoutMs } from '../support/with-client.ts';
 
 /** Opens the TCP listener for compose files if workloads are enabled. Logs its address or error. */

@@ -11,7 +11,7 @@ import { EventLog, type LogFormat } from '../../logging/event-log.ts';
 import { fail } from '../support/fail.ts';
 import { nextFreePort } from '../support/next-free-port.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
-import { ensureConfiguration } from './choose-configuration.ts';
+import { ensureConfiguration } from './ensure-configuration.ts';
 import { LocalMembership } from './local-membership.ts';
 import { LocalServers } from './local-servers.ts';
 

@@ -18,9 +18,9 @@ import type { QueryFields } from '../../machines/runtime/registry.ts';
 import type { Instance } from '../../machines/services/instance.ts';
 import { readLogs } from '../../orchestrator/proxy/log-client.ts';
 import { toDecisionEvent } from '../../server/services/service-events.ts';
-import { runOperation } from '../support/one-operation.ts';
 import { print, printRow } from '../support/print.ts';
 import { readBytes } from '../support/read-text.ts';
+import { runOperation } from '../support/run-operation.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 
 type Options = { readonly config: string };

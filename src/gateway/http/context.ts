@@ -3,9 +3,9 @@ import type { JobClaims } from '../../client/jobs/claims.ts';
 import type { CompletionWaiters } from '../../client/jobs/completion-waiters.ts';
 import type { LockWaiters } from '../../client/kv/lock-waiters.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
+import type { StreamLimiter } from '../watch/stream-limiter.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
 import type { ConcurrencyLimiter } from './guards/concurrency-limiter.ts';
-import type { StreamLimiter } from './guards/stream-limiter.ts';
 import type { GatewayMetrics } from './metrics/metrics.ts';
 
 /** Dependencies shared by all route handlers. */

@@ -2,11 +2,11 @@ import { randomUUID } from 'node:crypto';
 import { createServer, type RequestListener, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { createProblem } from '../../api/core/problem.ts';
+import type { StreamLimiter } from '../watch/stream-limiter.ts';
 import { handleFramingErrors } from './guards/framing-errors.ts';
 import { securityHeaders } from './guards/origin-check.ts';
 import { type LastResponses, orderPipelined } from './guards/pipelining.ts';
 import { scheduleRequests } from './guards/request-scheduler.ts';
-import type { StreamLimiter } from './guards/stream-limiter.ts';
 
 export type HttpLimits = {
   /** The maximum number of connections served concurrently. */

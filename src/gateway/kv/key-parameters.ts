@@ -3,10 +3,10 @@ import { customParam, hasLoneSurrogate, integerParam } from '../../api/core/fiel
 import { RequestProblem } from '../../api/core/problem.ts';
 import type { ReadOptions } from '../../client/read/query.ts';
 import { type ByteString, encodeUtf8 } from '../../common/codec/byte-string.ts';
-import { lockNameMaxLength } from '../../machines/contract/input-rules.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
 import { endOfStoredKey, isLongMigratedKey } from '../../machines/kv/migrated-key.ts';
 import { isReserved } from '../../machines/kv/reserved.ts';
+import { lockNameMaxLength } from '../../machines/runtime/input-rules.ts';
 import type { Condition, Operation } from '../../machines/runtime/registry.ts';
 
 const consistencyNames = ['lease', 'quorum', 'bounded', 'local'] as const;

@@ -9,10 +9,10 @@ import {
   toBuffer,
   toByteString,
 } from '../../common/codec/byte-string.ts';
-import { isContentType } from '../../machines/contract/input-rules.ts';
 import type { Item } from '../../machines/kv/item.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
 import { endOfStoredKey } from '../../machines/kv/migrated-key.ts';
+import { isContentType } from '../../machines/runtime/input-rules.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { GatewayContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';

@@ -2,8 +2,8 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { ReadOptions } from '../../client/read/query.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
 import type { WatchName } from '../../machines/runtime/registry.ts';
-import type { StreamLimiter } from '../http/guards/stream-limiter.ts';
 import { SharedWatch, type WatchReader, type WatchSubject } from './shared-watch.ts';
+import type { StreamLimiter } from './stream-limiter.ts';
 
 const revisionTimeoutMs = 1000;
 /** All watches together retain as many recent events as this number of full replay buffers. */

@@ -8,7 +8,7 @@ import type { TransportListener } from '../../transport/peer/transport.ts';
 import type { ForeignPeerTracker } from '../core/foreign-peers.ts';
 import type { ServerOptions } from '../core/server-options.ts';
 import type { TextMirror } from '../mirrors/text-mirror.ts';
-import type { ServiceReporter } from '../services/service-records.ts';
+import type { ServiceReporter } from '../services/service-reporter.ts';
 import { formatDiskError } from './disk-error-message.ts';
 
 /* Callbacks that connect the host and the transport to the rest of the server. */

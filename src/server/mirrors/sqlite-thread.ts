@@ -4,7 +4,7 @@ import Database from 'libsql';
 import { toBuffer } from '../../common/codec/byte-string.ts';
 import { readStoredJson } from '../../common/codec/stored-json.ts';
 import { jobStates } from '../../machines/jobs/job.ts';
-import { formatEntry } from './entry-texts.ts';
+import { formatEntry } from './format-entry.ts';
 import {
   type EntryRow,
   entryRowsMax,

@@ -20,7 +20,7 @@ import type { Command } from '../../machines/runtime/command.ts';
 import { formatCommand } from '../../machines/runtime/command-text.ts';
 import { sameEntryMark } from '../../machines/runtime/parse-command-text.ts';
 import type { AppliedItem } from '../../machines/runtime/replicated-state.ts';
-import { formatEntry } from './entry-texts.ts';
+import { formatEntry } from './format-entry.ts';
 import { measureLogPrefix } from './text-log-prefix.ts';
 
 const flushIntervalMs = 50;

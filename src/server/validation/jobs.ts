@@ -1,12 +1,4 @@
 import { cronCalendar, isTimezone } from '../../common/platform/calendar.ts';
-import {
-  dateMaxMs,
-  findNameProblem,
-  findStringProblem,
-  isReservedId,
-  retainedJobsMax,
-  scheduleIntervalMinMs,
-} from '../../machines/contract/input-rules.ts';
 import type { NewJob } from '../../machines/jobs/add.ts';
 import {
   customIdMaxBytes,
@@ -15,6 +7,14 @@ import {
   type RuleOverrides,
 } from '../../machines/jobs/job.ts';
 import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
+import {
+  dateMaxMs,
+  findNameProblem,
+  findStringProblem,
+  isReservedId,
+  retainedJobsMax,
+  scheduleIntervalMinMs,
+} from '../../machines/runtime/input-rules.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Recurrence } from '../../machines/schedules/schedule.ts';
 import { invalidValue, type Violation, validateJson } from './fields.ts';

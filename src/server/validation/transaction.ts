@@ -4,7 +4,7 @@ import {
   jsonDepthMax,
   lockNameMaxLength,
   typeMaxLength,
-} from '../../machines/contract/input-rules.ts';
+} from '../../machines/runtime/input-rules.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
 import { validateDeployment } from './deployment.ts';

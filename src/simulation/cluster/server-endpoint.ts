@@ -11,7 +11,7 @@ import { type Command, decodeCommand } from '../../machines/runtime/command.ts';
 import { executeQuery } from '../../machines/runtime/query.ts';
 import type { WatchChange, WatchFilter } from '../../machines/runtime/registry.ts';
 import type { HistoricalRead, ObservedRead } from '../checkers/state-checker.ts';
-import { createKeyQuery } from '../core/query-of-key.ts';
+import { createKeyQuery } from '../core/key-query.ts';
 import type { Random } from '../core/random.ts';
 import type { Environment } from './environment.ts';
 import type { SimulatedProcess } from './process.ts';

@@ -11,7 +11,7 @@ import { encodeQueryResult, executeQuery } from '../../../src/machines/runtime/q
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { addJobOperation } from '../../fixtures/commands.ts';
-import { LogHarness } from '../../machines/runtime/log-on.ts';
+import { LogHarness } from '../../machines/runtime/log-harness.ts';
 
 const claimOptions = { worker: 'w', queues: ['q'], max: 1, leaseMs: 30_000 };
 const longWait = { waitMs: 60_000, signal: new AbortController().signal };

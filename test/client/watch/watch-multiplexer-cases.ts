@@ -11,7 +11,7 @@ import { changesAfter, getWatchCursor } from '../../../src/machines/runtime/quer
 import type { Operation, WatchFilter } from '../../../src/machines/runtime/registry.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { until } from '../../fixtures/until.ts';
-import { LogHarness } from '../../machines/runtime/log-on.ts';
+import { LogHarness } from '../../machines/runtime/log-harness.ts';
 
 type Filter = WatchFilter<'keys'>;
 type Stream = { readonly spec: WatchStreamSpec<'keys'>; through: number | undefined };

@@ -4,7 +4,7 @@ import { encodeResult } from '../../../src/machines/runtime/result.ts';
 import { append, txn } from '../../fixtures/commands.ts';
 import { connectToFakeServers } from '../../fixtures/fake-servers.ts';
 import { until } from '../../fixtures/until.ts';
-import { inFlightCases } from '../flight-cases.ts';
+import { inFlightCases } from './in-flight-cases.ts';
 
 type Transact = Extract<Command, { type: 'transact' }>;
 

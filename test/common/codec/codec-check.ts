@@ -1,6 +1,6 @@
 import { MalformedBytes } from '../../../src/common/codec/byte-reader.ts';
 import { type Codec, decode, encode } from '../../../src/common/codec/codec.ts';
-import { generateValue } from './chance-reader.ts';
+import { generateValue } from './random-reader.ts';
 
 const bytesPerValueMax = 300;
 

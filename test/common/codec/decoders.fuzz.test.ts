@@ -19,14 +19,14 @@ import { MalformedMessage } from '../../../src/transport/wire/validate.ts';
 import { fact } from '../../consensus/fixtures.ts';
 import { addJobOperation, putKey } from '../../fixtures/commands.ts';
 import { loadOldLogs } from '../../fixtures/old-logs.ts';
-import { generateCommand, generateResult } from '../../machines/runtime/any-values.ts';
+import { generateCommand, generateResult } from '../../machines/runtime/generators.ts';
 import {
   acquire,
   append,
   captureRecords,
   LogHarness,
   restoreState,
-} from '../../machines/runtime/log-on.ts';
+} from '../../machines/runtime/log-harness.ts';
 import { forEachSeed, mutateBytes } from './mutate-bytes.ts';
 
 function fuzz(

@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { PersistentMap } from '../../../src/common/collections/persistent-map.ts';
-import { checkCounts } from '../../machines/count-check.ts';
+import { checkCounts } from '../../machines/kv/range-count-check.ts';
 
 type Item = { readonly number: number };
 type Change = { readonly key: string; readonly number: number | undefined };

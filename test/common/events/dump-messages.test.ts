@@ -1,5 +1,5 @@
 import test from 'ava';
-import { dumpCases, formatDump } from './told-leadership.ts';
+import { dumpCases, formatDump } from './dump-cases.ts';
 
 for (const { title, events, lines } of dumpCases) {
   test(title, t => {

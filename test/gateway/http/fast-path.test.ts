@@ -6,7 +6,7 @@ import { gzipSync } from 'node:zlib';
 import test, { type ExecutionContext } from 'ava';
 import { createApp, createKoaApp, routes } from '../../../src/gateway/app.ts';
 import { createRouteMatcher } from '../../../src/gateway/http/fast-path.ts';
-import { bodyMaxBytes, InMemoryGateway } from '../jobs-app.ts';
+import { bodyMaxBytes, InMemoryGateway } from '../in-memory-gateway.ts';
 
 /* The fast path and Koa must respond identically to every request. */
 

@@ -11,7 +11,7 @@ import {
   type HttpLimits,
 } from '../../../src/gateway/http/server.ts';
 import { until } from '../../fixtures/until.ts';
-import { InMemoryGateway } from '../jobs-app.ts';
+import { InMemoryGateway } from '../in-memory-gateway.ts';
 
 /* Tests the HTTP server over raw sockets, without a cluster. */
 

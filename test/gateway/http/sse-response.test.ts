@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
 import test from 'ava';
 import { SseResponse } from '../../../src/gateway/http/sse-response.ts';
-import { checkSseResponse } from '../event-responses.ts';
+import { checkSseResponse } from './sse-response-checks.ts';
 
 test('an event stream writes nothing after its end event', t => {
   t.is(checkSseResponse(), undefined);

@@ -9,8 +9,8 @@ import {
   type WatchReader,
   type WatchSubject,
 } from '../../../src/gateway/watch/shared-watch.ts';
+import { checkWatchEvents } from '../../api/watch-event-checks.ts';
 import { until } from '../../fixtures/until.ts';
-import { checkWatchEvents } from '../words-check.ts';
 
 /* Tests SharedWatch with an in-memory history and fast, slow and stalled readers. */
 

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { readBatches, UnreadableJournalError } from '../../../src/host/core/journal-reader.ts';
-import { checkGap } from '../gap-check.ts';
-import { checkJournalReading, JournalFixture, readDuring } from '../journal-runs.ts';
+import { checkJournalReading, JournalFixture, readDuring } from './journal-fixture.ts';
+import { checkGap } from './journal-gap-check.ts';
 
 test('journal reads never skip or renumber entries under random compaction, restarts and corruption', async t => {
   t.is(await checkJournalReading(60), undefined);

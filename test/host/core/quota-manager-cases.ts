@@ -3,7 +3,7 @@ import type { HostContext } from '../../../src/host/core/host-context.ts';
 import { QuotaManager } from '../../../src/host/core/quota-manager.ts';
 import { quotaLevel } from '../../../src/machines/contract/memory-estimate.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { LogHarness } from '../../machines/runtime/log-on.ts';
+import { LogHarness } from '../../machines/runtime/log-harness.ts';
 
 /** Starts leader n0 of three members, with a budget of 500. Its proposals commit immediately. */
 function startLeader() {

@@ -5,7 +5,7 @@ import type { HostContext } from '../../../src/host/core/host-context.ts';
 import { PendingRequests } from '../../../src/host/core/pending-requests.ts';
 import { ReadBarrier } from '../../../src/host/core/read-barrier.ts';
 import type { ReadRejection } from '../../../src/host/core/rejection.ts';
-import { leaseReadCases } from '../lease-read-cases.ts';
+import { leaseReadCases } from './lease-read-cases.ts';
 
 /** A follower that receives heartbeats but applies nothing, as if its disk were full. */
 function stuckFollower() {

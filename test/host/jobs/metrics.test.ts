@@ -3,7 +3,7 @@ import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import type { MonotonicMs, WallMs } from '../../../src/consensus/state/types.ts';
 import { JobMeter } from '../../../src/host/jobs/metrics.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
-import { LogHarness } from '../../machines/runtime/log-on.ts';
+import { LogHarness } from '../../machines/runtime/log-harness.ts';
 
 const job = {
   ...{ queue: 'mail', type: 't', group: '', payload: encodeUtf8('1'), priority: 500 },

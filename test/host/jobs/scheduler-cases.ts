@@ -5,7 +5,7 @@ import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { SchedulesState } from '../../../src/machines/schedules/machine.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { LogHarness } from '../../machines/runtime/log-on.ts';
+import { LogHarness } from '../../machines/runtime/log-harness.ts';
 
 const secondMs = 1000;
 

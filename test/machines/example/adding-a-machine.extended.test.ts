@@ -5,10 +5,10 @@ import type { GatewayContext } from '../../../src/gateway/http/context.ts';
 import type * as Queries from '../../../src/machines/runtime/query.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import type * as RunSeed from '../../../src/simulation/run-seed.ts';
-import { injectRequest } from '../../fixtures/without-socket.ts';
-import { permissiveLimiter } from '../../gateway/jobs-app.ts';
-import type * as Harness from '../runtime/log-on.ts';
-import { ProjectCopy, readGuideFiles } from './copied-house.ts';
+import { injectRequest } from '../../fixtures/inject-request.ts';
+import { permissiveLimiter } from '../../gateway/in-memory-gateway.ts';
+import type * as Harness from '../runtime/log-harness.ts';
+import { ProjectCopy, readGuideFiles } from './project-copy.ts';
 
 /* Builds and tests the example of docs/guides/custom-state-machines.md in a copy of the project. */
 
@@ -83,7 +83,7 @@ test('the simulator exercises the example machine and detects bugs injected into
 
 type Log = InstanceType<typeof Harness.LogHarness>;
 const openLog = async (): Promise<Log> => {
-  const { LogHarness } = await project.load<typeof Harness>('test/machines/runtime/log-on.js');
+  const { LogHarness } = await project.load<typeof Harness>('test/machines/runtime/log-harness.js');
   const log = new LogHarness();
   log.open();
   log.run({ type: 'raiseLevel', level: log.state.limits.supportedLevel });

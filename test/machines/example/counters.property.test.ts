@@ -1,7 +1,7 @@
 import test from 'ava';
 import fc from 'fast-check';
 import { Aborted, type Draft } from '../../../src/machines/contract/draft.ts';
-import { followerContext, MachineHarness } from '../stage.ts';
+import { followerContext, MachineHarness } from '../machine-harness.ts';
 import { type Counter, type CountersState, CounterTable, counters } from './counters.ts';
 
 const { operations, conditions, queries, due } = counters;

@@ -5,7 +5,7 @@ import { jobs } from '../../../src/machines/jobs/machine.ts';
 import { table as rows } from '../../../src/machines/jobs/snapshot.ts';
 import type { JobsState } from '../../../src/machines/jobs/state.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { MachineHarness } from '../stage.ts';
+import { MachineHarness } from '../machine-harness.ts';
 
 const { add, steer } = jobs.operations;
 

@@ -7,7 +7,7 @@ import { Random } from '../../../src/simulation/core/random.ts';
 import { jobsModel } from '../../../src/simulation/models/jobs-model.ts';
 import type { GeneratorContext, NamedQuery } from '../../../src/simulation/models/model.ts';
 import { schedulesModel } from '../../../src/simulation/models/schedules-model.ts';
-import { DifferentialLog, findQueryMismatch } from '../log-beside-model.ts';
+import { DifferentialLog, findQueryMismatch } from '../differential-log.ts';
 
 const entriesMax = 60;
 const ttlMs = 100;

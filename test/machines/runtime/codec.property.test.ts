@@ -25,7 +25,7 @@ import {
   queries,
   queryResults,
   rows,
-} from './any-values.ts';
+} from './generators.ts';
 
 const seeds = fc.nat({ max: 1e6 });
 const all: Readonly<Record<string, readonly NamedCodec[]>> = {

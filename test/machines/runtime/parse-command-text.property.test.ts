@@ -10,7 +10,7 @@ import {
 import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { Transaction } from '../../../src/machines/runtime/transaction.ts';
 import { putKey } from '../../fixtures/commands.ts';
-import { acquire, append } from './log-on.ts';
+import { acquire, append } from './log-harness.ts';
 
 const key = fc
   .oneof(

@@ -10,7 +10,7 @@ import { Random } from '../../../src/simulation/core/random.ts';
 import { models } from '../../../src/simulation/models/models.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { deleteKey, incrementKey, putKey, transactCommand, txn } from '../../fixtures/commands.ts';
-import { ServicesHarness } from '../../fixtures/services-on-log.ts';
+import { ServicesHarness } from '../../fixtures/services-harness.ts';
 import {
   addJob,
   claimJobs,
@@ -24,8 +24,8 @@ import {
   setPaused,
   stateFillers,
 } from '../../fixtures/state-fillers.ts';
-import { DifferentialLog } from '../log-beside-model.ts';
-import { acquire, append, LogHarness, serializeState } from './log-on.ts';
+import { DifferentialLog } from '../differential-log.ts';
+import { acquire, append, LogHarness, serializeState } from './log-harness.ts';
 
 const isRejected = (result: Result | undefined): boolean =>
   result?.type === 'aborted' && parseQuotaError(result.reason) !== undefined;

@@ -12,7 +12,7 @@ import {
 import type { Result } from '../../../src/machines/runtime/result.ts';
 import { supportedLevel } from '../../../src/machines/runtime/transaction.ts';
 import { incrementKey, putKey } from '../../fixtures/commands.ts';
-import { acquire, append, LogHarness, serializeState } from './log-on.ts';
+import { acquire, append, LogHarness, serializeState } from './log-harness.ts';
 
 /** Encoded size of the result of appending one journal entry with a one-letter batch ID. */
 const resultBytes = 10;

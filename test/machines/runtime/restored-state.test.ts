@@ -7,7 +7,7 @@ import {
   restoreBaseIndex,
 } from '../../../src/machines/runtime/restored-state.ts';
 import { incrementKey, putKey } from '../../fixtures/commands.ts';
-import { acquire, captureRecords, LogHarness, restoreState } from './log-on.ts';
+import { acquire, captureRecords, LogHarness, restoreState } from './log-harness.ts';
 
 const view = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined };
 const all = {

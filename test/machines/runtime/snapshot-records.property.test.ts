@@ -28,7 +28,7 @@ import {
   LogHarness,
   restoreState,
   serializeState,
-} from './log-on.ts';
+} from './log-harness.ts';
 
 const limits = {
   ...stateLimits,

@@ -4,7 +4,7 @@ import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { supportedLevel } from '../../../src/machines/runtime/transaction.ts';
 import type { Instance } from '../../../src/machines/services/instance.ts';
 import { defaultPolicy, type ServicesState } from '../../../src/machines/services/state.ts';
-import { DifferentialLog } from '../log-beside-model.ts';
+import { DifferentialLog } from '../differential-log.ts';
 
 type Levels = readonly [n0: number, n1: number];
 /** Load levels that the nodes report once per second for a duration. */

@@ -4,7 +4,7 @@ import { supportedLevel } from '../../../src/machines/runtime/transaction.ts';
 import { findPlacementViolation } from '../../../src/simulation/checkers/placement-checker.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import { servicesModel } from '../../../src/simulation/models/services-model.ts';
-import { DifferentialLog, findQueryMismatch } from '../log-beside-model.ts';
+import { DifferentialLog, findQueryMismatch } from '../differential-log.ts';
 
 const entriesMax = 120;
 const ttlMs = 1000;

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { decodeUtf8, encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import type { Instance } from '../../../src/machines/services/instance.ts';
 import type { Case } from '../../fixtures/cases.ts';
-import { ServicesHarness } from '../../fixtures/services-on-log.ts';
+import { ServicesHarness } from '../../fixtures/services-harness.ts';
 
 const newVersion = { content: encodeUtf8('{"is": "other"}') };
 /** Each node has 1000 MiB, so only one of these fits on it. */

@@ -1,5 +1,5 @@
 import type { Instance } from '../../../src/machines/services/instance.ts';
-import { ServicesHarness } from '../../fixtures/services-on-log.ts';
+import { ServicesHarness } from '../../fixtures/services-harness.ts';
 
 /* Checks the placement of stop-first services, which may have a volume on their node. */
 

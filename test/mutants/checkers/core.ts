@@ -1,13 +1,13 @@
 import { explore } from '../../../src/simulation/explorer/explorer.ts';
-import { checkDeadLeaders } from '../../consensus/dead-leader-schedules.ts';
-import { checkLeaseScenarios } from '../../consensus/lease-schedules.ts';
-import { checkSafetyScenarios } from '../../consensus/narrow-schedules.ts';
-import { checkSources } from '../../consensus/source-schedules.ts';
-import { checkMessageValidation } from '../../consensus/whose-message.ts';
+import { checkDeadLeaders } from '../../consensus/election/failover-scenarios.ts';
+import { checkMessageValidation } from '../../consensus/gossip/validation-scenarios.ts';
+import { checkLeaseScenarios } from '../../consensus/reads/lease-scenarios.ts';
+import { checkSources } from '../../consensus/replication/sync-source-scenarios.ts';
+import { checkSafetyScenarios } from '../../consensus/safety-scenarios.ts';
 import { findFailingCase } from '../../fixtures/cases.ts';
-import { factCases } from '../../transport/fact-cases.ts';
-import { checkPullStreams, checkTailBytes } from '../../transport/pull-streams.ts';
-import { checkStreamOwners } from '../../transport/stream-owners.ts';
+import { checkPullStreams, checkTailBytes } from '../../transport/peer/pull-streams.ts';
+import { checkStreamOwners } from '../../transport/peer/stream-owner-scenarios.ts';
+import { factCases } from '../../transport/wire/fact-cases.ts';
 import type { Checker } from '../checker.ts';
 
 /** Checkers for consensus and transport, cheapest first. */

@@ -1,14 +1,14 @@
 import { findFailingCase } from '../../fixtures/cases.ts';
 import { admissionCases } from '../../host/core/admission-cases.ts';
+import { featureLevelCases } from '../../host/core/feature-level-cases.ts';
+import { leaseReadCases } from '../../host/core/lease-read-cases.ts';
 import { quotaManagerCases } from '../../host/core/quota-manager-cases.ts';
 import { upgradingCases } from '../../host/core/upgrading-cases.ts';
 import { expiryCases } from '../../host/expiry-cases.ts';
 import { jobDispatcherCases } from '../../host/jobs/dispatcher-cases.ts';
 import { schedulerCases } from '../../host/jobs/scheduler-cases.ts';
-import { leaseCheckpointCases } from '../../host/lease-checkpoint-cases.ts';
-import { leaseReadCases } from '../../host/lease-read-cases.ts';
+import { leaseCheckpointCases } from '../../host/leases/lease-checkpointer-cases.ts';
 import { leaseManagerCases } from '../../host/leases/lease-manager-cases.ts';
-import { featureLevelCases } from '../../host/level-cases.ts';
 import { agentCases } from '../../orchestrator/agent/agent-cases.ts';
 import type { Checker } from '../checker.ts';
 

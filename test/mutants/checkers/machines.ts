@@ -1,22 +1,22 @@
 import { findFailingCase } from '../../fixtures/cases.ts';
-import { checkCounts } from '../../machines/count-check.ts';
-import { checkCompaction } from '../../machines/forgetting.ts';
 import { jobsCases } from '../../machines/jobs/jobs-cases.ts';
 import { checkJobs } from '../../machines/jobs/jobs-check.ts';
-import { checkHistoryRetention } from '../../machines/kept-past.ts';
+import { checkCompaction } from '../../machines/kv/compaction-check.ts';
 import {
   checkAborts,
   checkEncoding,
   checkKeys,
   checkRestores,
   checkVersionLookups,
-} from '../../machines/key-runs.ts';
-import { leaseCases } from '../../machines/lease-cases.ts';
-import { legacyCases } from '../../machines/legacy-cases.ts';
-import { checkRuntime } from '../../machines/runtime/frame-check.ts';
+} from '../../machines/kv/property-checks.ts';
+import { checkCounts } from '../../machines/kv/range-count-check.ts';
+import { checkHistoryRetention } from '../../machines/kv/retention-check.ts';
+import { leaseCases } from '../../machines/leases/lease-cases.ts';
 import { checkIdempotencyTable } from '../../machines/runtime/idempotency-table-check.ts';
+import { legacyCases } from '../../machines/runtime/legacy/upgrade-cases.ts';
 import { checkLogTime } from '../../machines/runtime/log-time.ts';
 import { quotaCases } from '../../machines/runtime/quota-cases.ts';
+import { checkRuntime } from '../../machines/runtime/runtime-check.ts';
 import { checkUnreadable } from '../../machines/runtime/unreadable-check.ts';
 import { checkRebalancing, unevenLoads } from '../../machines/services/rebalance-check.ts';
 import { checkServices } from '../../machines/services/services-check.ts';

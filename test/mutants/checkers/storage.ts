@@ -1,21 +1,24 @@
 import { findFailingCase } from '../../fixtures/cases.ts';
-import { checkGap } from '../../host/gap-check.ts';
-import { checkJournalReading } from '../../host/journal-runs.ts';
+import { checkJournalReading } from '../../host/core/journal-fixture.ts';
+import { checkGap } from '../../host/core/journal-gap-check.ts';
 import {
   checkArchiveCorruption,
   checkArchiveCrashes,
   checkDropped,
   checkExtending,
   checkInterruptedTransfer,
-} from '../../storage/archive-damage.ts';
-import { checkBackupCorruption } from '../../storage/backup-damage.ts';
-import { checkBitFlips } from '../../storage/bit-flips.ts';
+} from '../../storage/archive/archive-corruption.ts';
 import { tryAllCrashPoints } from '../../storage/crash-points.ts';
-import { dataDirectoryCases } from '../../storage/metadata/data-directory-cases.ts';
-import { checkMetadataCrashes, checkMetadataFlips } from '../../storage/metadata-crashes.ts';
-import { checkRunningLog } from '../../storage/running-log.ts';
-import { checkSnapshotCrashes } from '../../storage/snapshot-crashes.ts';
-import { writeThroughCases } from '../../storage/write-through-cases.ts';
+import { dataDirectoryCases } from '../../storage/directory/data-directory-cases.ts';
+import { checkBitFlips } from '../../storage/log/bit-flips.ts';
+import { checkRunningLog } from '../../storage/log/scrub-checks.ts';
+import { writeThroughCases } from '../../storage/log/write-through-cases.ts';
+import {
+  checkMetadataCrashes,
+  checkMetadataFlips,
+} from '../../storage/metadata/metadata-crashes.ts';
+import { checkBackupCorruption } from '../../storage/snapshot/backup-corruption.ts';
+import { checkSnapshotCrashes } from '../../storage/snapshot/snapshot-crashes.ts';
 import type { Checker } from '../checker.ts';
 
 /** Checkers for durability and corruption handling, cheapest first. */

@@ -7,7 +7,7 @@ import test, { type ExecutionContext } from 'ava';
 import type { ClusterClient } from '../../../src/client/cluster-client.ts';
 import { readLogs } from '../../../src/orchestrator/proxy/log-client.ts';
 import { ClusterError, connect, type Handler, Queue, Worker } from '../../../src/sdk/jobs/index.ts';
-import { createCliRunner } from '../../fixtures/commands-at.ts';
+import { createCliRunner } from '../../fixtures/cli-runner.ts';
 import { sharedCluster } from '../../fixtures/shared-cluster.ts';
 import { until } from '../../fixtures/until.ts';
 import { withMockGateway } from './mock-gateway.ts';

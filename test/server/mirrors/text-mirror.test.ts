@@ -1,5 +1,5 @@
 import test from 'ava';
-import { runCheck, textMirrorChecks } from '../kept-records.ts';
+import { runCheck, textMirrorChecks } from './text-mirror-checks.ts';
 
 for (const check of textMirrorChecks) {
   test(check.title, t => {

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test, { type ExecutionContext } from 'ava';
 import { DecisionFile, decisionPath } from '../../../src/server/services/decision-file.ts';
-import { ServicesHarness } from '../../fixtures/services-on-log.ts';
+import { ServicesHarness } from '../../fixtures/services-harness.ts';
 
 function createTempDirectory(t: ExecutionContext): string {
   const directory = mkdtempSync(join(tmpdir(), 'gossip-raft-decisions-'));

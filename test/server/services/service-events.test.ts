@@ -1,7 +1,7 @@
 import test from 'ava';
 import { toEventMessage } from '../../../src/common/events/messages.ts';
 import { serviceEvents } from '../../../src/server/services/service-events.ts';
-import { ServicesHarness } from '../../fixtures/services-on-log.ts';
+import { ServicesHarness } from '../../fixtures/services-harness.ts';
 
 /** Returns the log messages for the changes that `run` makes. */
 function captureMessages(log: ServicesHarness, run: () => void): readonly string[] {

@@ -11,7 +11,7 @@ import { nodeFileSystem } from '../../../src/storage/fs/file-system.ts';
 import { openServerStorage } from '../../../src/storage/server-storage.ts';
 import { writeSnapshot } from '../../../src/storage/snapshot/snapshot-file.ts';
 import { until } from '../../fixtures/until.ts';
-import { batches, toAsync } from '../../storage/archive-damage.ts';
+import { batches, toAsync } from '../../storage/archive/archive-corruption.ts';
 import { entry } from '../../storage/crash-points.ts';
 
 const byName = (a: string, b: string): number => (a < b ? -1 : 1);

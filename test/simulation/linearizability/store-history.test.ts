@@ -11,7 +11,7 @@ import type {
   StoreStep,
   StoreTransaction,
 } from '../../../src/simulation/linearizability/store-operations.ts';
-import { allKeys, generateStoreHistory } from '../played-store.ts';
+import { allKeys, generateStoreHistory } from './sequential-store.ts';
 
 type History = readonly Timed<StoreOperation>[];
 

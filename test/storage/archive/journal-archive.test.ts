@@ -3,6 +3,7 @@ import type { ArchivedBatch } from '../../../src/formats/journal-batch.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
 import { JournalArchive } from '../../../src/storage/archive/journal-archive.ts';
 import { CorruptFileError } from '../../../src/storage/fs/frames.ts';
+import { PowerLoss, SimulatedDisk } from '../simulated-disk.ts';
 import {
   batches,
   checkArchiveCorruption,
@@ -13,8 +14,7 @@ import {
   filledArchive,
   openArchive,
   toAsync,
-} from '../archive-damage.ts';
-import { PowerLoss, SimulatedDisk } from '../simulated-disk.ts';
+} from './archive-corruption.ts';
 
 const directory = '/data';
 

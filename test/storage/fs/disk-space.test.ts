@@ -13,7 +13,7 @@ import {
 } from '../../../src/storage/fs/file-system.ts';
 import { openServerStorage } from '../../../src/storage/server-storage.ts';
 import { until } from '../../fixtures/until.ts';
-import { batches, toAsync } from '../archive-damage.ts';
+import { batches, toAsync } from '../archive/archive-corruption.ts';
 import { entry, openLog } from '../crash-points.ts';
 import { SimulatedDisk } from '../simulated-disk.ts';
 

@@ -8,10 +8,10 @@ import { nodeFileSystem } from '../../../src/storage/fs/file-system.ts';
 import { parseSegmentName } from '../../../src/storage/log/segment.ts';
 import { WriteAheadLog } from '../../../src/storage/log/write-ahead-log.ts';
 import { until } from '../../fixtures/until.ts';
-import { checkBitFlips, filledDisk } from '../bit-flips.ts';
 import { entry, openLog, openMetadata } from '../crash-points.ts';
 import { entriesFrom, readAll, readFrom, toComparable } from '../log-entries.ts';
 import { SimulatedDisk } from '../simulated-disk.ts';
+import { checkBitFlips, filledDisk } from './bit-flips.ts';
 
 /* Tests segment handling and recovery, beyond the common `LogStore` contract. */
 

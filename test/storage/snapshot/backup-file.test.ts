@@ -13,13 +13,13 @@ import {
   readBackupHeader,
   writeBackup,
 } from '../../../src/storage/snapshot/backup-file.ts';
+import { SimulatedDisk } from '../simulated-disk.ts';
 import {
   checkBackupCorruption,
   sampleBackup,
   sampleHeader,
   sampleItems,
-} from '../backup-damage.ts';
-import { SimulatedDisk } from '../simulated-disk.ts';
+} from './backup-corruption.ts';
 
 const path = '/backup/file';
 

@@ -8,7 +8,7 @@ import {
   header,
   sampleRecords,
   verifyNewest,
-} from '../snapshot-crashes.ts';
+} from './snapshot-crashes.ts';
 
 test('a snapshot round-trips, and only the newest is kept', async t => {
   const disk = new SimulatedDisk();

@@ -1,7 +1,11 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import test from 'ava';
-import { createInboundStreams, makeWireEnvelope, streamOwnerScenarios } from '../stream-owners.ts';
+import {
+  createInboundStreams,
+  makeWireEnvelope,
+  streamOwnerScenarios,
+} from './stream-owner-scenarios.ts';
 
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;

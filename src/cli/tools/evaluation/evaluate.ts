@@ -5,8 +5,8 @@ import { print } from '../../support/print.ts';
 import { type Load, listStoredJobs, measureGeneratorLimit, runLoad } from './load.ts';
 import { drawPlots } from './plots.ts';
 import { toFileName, writeReport } from './report.ts';
+import { summarizeTrial, type TrialResult } from './trial-result.ts';
 import { TrialServers } from './trial-servers.ts';
-import { summarizeTrial, type TrialResult } from './verdict.ts';
 
 export type Trial = {
   readonly name: string;

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { print } from '../../support/print.ts';
-import { percentile, type TrialResult } from './verdict.ts';
+import { percentile, type TrialResult } from './trial-result.ts';
 
 const size = { width: 900, height: 420 };
 const pointsPerLine = 200;

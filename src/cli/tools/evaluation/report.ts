@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { percentile, type TrialResult } from './verdict.ts';
+import { percentile, type TrialResult } from './trial-result.ts';
 
 const round = (value: number, digits = 0): string =>
   value.toLocaleString('en', { maximumFractionDigits: digits });

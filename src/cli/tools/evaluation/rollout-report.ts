@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { drawCharts, layout } from './plots.ts';
-import { percentile } from './verdict.ts';
+import { percentile } from './trial-result.ts';
 
 export type PhaseRow = {
   readonly server: string;

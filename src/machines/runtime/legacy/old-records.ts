@@ -3,12 +3,12 @@ import { type ByteString, decodeUtf8Bytes } from '../../../common/codec/byte-str
 import { murmur3 } from '../../../common/codec/murmur3.ts';
 import { PersistentMap } from '../../../common/collections/persistent-map.ts';
 import type { LogClock } from '../log-clock.ts';
+import { addLegacyRecord, addPage, type LegacyIdempotencyPage } from './old-idempotency.ts';
 import type { LegacyCheckpoint } from './old-journal.ts';
 import { type LegacyLock, type LegacyRecord, restoreContents } from './old-key-values.ts';
 import type { LegacyBatchLocation, LegacyResult } from './old-result.ts';
 import { addResult, type LegacySession } from './old-sessions.ts';
 import { createLegacyState, type LegacyLimits, type LegacyState } from './old-state.ts';
-import { addLegacyRecord, addPage, type LegacyIdempotencyPage } from './old-uses.ts';
 
 /* Reads the state records of snapshot format 1 and of backup formats up to 2. */
 

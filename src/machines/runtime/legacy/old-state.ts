@@ -7,6 +7,12 @@ import {
   type LegacySessionCommand,
   type LegacyTransact,
 } from './old-command.ts';
+import {
+  addLegacyRecord,
+  createLegacyIdempotencyTable,
+  isDuplicateOrFull,
+  type LegacyIdempotencyTable,
+} from './old-idempotency.ts';
 import { appendToLegacyJournal, createLegacyJournal, type LegacyJournal } from './old-journal.ts';
 import { emptyContents, type LegacyContents, removeExpired } from './old-key-values.ts';
 import type { LegacyResult } from './old-result.ts';
@@ -17,12 +23,6 @@ import {
   type LegacySessions,
   openSession,
 } from './old-sessions.ts';
-import {
-  addLegacyRecord,
-  createLegacyIdempotencyTable,
-  isDuplicateOrFull,
-  type LegacyIdempotencyTable,
-} from './old-uses.ts';
 
 /*
  * The state machine of version 0.1. It applies legacy log entries with their original semantics, so

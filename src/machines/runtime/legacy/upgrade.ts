@@ -15,9 +15,9 @@ import { type Lease, leaseKey, leasesSlot, ttlMaxMs } from '../../leases/lease-t
 import { IdempotencyTable } from '../idempotency-table.ts';
 import type { LogClock } from '../log-clock.ts';
 import { transactionResultCodec } from '../result.ts';
+import type { LegacyIdempotencyTable } from './old-idempotency.ts';
 import type { LegacyContents } from './old-key-values.ts';
 import type { LegacyState } from './old-state.ts';
-import type { LegacyIdempotencyTable } from './old-uses.ts';
 
 /** The state that an upgrade carries over. Everything else starts from its initial value. */
 export type UpgradedState = {

@@ -1,9 +1,9 @@
 import { request } from 'node:http';
 import test from 'ava';
 import { getExposureWarning } from '../../../../src/gateway/http/guards/host-check.ts';
-import { TeardownScope } from '../../../fixtures/owner.ts';
+import { TeardownScope } from '../../../fixtures/teardown-scope.ts';
 import { TestCluster } from '../../../fixtures/test-cluster.ts';
-import { checkHosts } from '../../known-hosts.ts';
+import { checkHosts } from './host-checks.ts';
 
 /*
  * Any page in an operator's browser can send requests to 127.0.0.1. These tests imitate such

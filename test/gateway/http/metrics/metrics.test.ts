@@ -1,7 +1,7 @@
 import test from 'ava';
 import type { ClusterView } from '../../../../src/client/cluster/cluster-view.ts';
 import { GatewayMetrics } from '../../../../src/gateway/http/metrics/metrics.ts';
-import { permissiveLimiter } from '../../jobs-app.ts';
+import { permissiveLimiter } from '../../in-memory-gateway.ts';
 
 const members = (...ids: readonly string[]): ClusterView =>
   ({

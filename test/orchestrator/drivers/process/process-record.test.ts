@@ -10,7 +10,7 @@ import {
 } from '../../../../src/orchestrator/drivers/process/process-record.ts';
 import { bootId, sendSignal } from '../../../../src/orchestrator/drivers/process/process-table.ts';
 import { until } from '../../../fixtures/until.ts';
-import { moduleUrl, runWithUlimit } from '../limited.ts';
+import { moduleUrl, runWithUlimit } from '../ulimit.ts';
 
 /* Tests whether process records identify the right processes. */
 

@@ -1,0 +1,97 @@
+import { join } from 'node:path';
+import type { FileSystem } from '../fs/file-system.ts';
+import { isQuarantineName } from '../fs/quarantine.ts';
+import { isDatabaseFile, isStateFile, metadataName } from './owned-files.ts';
+
+/*
+ * Replaces the state in a data directory without renaming the directory, which may be a mount
+ * point. The new files wait in a subdirectory whose name records the phase:
+ *
+ *   staging       being written; discarded after a crash
+ *   staged-TIME   complete (the commit point); the old files move to before-recovery-TIME
+ *   installing    the old files are gone; the new files move in
+ *
+ * Callers hold the directory lock.
+ */
+const stagingName = '.gossip-raft-staging';
+const stagedPrefix = '.gossip-raft-staged-';
+const installingName = '.gossip-raft-installing';
+
+/**
+ * Installs the files that `write` creates, durably, in the directory passed to it. Returns the
+ * directory that holds the previous state, or undefined if there was none.
+ */
+export async function installState(
+  fileSystem: FileSystem,
+  directory: string,
+  write: (staging: string) => Promise<void>,
+): Promise<string | undefined> {
+  const staging = join(directory, stagingName);
+  await finishInstall(fileSystem, directory);
+  fileSystem.makeDirectory(staging);
+  try {
+    await write(staging);
+    fileSystem.syncDirectory(staging);
+  } catch (error) {
+    await fileSystem.inBackground.removeDirectory(staging);
+    throw error;
+  }
+  const time = new Date().toISOString().replaceAll(':', '-');
+  fileSystem.rename(staging, join(directory, `${stagedPrefix}${time}`));
+  return finishInstall(fileSystem, directory);
+}
+
+/** Whether this directory entry belongs to an installation that is committed but unfinished. */
+export const isPendingInstall = (name: string): boolean =>
+  name === installingName || name.startsWith(stagedPrefix);
+
+/**
+ * Completes a committed installation and discards an uncommitted one. Returns the directory to
+ * which it moved previous state, if any.
+ */
+export async function finishInstall(
+  fileSystem: FileSystem,
+  directory: string,
+): Promise<string | undefined> {
+  const { removeDirectory } = fileSystem.inBackground;
+  const names = fileSystem.list(directory);
+  if (names.includes(stagingName)) await removeDirectory(join(directory, stagingName));
+  const pending = names.find(isPendingInstall);
+  if (pending === undefined) return undefined;
+  // Each phase must be durable before its first move.
+  fileSystem.syncDirectory(directory);
+  const installing = join(directory, installingName);
+  let backupDirectory: string | undefined;
+  if (pending !== installingName) {
+    backupDirectory = moveOldState(fileSystem, directory, pending.slice(stagedPrefix.length));
+    fileSystem.rename(join(directory, pending), installing);
+    fileSystem.syncDirectory(directory);
+  }
+  const incoming = metadataFirst(fileSystem.list(installing)).toReversed();
+  moveFiles(fileSystem, incoming, installing, directory);
+  await removeDirectory(installing);
+  fileSystem.syncDirectory(directory);
+  return backupDirectory;
+}
+
+function moveOldState(fileSystem: FileSystem, directory: string, time: string): string | undefined {
+  const names = fileSystem
+    .list(directory)
+    .filter(name => isStateFile(name) || isDatabaseFile(name) || isQuarantineName(name));
+  if (names.length === 0) return undefined;
+  const backupDirectory = join(directory, `before-recovery-${time}`);
+  fileSystem.makeDirectory(backupDirectory);
+  fileSystem.syncDirectory(directory);
+  moveFiles(fileSystem, metadataFirst(names), directory, backupDirectory);
+  return backupDirectory;
+}
+
+/** The metadata leaves first and arrives last: older releases refuse state files without it. */
+const metadataFirst = (names: readonly string[]): string[] =>
+  names.toSorted((a, b) => Number(b === metadataName) - Number(a === metadataName));
+
+function moveFiles(fileSystem: FileSystem, names: string[], from: string, to: string): void {
+  for (const name of names) fileSystem.rename(join(from, name), join(to, name));
+  fileSystem.syncDirectory(to);
+  fileSystem.syncDirectory(from);
+}

@@ -1,0 +1,149 @@
+import { existsSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { binarySearch } from '../../src/common/collections/binary-search.ts';
+import { connect, TextKeys } from '../../src/sdk/client.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
+import { TestCluster } from '../fixtures/test-cluster.ts';
+import { sendWithSdk } from './client-load.ts';
+import { type HttpRequest, sendAll } from './http-load.ts';
+import {
+  deadlineHeaders,
+  type KeyWorkload,
+  readMetrics,
+  requestTimeoutMs,
+  sumOrNaN,
+  type Target,
+  value,
+  type Workload,
+} from './target.ts';
+
+const headers = { 'x-gossip-raft': '1', ...deadlineHeaders };
+const jsonHeaders = { ...headers, 'content-type': 'application/json' };
+const keyCount = 1000;
+const sampleCount = 10_000;
+
+/** Starts a Gossip-Raft cluster from this build, or from the build in another directory. */
+export async function startBuild(
+  name: string,
+  { folder = '.', servers = 3 }: { readonly folder?: string; readonly servers?: number } = {},
+): Promise<Target> {
+  const scope = new TeardownScope();
+  try {
+    const cluster = await startCluster(scope, folder, servers);
+    const client = connect({ config: join(cluster.folder, 'client.json') });
+    scope.teardown(async () => client.close());
+    const keys = new TextKeys(client, { timeoutMs: requestTimeoutMs });
+    return createTarget(name, cluster, keys, () => scope.end());
+  } catch (error) {
+    await scope.end();
+    throw error;
+  }
+}
+
+async function startCluster(
+  scope: TeardownScope,
+  folder: string,
+  servers: number,
+): Promise<TestCluster> {
+  // Older builds have no bundled `dist/main.js`.
+  const programs = ['dist/main.js', 'dist/src/cli/main.js'].map(file => resolve(folder, file));
+  const program = programs.find(path => existsSync(path));
+  const cluster = await TestCluster.create(scope, { timing: 'default', count: servers });
+  for (const id of cluster.ids) cluster.startServer(id, [], program);
+  cluster.startGateway(program);
+  await cluster.leader();
+  const keys = { method: 'PUT', url: cluster.url, headers, body: Buffer.from(value) } as const;
+  await sendAll([{ ...keys, paths: allKeys }], { clients: 1, count: keyCount });
+  return cluster;
+}
+
+const usesSdk = (workload: Workload): workload is KeyWorkload =>
+  (workload.type === 'write' || workload.type === 'read') && workload.speakGrpc === 'both';
+
+function createTarget(
+  name: string,
+  cluster: TestCluster,
+  keys: TextKeys,
+  stop: Target['stop'],
+): Target {
+  return {
+    ...{ name, stop },
+    members: async () => {
+      const leader = await cluster.leader();
+      const roleOf = (id: string) => (id === leader ? 'leader' : 'follower');
+      const pidOf = (id: string): number => cluster.process(id).pid ?? 0;
+      return [
+        ...cluster.ids.map(id => ({ role: roleOf(id), pid: pidOf(id) }) as const),
+        { role: 'gateway', pid: pidOf('client') },
+      ];
+    },
+    requests: workload => (usesSdk(workload) ? undefined : buildRequests(workload, cluster.url)),
+    sdkSender: workload =>
+      usesSdk(workload) ? load => sendWithSdk(keys, workload, load) : undefined,
+    readCounters: async () => {
+      const read = await readMetrics(cluster.url);
+      const sum = (metric: string, label?: string): number =>
+        sumOrNaN(read(`gossip_raft_${metric}`, label));
+      return {
+        syncs: sum('server_log_syncs_total'),
+        entries: sum('server_index', 'kind="durable"'),
+        messages: sum('server_messages_total'),
+        commands: sum('commands_sent_total'),
+        commandMessages: sum('command_messages_total'),
+        objects: Math.max(...read('gossip_raft_server_machine', 'figure="entries"')),
+      };
+    },
+  };
+}
+
+export function buildRequests(workload: Workload, url: string): readonly HttpRequest[] {
+  const key = `${url}${keyPath(0)}`;
+  const write: HttpRequest = { method: 'PUT', url: key, headers, body: Buffer.from(value) };
+  switch (workload.type) {
+    case 'put': {
+      const body = toJsonBody(
+        Array.from({ length: workload.objects }, () => createObject(workload.bytes)),
+      );
+      return [{ method: 'POST', url: `${url}/put_all`, headers: jsonHeaders, body }];
+    }
+    case 'write':
+      return [write];
+    case 'read':
+      return [{ method: 'GET', url: `${key}?consistency=${workload.consistency}`, headers }];
+    case 'mixed':
+      return [
+        { method: 'GET', url, headers, paths: zipfKeyPaths(), share: 1 - workload.writeShare },
+        { ...write, paths: zipfKeyPaths(), share: workload.writeShare },
+      ];
+    case 'transaction': {
+      const then = Array.from({ length: workload.writes }, (_, index) => ({
+        ...{ op: 'put', key: `batch-${index}`, value },
+      }));
+      return [
+        { method: 'POST', url: `${url}/v1/txn`, headers: jsonHeaders, body: toJsonBody({ then }) },
+      ];
+    }
+  }
+}
+
+const toJsonBody = (content: unknown): Buffer => Buffer.from(JSON.stringify(content));
+
+/** Returns an object whose JSON encoding is `bytes` long. */
+const createObject = (bytes: number): object => ({ t: 'x'.repeat(bytes - '{"t":""}'.length) });
+
+const keyPath = (number: number): string => `/v1/kv/key-${String(number).padStart(6, '0')}`;
+const allKeys = Array.from({ length: keyCount }, (_, number) => keyPath(number));
+
+/** Returns a deterministic Zipf sequence of key paths: key k appears in proportion to 1/k. */
+function zipfKeyPaths(): readonly string[] {
+  const weights = allKeys.map((_, index) => 1 / (index + 1));
+  const total = sumOrNaN(weights);
+  // Multiples of the golden ratio form a low-discrepancy sequence, which covers [0, 1) evenly.
+  const golden = (Math.sqrt(5) - 1) / 2;
+  const bounds: number[] = [];
+  for (const weight of weights) bounds.push((bounds.at(-1) ?? 0) + weight / total);
+  return Array.from({ length: sampleCount }, (_, sample) => {
+    const point = (sample * golden) % 1;
+    return keyPath(binarySearch(0, keyCount - 1, index => (bounds[index] ?? 1) > point));
+  });
+}

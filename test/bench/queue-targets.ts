@@ -1,0 +1,139 @@
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { connect, Queue, Worker } from '../../src/sdk/jobs/index.ts';
+import { freePorts } from '../fixtures/free-ports.ts';
+import type { TeardownScope } from '../fixtures/teardown-scope.ts';
+import { TestCluster } from '../fixtures/test-cluster.ts';
+
+/** A job queue under test: Gossip-Raft, BullMQ or NATS. */
+export type QueueTarget = {
+  readonly name: string;
+  /** Adds `count` jobs in one request and resolves when they are durable. */
+  add(count: number): Promise<void>;
+  /**
+   * Starts a worker that calls `onStart` for each job. Returns a function that stops the worker.
+   */
+  work(concurrency: number, onStart: () => void): () => Promise<void>;
+  /** Total CPU time of the queue's servers, in microseconds. */
+  cpuUs(): number;
+};
+
+export const payload = 'x'.repeat(254);
+const ticksPerSecond = 100;
+
+/**
+ * Returns the total user and system CPU time of the processes in microseconds, read from `/proc`.
+ */
+export const readCpuTimeUs = (children: readonly Pick<ChildProcess, 'pid'>[]): number =>
+  children.reduce((sum, { pid }) => {
+    const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.split(' ') ?? [];
+    return sum + ((Number(fields[11]) + Number(fields[12])) / ticksPerSecond) * 1e6;
+  }, 0);
+
+/** Starts three servers. Every acknowledged job is on the disks of at least two. */
+export async function startGossipRaft(scope: TeardownScope): Promise<QueueTarget> {
+  const cluster = await TestCluster.start(scope, { timing: 'default' });
+  const client = connect({ config: join(cluster.folder, 'client.json') });
+  const queue = new Queue(client, 'bench');
+  scope.teardown(() => {
+    queue.close();
+    client.close();
+  });
+  return {
+    name: 'gossip-raft, 3 servers',
+    add: async count => {
+      const jobs = Array.from({ length: count }, () => ({ type: 'work', data: payload }));
+      await queue.addBulk(jobs);
+    },
+    work: (concurrency, onStart) => {
+      const worker = new Worker(client, 'bench', onStart, { concurrency });
+      return () => worker.close();
+    },
+    cpuUs: () => readCpuTimeUs(cluster.ids.map(id => cluster.process(id))),
+  };
+}
+
+/** Creates a temporary directory that is removed on teardown. */
+export function createTempDirectory(scope: TeardownScope): string {
+  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-peer-'));
+  scope.teardown(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+export function killOnTeardown(scope: TeardownScope, server: ChildProcess): void {
+  const exited = once(server, 'exit');
+  scope.teardown(async () => {
+    server.kill('SIGKILL');
+    await exited;
+  });
+}
+
+/** Installs and loads another queue's client library, which is not a dependency of this package. */
+export function installLibrary<Library>(name: string, version: number, folder: string): Library {
+  const install = ['install', '--prefix', folder, '--no-audit', '--no-fund', `${name}@${version}`];
+  execFileSync('npm', install, { stdio: 'ignore' });
+  return createRequire(join(folder, 'x.js'))(name);
+}
+
+/** The part of BullMQ that is used here. */
+type BullMq = {
+  readonly Queue: new (
+    name: string,
+    options: object,
+  ) => {
+    addBulk(jobs: readonly object[]): Promise<unknown>;
+    close(): Promise<void>;
+  };
+  readonly Worker: new (
+    name: string,
+    handler: () => Promise<void>,
+    options: object,
+  ) => {
+    close(): Promise<void>;
+  };
+};
+
+/**
+ * Starts BullMQ on one Redis with `appendfsync always`. Returns undefined if Redis is not
+ * installed.
+ */
+export async function startBullMq(scope: TeardownScope): Promise<QueueTarget | undefined> {
+  if (spawnSync('redis-server', ['--version']).status !== 0) return undefined;
+  const folder = createTempDirectory(scope);
+  const bullmq = installLibrary<BullMq>('bullmq', 5, folder);
+  const [port = 0] = await freePorts(1);
+  const durabilityFlags = ['--appendonly', 'yes', '--appendfsync', 'always', '--save', ''];
+  const redis = spawn(
+    'redis-server',
+    ['--port', String(port), '--dir', folder, ...durabilityFlags],
+    {
+      stdio: ['ignore', 'pipe', 'ignore'],
+    },
+  );
+  killOnTeardown(scope, redis);
+  await once(redis.stdout, 'data');
+  const connection = { host: '127.0.0.1', port, maxRetriesPerRequest: null };
+  const queue = new bullmq.Queue('bench', { connection });
+  scope.teardown(() => queue.close());
+  const jobs = (count: number) =>
+    Array.from({ length: count }, () => ({
+      ...{ name: 'work', data: payload },
+      opts: { removeOnComplete: 1000 },
+    }));
+  return {
+    name: 'BullMQ 5, one Redis, fsync always',
+    add: async count => void (await queue.addBulk(jobs(count))),
+    work: (concurrency, onStart) => {
+      const worker = new bullmq.Worker('bench', async () => onStart(), {
+        connection,
+        concurrency,
+      });
+      return () => worker.close();
+    },
+    cpuUs: () => readCpuTimeUs([redis]),
+  };
+}

@@ -1,0 +1,55 @@
+import test from 'ava';
+import { createCliRunner } from '../../fixtures/cli-runner.ts';
+import { sharedCluster } from '../../fixtures/shared-cluster.ts';
+
+/* The job, worker, queue and schedule commands of the CLI. */
+
+const { request, getCluster } = sharedCluster(test);
+const { start, run } = createCliRunner(getCluster);
+
+test.serial('worker --exec runs a command for each job and reports its outcome', async t => {
+  const handle =
+    'case $JOB_TYPE in bad) echo "no $JOB_ATTEMPT" >&2; exit 3;; slow) sleep 60;; esac; cat';
+  const worker = start('worker', '--queue', 'mail', '--exec', handle, '--concurrency', '2');
+  const payload = '{"n":12345678901234567890}';
+  const done = await run('job', 'add', 'mail', payload, '--wait');
+  t.true(done.text.includes(`"payload":${payload}`), done.text);
+  t.regex(done.text, /"state":"done"/);
+  const bad = await run('job', 'add', 'mail', '1', '--type', 'bad', '--attempts', '1', '--wait');
+  t.regex(bad.text, /"state":"dead".*"error":"exit 3: no 1"/);
+  const slow = (await run('job', 'add', 'mail', '1', '--type', 'slow')).text.trim();
+  await request('GET', `/v1/jobs/${slow}`);
+  await worker.waitForOutput(/attempt 1: exit 3/);
+  t.is((await run('job', 'cancel', slow)).code, 0);
+  t.regex((await run('job', 'list', '--queue', 'mail')).text, /\tmail\tslow\tcancelled\t/);
+  worker.child.kill('SIGTERM');
+  t.is((await worker.ended()).code, 0);
+});
+
+test.serial('the CLI configures and lists queues and schedules', async t => {
+  t.is((await run('queue', 'pause', 'post')).code, 0);
+  t.regex((await run('queue', 'list')).text, /^post\tempty, paused$/m);
+  t.regex((await run('queue', 'set', 'post', '{"concurrency":3}')).text, /"concurrency": 3/);
+  const put = await run('schedule', 'put', 'daily', '{"cron":"0 8 * * *","payload":1}');
+  t.regex(put.text, /^daily\tnext \d{4}-.*T08:00:00.000Z\tnever yet\n$/);
+  t.is((await run('schedule', 'list')).text, put.text);
+  t.is((await run('schedule', 'remove', 'daily')).code, 0);
+});
+
+test.serial('invalid job commands exit with 1 and a one-line error', async t => {
+  const invalidCommands: readonly (readonly [RegExp, ...string[]])[] = [
+    [/the payload is not valid JSON/, 'job', 'add', 'mail', '{'],
+    [/integer from 0 to 1000/, 'job', 'add', 'mail', '1', '--priority', '5000'],
+    [/there is no job "nobody"/, 'job', 'get', 'nobody'],
+    [/unknown job state "odd"; expected/, 'job', 'list', '--state', 'odd'],
+    [/"concurrency" is 0/, 'queue', 'set', 'mail', '{"concurrency":0}'],
+    [/a cron pattern/, 'schedule', 'put', 'x', '{"cron":"x","payload":1}'],
+    [/there is no schedule "x"/, 'schedule', 'remove', 'x'],
+  ];
+  for (const [pattern, command = '', ...args] of invalidCommands) {
+    const { code, text } = await run(command, ...args);
+    t.is(code, 1, text);
+    t.regex(text, pattern);
+    t.is(text.trim().split('\n').length, 1, text);
+  }
+});

@@ -1,0 +1,97 @@
+import test from 'ava';
+import { createCliRunner } from '../fixtures/cli-runner.ts';
+import { sharedCluster } from '../fixtures/shared-cluster.ts';
+
+const { request, getCluster } = sharedCluster(test);
+
+const { start, run } = createCliRunner(getCluster);
+
+test.serial('lock runs a command while holding the lock and returns its exit code', async t => {
+  const printToken = ['--', 'sh', '-c', 'echo "token $LOCK_TOKEN of $LOCK_NAME"; exit 7'];
+  const first = await run('lock', 'door', ...printToken);
+  t.is(first.code, 7, first.text);
+  t.regex(first.text, /^token \d+ of door$/m);
+  t.is((await run('lock', 'door', '--', 'sh', '-c', 'kill -9 $$')).code, 128 + 9);
+  const { body } = await request('POST', '/v1/locks/door/acquire', { holder: 'me', ttl: 60 });
+  const refused = await run('lock', 'door', ...printToken);
+  t.true(refused.code !== 0 && refused.code !== 7);
+  t.regex(refused.text, /lock door is held by another client/);
+  const waiting = run('lock', 'door', '--wait', '30', '--', 'true');
+  await request('POST', '/v1/locks/door/release', { token: body['token'] });
+  t.is((await waiting).code, 0);
+  t.like((await request('GET', '/v1/locks/door')).body, { held: false });
+});
+
+/** A command that prints a line at startup and another when it receives a signal. */
+const longRunningCommand = [
+  '--',
+  process.execPath,
+  '-e',
+  `const say = (word, code) => () => { console.log(word); process.exit(code); };
+   process.on('SIGINT', say('interrupted', 5)).on('SIGTERM', say('ended', 6));
+   setTimeout(() => {}, 60_000);
+   console.log('runs');`,
+];
+
+test.serial('lock forwards signals to the command and releases the lock when it exits', async t => {
+  const holding = start('lock', 'door', ...longRunningCommand);
+  await holding.waitForOutput(/runs/);
+  t.like((await request('GET', '/v1/locks/door')).body, { held: true });
+  holding.child.kill('SIGINT');
+  t.deepEqual(await holding.ended(), { code: 5, text: 'runs\ninterrupted\n' });
+  t.like((await request('GET', '/v1/locks/door')).body, { held: false });
+});
+
+test.serial(
+  'lock terminates the command when the lease is revoked or cannot be renewed',
+  async t => {
+    const lost = { code: 6, text: 'runs\nlost lock gate; terminating the command\nended\n' };
+    const revoked = start('lock', 'gate', '--ttl', '2', ...longRunningCommand);
+    await revoked.waitForOutput(/runs/);
+    await request('DELETE', `/v1/leases/${(await request('GET', '/v1/locks/gate')).body['lease']}`);
+    t.deepEqual(await revoked.ended(), lost);
+
+    const cutOff = start('lock', 'gate', '--ttl', '2', ...longRunningCommand);
+    await cutOff.waitForOutput(/runs/);
+    getCluster().signal('n0', 'SIGSTOP');
+    await cutOff.waitForOutput(/ended/);
+    getCluster().signal('n0', 'SIGCONT');
+    t.deepEqual(await cutOff.ended(), lost);
+  },
+);
+
+test.serial('the lease command grants, shows, renews and revokes leases', async t => {
+  const granted = await run('lease', 'grant', '60');
+  const leaseId = granted.text.trim();
+  t.regex(leaseId, /^\d+$/);
+  const shortLease = await run('lease', 'grant', '10');
+  await request('PUT', `/v1/kv/a%20b?lease=${leaseId}`, 'x');
+  await request('POST', '/v1/locks/door/acquire', { holder: 'me', lease: Number(leaseId) });
+  const shown = await run('lease', 'show', leaseId);
+  t.regex(
+    shown.text,
+    new RegExp(`^lease ${leaseId} of 60 s, [\\d.]+ s left\nkey "a b"\nlock door\n$`),
+  );
+  const keepAlive = start('lease', 'keep-alive', leaseId, shortLease.text.trim());
+  await keepAlive.waitForOutput(
+    new RegExp(`lease ${leaseId} renewed for 60 s\nlease .* renewed for 10 s`),
+  );
+  const listed = await run('lease', 'list');
+  t.is(listed.text.match(/^lease \d+ of /gm)?.length, 2);
+  t.deepEqual(await run('lease', 'revoke', shortLease.text.trim(), '999'), {
+    code: 0,
+    text: '1\n',
+  });
+  const exit = await keepAlive.ended();
+  t.is(exit.code, 1);
+  t.regex(exit.text, new RegExp(`lease ${shortLease.text.trim()} has expired, was revoked`));
+  const once = await run('lease', 'keep-alive', '--once', leaseId);
+  t.deepEqual(once, { code: 0, text: `lease ${leaseId} renewed for 60 s\n` });
+  const stopped = start('lease', 'keep-alive', leaseId);
+  await stopped.waitForOutput(/renewed for/);
+  stopped.child.kill('SIGINT');
+  t.is((await stopped.ended()).code, 0);
+  await run('lease', 'revoke', leaseId);
+  t.is((await request('GET', '/v1/kv/a%20b')).status, 404);
+  t.is((await run('lease', 'show', leaseId)).code, 1);
+});

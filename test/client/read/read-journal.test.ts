@@ -1,0 +1,123 @@
+import test from 'ava';
+import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
+import { decodeQuery, encodeQueryResult } from '../../../src/machines/runtime/query.ts';
+import { connectToFakeServers, type FakeServer } from '../../fixtures/fake-servers.ts';
+import { checkPages } from './journal-page-check.ts';
+
+/* A journal page never has gaps or misnumbered entries, even if servers return faulty pages. */
+
+const lastSeq = 10;
+
+type FakeJournal = {
+  readonly id: string;
+  readonly leads?: boolean;
+  /** The sequence numbers that the server returns, or undefined to refuse as unreadable. */
+  readonly read: (from: number, limit: number) => readonly number[] | undefined;
+  readonly firstKept?: number;
+  /** The server's last sequence number. */
+  readonly last?: number;
+};
+
+function fake({ id, leads = false, read, firstKept = 1, last = lastSeq }: FakeJournal): FakeServer {
+  return {
+    Query: ({ request }, callback) => {
+      const { from, limit } = decodeQuery('journal.entries', request.fields);
+      if (request.consistency === 'CONSISTENCY_QUORUM' && !leads) {
+        const refused = { reason: 'REFUSAL_NOT_LEADER', leader: 'n0', detail: 'n0 leads' } as const;
+        callback(null, { refused });
+        return;
+      }
+      const seqs = from > last ? [] : read(from, limit);
+      if (seqs === undefined) {
+        const detail = `object ${from} cannot be read here`;
+        callback(null, { refused: { reason: 'REFUSAL_UNREADABLE', detail } });
+        return;
+      }
+      const entries = seqs.map(seq => ({ seq, term: 1, data: Buffer.from(`{"n":${seq}}`) }));
+      const fields = encodeQueryResult('journal.entries', { entries, lastSeq: last, firstKept });
+      const view = { server: id, term: 1, appliedIndex: last, knownCommitIndex: last };
+      callback(null, { answer: { fields, view, consistency: request.consistency } });
+    },
+  };
+}
+
+const fullPage = (from: number, limit: number): number[] =>
+  Array.from({ length: Math.min(limit, lastSeq - from + 1) }, (_, index) => from + index);
+
+const followers = [
+  fake({ id: 'n1', read: () => undefined }),
+  fake({ id: 'n2', read: fullPage }),
+] as const;
+
+const leaders: readonly (readonly [title: string, shows: FakeJournal['read']])[] = [
+  ['cannot read the entries', () => undefined],
+  ['skips an entry', (from, limit) => fullPage(from, limit).filter(n => n !== 5)],
+  ['omits the first entries', (from, limit) => fullPage(from, limit).slice(2)],
+  ['wrongly returns an empty page', () => []],
+  ['returns the wrong range', (_, limit) => fullPage(1, limit).map(n => n + 7)],
+  [
+    'duplicates an entry',
+    (from, limit) => fullPage(from, limit).flatMap(n => (n === 4 ? [4, 4] : [n])),
+  ],
+];
+
+for (const [title, read] of leaders) {
+  test(`readEntries falls back to a follower when the leader ${title}`, async t => {
+    const leader = fake({ id: 'n0', leads: true, read });
+    const client = await connectToFakeServers(t, [leader, ...followers]);
+    const page = await client.readEntries({ from: 2, limit: 6 }, 5000);
+    t.deepEqual(
+      page.entries.map(({ seq, data }) => [seq, Buffer.from(data).toString()]),
+      [2, 3, 4, 5, 6, 7].map(seq => [seq, `{"n":${seq}}`]),
+    );
+    // The bounds still come from the leader, so the read stays linearizable.
+    t.is(page.server, 'n0');
+    t.is(page.lastSeq, lastSeq);
+  });
+}
+
+test('readEntries fails with unreadable when no server has a complete page', async t => {
+  const client = await connectToFakeServers(t, [
+    fake({ id: 'n0', leads: true, read: () => [] }),
+    fake({ id: 'n1', read: () => undefined }),
+    fake({ id: 'n2', read: (from, limit) => fullPage(from, limit).slice(1) }),
+  ]);
+  const error = await client.readEntries({ from: 2, limit: 6 }, 5000).then(
+    () => undefined,
+    (reason: unknown) => reason,
+  );
+  t.true(error instanceof ClusterError);
+  if (!(error instanceof ClusterError)) return;
+  t.is(error.code, 'unreadable');
+  t.is(error.outcome, 'rejected');
+  t.regex(
+    error.message,
+    /n0 is missing journal entry 2; object 2 cannot be read here; n2 is missing/,
+  );
+});
+
+test("entries from a follower are limited to the leader's last sequence number", async t => {
+  const leader = fake({ id: 'n0', leads: true, read: () => undefined, last: 6 });
+  const client = await connectToFakeServers(t, [leader, ...followers]);
+  const page = await client.readEntries({ from: 4, limit: 100 }, 5000);
+  t.deepEqual(
+    page.entries.map(({ seq }) => seq),
+    [4, 5, 6],
+  );
+});
+
+test('readEntriesAt rejects a page with a gap', async t => {
+  const client = await connectToFakeServers(t, [
+    fake({ id: 'n0', leads: true, read: fullPage }),
+    fake({ id: 'n1', read: (from, limit) => fullPage(from, limit).filter(n => n !== 3) }),
+  ]);
+  const good = await client.readEntriesAt('n0', { from: 2, limit: 3 }, 5000);
+  t.is(good.entries.length, 3);
+  await t.throwsAsync(client.readEntriesAt('n1', { from: 2, limit: 3 }, 5000), {
+    message: 'n1 is missing journal entry 3',
+  });
+});
+
+test('gap detection accepts complete pages and finds every missing entry', t => {
+  t.is(checkPages(), undefined);
+});

@@ -1,0 +1,117 @@
+import assert from 'node:assert/strict';
+import { setTimeout as wait } from 'node:timers/promises';
+import type { ClusterError } from '../../../src/common/errors/cluster-error.ts';
+import { encodeResult } from '../../../src/machines/runtime/result.ts';
+import type { Case } from '../../fixtures/cases.ts';
+import { append, txn } from '../../fixtures/commands.ts';
+import { connectToFakeServers, type FakeServer } from '../../fixtures/fake-servers.ts';
+import { TeardownScope } from '../../fixtures/teardown-scope.ts';
+import { until } from '../../fixtures/until.ts';
+
+type Stream = { write(reply: object): void };
+type Streams = { acks?: Stream; replies?: Stream };
+/** The index at which a put was acknowledged, or the outcome of its error. */
+type Outcome = Promise<number | string>;
+
+const result = encodeResult({ type: 'done', succeeded: true, answers: [] });
+const buildAck = (sequence: number, index: number) => ({
+  acks: [{ sequence, result, position: { term: 1, index } }],
+});
+
+/** Sends two puts in separate messages, then lets `run` act as the leader. */
+async function withTwoPutsInFlight(
+  run: (streams: Streams, puts: readonly Outcome[]) => Promise<void>,
+): Promise<void> {
+  const owner = new TeardownScope();
+  const streams: Streams = {};
+  let messageCount = 0;
+  const client = await connectToFakeServers(owner, [
+    {
+      AckEntries: call => {
+        streams.acks = call;
+        call.write({ acks: [] });
+      },
+      PutEntries: call => {
+        streams.replies = call;
+        call.on('data', () => {
+          messageCount += 1;
+        });
+      },
+    },
+  ]);
+  try {
+    const puts: Outcome[] = [];
+    for (const name of ['a', 'b']) {
+      const put = client.transact(txn(append(name, 1, '[{}]')), { timeoutMs: 30_000 });
+      puts.push(
+        put.then(
+          ({ index }) => index,
+          (error: ClusterError) => error.outcome,
+        ),
+      );
+      await until('the put arrives', () => messageCount >= puts.length);
+    }
+    await run(streams, puts);
+  } finally {
+    await owner.end();
+  }
+}
+
+/** Keeps sending puts, which n0 never acknowledges. Returns the servers that got a stream. */
+async function putToSilentLeader({
+  hasSuccessor,
+}: {
+  readonly hasSuccessor: boolean;
+}): Promise<string[]> {
+  const owner = new TeardownScope();
+  const opened: string[] = [];
+  const fake = (server: string, leadsTerm: number, leads: () => boolean): FakeServer => ({
+    DescribeServer: (_, reply) => reply(null, { description: leads() ? { leadsTerm } : {} }),
+    PutEntries: call => {
+      opened.push(server);
+      call.resume();
+    },
+  });
+  const isDeposed = (): boolean => hasSuccessor && opened.length > 0;
+  const client = await connectToFakeServers(owner, [
+    fake('n0', 1, () => !isDeposed()),
+    fake('n1', 2, isDeposed),
+  ]);
+  for (let put = 0; put < 40 && opened.length < 2; put += 1) {
+    client.transact(txn(append('a', 1, '[{}]')), { timeoutMs: 30_000 }).catch(() => undefined);
+    await wait(100);
+  }
+  await owner.end();
+  return opened;
+}
+
+export const inFlightCases: readonly Case[] = [
+  {
+    title: 'acknowledgements that arrive out of order resolve the matching puts',
+    run: () =>
+      withTwoPutsInFlight(async ({ acks }, puts) => {
+        acks?.write(buildAck(2, 20));
+        acks?.write(buildAck(1, 21));
+        assert.deepEqual(await Promise.all(puts), [21, 20]);
+      }),
+  },
+  {
+    title: 'refusing one message does not affect another one in flight',
+    run: () =>
+      withTwoPutsInFlight(async ({ acks, replies }, [first, second]) => {
+        replies?.write({ requestId: 2, refused: { reason: 'REFUSAL_DISK_FULL' } });
+        assert.equal(await second, 'rejected');
+        acks?.write(buildAck(1, 20));
+        assert.equal(await first, 20);
+      }),
+  },
+  {
+    title: 'the client switches from a silent leader to its successor while writes still flush',
+    run: async () =>
+      assert.deepEqual(await putToSilentLeader({ hasSuccessor: true }), ['n0', 'n1']),
+  },
+  {
+    title: 'the client stays with a slow leader that has no successor',
+    run: async () => assert.deepEqual(await putToSilentLeader({ hasSuccessor: false }), ['n0']),
+  },
+];

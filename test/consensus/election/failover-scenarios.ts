@@ -1,0 +1,328 @@
+import type { Replica } from '../../../src/consensus/state/replica.ts';
+import type {
+  Config,
+  Effect,
+  Event,
+  NodeId,
+  Position,
+  Term,
+} from '../../../src/consensus/state/types.ts';
+import {
+  at,
+  directoryIdFor,
+  fact,
+  fireElectionTimer,
+  makeLeader,
+  makeMessage,
+  nextFact,
+  nodeId,
+  ofType,
+  persistAll,
+  receiveFacts,
+  replica,
+  stepAt,
+  threeServers,
+  timings,
+} from '../fixtures.ts';
+import { findFailedScenarios, type Scenario } from '../scenario.ts';
+
+/*
+ * Failover scenarios. The leader goes silent or refuses connections, because it crashed or is
+ * behind a firewall. The followers are real replicas that exchange messages.
+ */
+
+/** The one-way network delay. */
+const delayMs = 2;
+const refusedAtMs = 1050;
+
+const makeConfig = (ids: readonly NodeId[]): Config => ({
+  ...threeServers,
+  members: ids.map(id => ({
+    ...{ id, address: `${id}:1`, directoryId: directoryIdFor(id) },
+    ...{ hasMoved: false, isVoter: true, isLeaving: false },
+  })),
+});
+
+type Link = (from: NodeId, to: NodeId) => boolean;
+
+/** Simulates the followers of a cluster of `count` servers with a scripted leader. */
+class Followers {
+  readonly all = new Map<NodeId, Replica>();
+  readonly leader: NodeId;
+  readonly eventTypes: string[] = [];
+  readonly #waiting: { readonly atMs: number; readonly to: NodeId; readonly event: Event }[] = [];
+  readonly #canDeliver: Link;
+  #round = 0;
+
+  constructor(count: number, canDeliver: Link = () => true) {
+    this.#canDeliver = canDeliver;
+    const ids = Array.from({ length: count }, (_, index) => nodeId(`n${index}`));
+    const config = makeConfig(ids);
+    this.leader = ids.at(-1) as NodeId;
+    for (const id of ids.slice(0, -1)) this.all.set(id, replica({ id, terms: [1], config }));
+  }
+
+  /** Delivers a new leader round to the given followers, at slightly different times. */
+  startRound(nowMs: number, receivers: readonly NodeId[] = [...this.all.keys()]): void {
+    this.#round += 1;
+    const { leader } = this;
+    const seen = { term: 1 as Term, round: this.#round };
+    const own = { role: 'leader', leader, seen, durable: at(1, 1), term: 1 } as const;
+    for (const [index, to] of receivers.entries()) {
+      const body = { type: 'heartbeat', probeMs: 0 } as const;
+      const envelope = {
+        ...{ clusterId: threeServers.clusterId, clusterName: 'test', from: leader, to },
+        ...{ fromDirectoryId: directoryIdFor(leader), term: 1 as Term, digest: undefined },
+        ...{ config: undefined },
+        facts: [{ fact: fact(leader, { ...own, sequence: this.#round }), ageMs: 0 }],
+      };
+      const event = { type: 'message', message: { envelope, body } } as const;
+      this.#waiting.push({ atMs: nowMs + index / 2, to, event });
+    }
+  }
+
+  refuse(nowMs: number, refused: readonly NodeId[] = [...this.all.keys()]): void {
+    const event = { type: 'connectionRefused', peer: this.leader } as const;
+    for (const to of refused) this.#waiting.push({ atMs: nowMs, to, event });
+  }
+
+  runUntil(endMs: number): this {
+    for (let nowMs = 1000; nowMs < endMs; nowMs += 0.5) {
+      for (const [id, server] of this.all) {
+        const due = this.#waiting.filter(({ atMs, to }) => atMs <= nowMs && to === id);
+        for (const item of due) this.#waiting.splice(this.#waiting.indexOf(item), 1);
+        const isTick = nowMs >= Math.min(server.heartbeatDeadline, server.election.deadline);
+        const events: Event[] = due.map(({ event }) => event);
+        if (isTick) events.push({ type: 'tick' });
+        for (const event of events) this.#runEffects(stepAt(server, nowMs, event), nowMs);
+      }
+    }
+    return this;
+  }
+
+  countOf(type: string): number {
+    return this.eventTypes.filter(item => item === type).length;
+  }
+
+  #runEffects(effects: readonly Effect[], nowMs: number): void {
+    for (const { event } of ofType(effects, 'tell')) this.eventTypes.push(event.type);
+    for (const { message } of ofType(effects, 'send')) {
+      const { to } = message.envelope;
+      if (!this.all.has(to) || !this.#canDeliver(message.envelope.from, to)) continue;
+      this.#waiting.push({ atMs: nowMs + delayMs, to, event: { type: 'message', message } });
+    }
+  }
+}
+
+/** All followers see a round at 1000 ms, then the leader refuses their connections. */
+function refusedByAll(count: number, canDeliver?: Link): Followers {
+  const followers = new Followers(count, canDeliver);
+  followers.startRound(1000);
+  followers.refuse(refusedAtMs);
+  return followers;
+}
+
+/** All followers see a round at 1000 ms, then the leader goes silent. */
+function silentToAll(count: number): Followers {
+  const followers = new Followers(count);
+  followers.startRound(1000);
+  return followers;
+}
+
+const silenceEndsMs = 1000 + timings.electionTimeoutMs;
+
+/** A chain topology, in which each server reaches only its neighbours. */
+const chainTopology =
+  (...names: readonly string[]): Link =>
+  (from, to) =>
+    [from, to].every(name => names.includes(name)) &&
+    Math.abs(names.indexOf(from) - names.indexOf(to)) === 1;
+
+export const failoverScenarios: readonly Scenario[] = [
+  ...[3, 5, 7].map(count => ({
+    title: `${count} servers replace a silent leader in one election, right after the timeout`,
+    holds: () => {
+      const followers = silentToAll(count).runUntil(silenceEndsMs);
+      const isEarly = followers.countOf('preVoteStarted') > 0;
+      const hasNewLeader = followers.runUntil(silenceEndsMs + 50).countOf('electionWon') === 1;
+      const electionCount = followers.runUntil(silenceEndsMs + 500).countOf('electionStarted');
+      return !isEarly && hasNewLeader && electionCount === 1;
+    },
+  })),
+  ...[3, 5, 7].map(count => ({
+    title: `${count} servers replace a leader that refuses connections after two heartbeats`,
+    holds: () => refusedByAll(count).runUntil(1250).countOf('electionWon') === 1,
+  })),
+  ...[3, 5, 7].map(count => ({
+    title: `only one of ${count - 1} followers starts an election when all lose the leader at once`,
+    holds: () => refusedByAll(count).runUntil(1400).countOf('electionStarted') === 1,
+  })),
+  {
+    title: 'four of seven servers elect a leader when connected only as a chain',
+    holds: () => {
+      const followers = refusedByAll(7, chainTopology('n1', 'n4', 'n3', 'n5'));
+      return followers.runUntil(2500).countOf('electionWon') === 1;
+    },
+  },
+  {
+    title: 'a pre-candidate with a quorum waits one heartbeat for a higher-ranked one to win',
+    holds: () => {
+      const server = replica({ terms: [1] });
+      fireElectionTimer(server, 3000);
+      const preVote = { term: 1, support: nodeId('n0') } as const;
+      receiveFacts(server, 3001, nextFact('n1', { term: 1, role: 'preCandidate', last: at(1, 2) }));
+      receiveFacts(server, 3002, nextFact('n2', preVote));
+      const hasWaited = server.role === 'preCandidate';
+      receiveFacts(server, 3002 + timings.heartbeatIntervalMs, nextFact('n2', preVote));
+      return hasWaited && server.role === 'candidate';
+    },
+  },
+  {
+    title: 'failed pre-votes of an isolated server do not change its pre-candidate ranking',
+    holds: () => {
+      const server = replica({ terms: [1] });
+      for (let nowMs = 3000; nowMs < 9000; nowMs += 100) fireElectionTimer(server, nowMs);
+      receiveFacts(server, 9000, nextFact('n1', { term: 1, role: 'preCandidate', last: at(1, 1) }));
+      return server.election.preVote === 'n0';
+    },
+  },
+  {
+    title: 'a stale relayed pre-vote is not counted',
+    holds: () => {
+      const server = replica({ terms: [1] });
+      fireElectionTimer(server, 9000);
+      const preVote = fact('n2', { term: 1, support: nodeId('n0') });
+      const message = makeMessage({ type: 'heartbeat', probeMs: 0 }, [nextFact('n1', { term: 1 })]);
+      const facts = [...message.envelope.facts, { fact: preVote, ageMs: 5000 }];
+      const envelope = { ...message.envelope, facts };
+      stepAt(server, 9001, { type: 'message', message: { ...message, envelope } });
+      return server.role === 'preCandidate';
+    },
+  },
+  {
+    title: 'pre-votes move to the next pre-candidate when the first can send but not receive',
+    holds: () => {
+      const followers = refusedByAll(5, (_, to) => to !== 'n0');
+      const isEarly = followers.runUntil(1200 + timings.electionTimeoutMs).countOf('electionWon');
+      const { electionTimeoutMs } = timings;
+      return !isEarly && followers.runUntil(1600 + electionTimeoutMs).countOf('electionWon') === 1;
+    },
+  },
+  {
+    title: 'refused connections start no pre-vote while the leader’s rounds still arrive',
+    holds: () => {
+      const followers = refusedByAll(3);
+      for (let atMs = 1100; atMs < 3000; atMs += 100) followers.startRound(atMs);
+      return followers.runUntil(3000).countOf('preVoteStarted') === 0;
+    },
+  },
+  {
+    title: 'a follower that the leader refuses starts no election while rounds are relayed to it',
+    holds: () => {
+      const followers = new Followers(3);
+      followers.startRound(1000);
+      const [first = followers.leader, ...others] = followers.all.keys();
+      followers.refuse(refusedAtMs, [first]);
+      for (let atMs = 1100; atMs < 3000; atMs += 100) followers.startRound(atMs, others);
+      followers.runUntil(3000);
+      return followers.countOf('preVoteStarted') <= 1 && followers.countOf('electionStarted') === 0;
+    },
+  },
+  {
+    title: 'a connection refused by another follower does not change the election deadline',
+    holds: () => {
+      const server = replica({ terms: [1] });
+      const seen = { term: 1 as Term, round: 1 };
+      receiveFacts(
+        server,
+        1000,
+        fact('n1', { term: 1, role: 'leader', leader: nodeId('n1'), seen }),
+      );
+      const { deadline } = server.election;
+      stepAt(server, refusedAtMs, { type: 'connectionRefused', peer: nodeId('n2') });
+      return server.election.deadline === deadline;
+    },
+  },
+  {
+    title: 'a follower shortens its election timeout when the leader reports stepping down',
+    holds: () => {
+      const server = replica({ terms: [1] });
+      const seen = { term: 1 as Term, round: 1 };
+      const leader = { term: 1, leader: nodeId('n1'), seen } as const;
+      receiveFacts(server, 1000, fact('n1', { ...leader, role: 'leader' }));
+      receiveFacts(server, 1001, fact('n1', { ...leader, leader: undefined, sequence: 2 }));
+      return server.election.deadline === 1000 + 2 * timings.heartbeatIntervalMs;
+    },
+  },
+  {
+    title: 'a leader whose replication stalls steps down and delays its next campaign',
+    holds: () => {
+      const { server, endedAtMs } = runStalledLeader({});
+      const laterRole = stepAt(server, endedAtMs + 1500, { type: 'tick' }) && server.role;
+      return endedAtMs > 2500 && endedAtMs < 3000 && laterRole === 'follower';
+    },
+  },
+  {
+    title: 'a stalled leader steps down sooner when round trips are short',
+    holds: () =>
+      runStalledLeader({ roundTripMs: 5 }).endedAtMs <= 2400 &&
+      runStalledLeader({ roundTripMs: 300 }).endedAtMs === runStalledLeader({}).endedAtMs,
+  },
+  {
+    title: 'a stalled leader does not step down while a follower is catching up',
+    holds: () => runStalledLeader({ isCatchingUp: true }).server.role === 'leader',
+  },
+  {
+    title: 'a stalled leader does not step down while its followers need a snapshot',
+    holds: () => runStalledLeader({ base: at(1, 40) }).server.role === 'leader',
+  },
+  {
+    title: 'a stalled leader does not step down if the other voters have no quorum',
+    holds: () => runStalledLeader({ others: ['n1'] }).server.role === 'leader',
+  },
+  {
+    title: 'a stalled leader does not step down while a large entry may be in flight',
+    holds: () => runStalledLeader({ bytes: 1_000_000 }).server.role === 'leader',
+  },
+];
+
+/**
+ * Runs n0 as a leader whose rounds are acknowledged but whose entries are not, from 1000 ms until
+ * it steps down or 6000 ms.
+ */
+function runStalledLeader({
+  others = ['n1', 'n2'],
+  isCatchingUp = false,
+  bytes = 10,
+  base = at(0, 0),
+  roundTripMs = Number.POSITIVE_INFINITY,
+}): {
+  readonly server: Replica;
+  readonly endedAtMs: number;
+} {
+  const server = replica({ terms: [1], base });
+  makeLeader(server, 1000);
+  const { term } = server;
+  const acknowledge = (id: string, nowMs: number, durable: Position): void => {
+    const seen = { term, round: server.leadership?.round ?? 0 };
+    receiveFacts(
+      server,
+      nowMs,
+      fact(id, { term, sequence: nowMs, leader: nodeId('n0'), seen, durable }),
+    );
+    const link = { roundTripMs, confirmedAt: nowMs - roundTripMs };
+    if (Number.isFinite(roundTripMs)) Object.assign(server.peers.get(nodeId(id)) ?? {}, link);
+  };
+  acknowledge('n1', 1001, at(term, 2));
+  const proposals = [{ id: 1, payload: new Uint8Array(bytes) }];
+  stepAt(server, 1002, { type: 'propose', proposals, wallMs: 5 as never });
+  persistAll(server, 1003);
+  for (let nowMs = 1100; nowMs <= 6000; nowMs += 100) {
+    stepAt(server, nowMs, { type: 'tick' });
+    if (server.role !== 'leader') return { server, endedAtMs: nowMs };
+    for (const id of others) acknowledge(id, nowMs, at(1, isCatchingUp ? nowMs / 100 : 1));
+  }
+  return { server, endedAtMs: 6000 };
+}
+
+export const checkDeadLeaders = (): string[] => findFailedScenarios(failoverScenarios);

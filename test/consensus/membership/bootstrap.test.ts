@@ -1,0 +1,163 @@
+import test from 'ava';
+import { createReplica, emptyMetadata } from '../../../src/consensus/create-replica.ts';
+import { noPosition } from '../../../src/consensus/state/position.ts';
+import type { Replica } from '../../../src/consensus/state/replica.ts';
+import type { Config, DirectoryId, Effect, Fact } from '../../../src/consensus/state/types.ts';
+import { step } from '../../../src/consensus/step.ts';
+import {
+  clusterId,
+  directoryIdFor,
+  fact,
+  limits,
+  listedServers,
+  makeMessage,
+  monotonicMs,
+  nodeId,
+  ofType,
+  receiveFacts,
+  sentMessages,
+  stepAt,
+  threeServers,
+  timings,
+} from '../fixtures.ts';
+
+function freshServer(id = 'n0'): Replica {
+  return createReplica({
+    identity: {
+      clusterName: 'test',
+      proposedClusterId: clusterId,
+      id: nodeId(id),
+      directoryId: directoryIdFor(id),
+      incarnation: 1,
+      listedServers,
+      membersHash: 'three',
+      commandLevel: 1,
+    },
+    persistent: {
+      term: 0 as never,
+      vote: undefined,
+      config: undefined,
+      remembered: emptyMetadata,
+      applied: noPosition,
+      log: { base: noPosition, runs: [], lastIndex: 0 as never, tail: [] },
+    },
+    timings,
+    limits,
+    seed: 1,
+    now: monotonicMs(0),
+  });
+}
+const freshFact = (id: string, fields: Partial<Fact> = {}): Fact =>
+  fact(id, {
+    role: 'fresh',
+    sponsor: directoryIdFor('n0'),
+    membersHash: 'three',
+    configId: { term: 0 as never, version: 0 },
+    ...fields,
+  } as never);
+
+test('the first server bootstraps the cluster once all listed servers are ready', t => {
+  const server = freshServer();
+  receiveFacts(server, 1, freshFact('n1'));
+  stepAt(server, 100, { type: 'tick' });
+  t.is(server.config, undefined, 'a majority is not enough');
+  receiveFacts(server, 101, freshFact('n2'));
+  const effects = stepAt(server, 200, { type: 'tick' });
+  t.deepEqual(server.config, threeServers);
+  t.is(ofType(effects, 'persistConfig').length, 1);
+});
+
+test('bootstrap is blocked by a server with a cluster, another server list or another bootstrap server', t => {
+  const others = [
+    freshFact('n2', { role: 'follower' }),
+    freshFact('n2', { membersHash: 'other' }),
+    freshFact('n2', { sponsor: 'older' as never }),
+  ];
+  for (const other of others) {
+    const server = freshServer();
+    receiveFacts(server, 1, freshFact('n1'));
+    receiveFacts(server, 2, other);
+    stepAt(server, 100, { type: 'tick' });
+    stepAt(server, 200, { type: 'tick' });
+    t.is(server.config, undefined);
+  }
+});
+
+/** Sends the bootstrap configuration to a fresh n1 and returns its resulting role. */
+function receiveBootstrapConfig(from: string, sponsor: string | undefined): string {
+  const server = freshServer('n1');
+  server.newcomer.sponsor = sponsor as never;
+  const message = makeMessage({ type: 'heartbeat', probeMs: 0 }, [fact(from)]);
+  const envelope = { ...message.envelope, to: nodeId('n1'), config: threeServers };
+  step(server, { type: 'message', message: { ...message, envelope } }, monotonicMs(1));
+  return server.role;
+}
+
+test('a fresh server joins a bootstrap server only if it accepted that data directory', t => {
+  t.is(receiveBootstrapConfig('n0', 'another founder'), 'fresh');
+  t.is(receiveBootstrapConfig('n0', directoryIdFor('n0')), 'follower');
+});
+
+test('a fresh server accepts the bootstrap configuration from another member, or after a restart', t => {
+  t.is(receiveBootstrapConfig('n2', 'another founder'), 'follower', 'n2 has already joined');
+  t.is(
+    receiveBootstrapConfig('n0', undefined),
+    'follower',
+    'no bootstrap server was accepted since startup',
+  );
+});
+
+test('a wiped server reports the directory mismatch and does not join', t => {
+  const server = freshServer();
+  const known = makeMessage({ type: 'heartbeat', probeMs: 0 }, [
+    fact('n1', { term: 7, role: 'leader' }),
+  ]);
+  const members = threeServers.members.map(member =>
+    member.id === 'n0' ? { ...member, directoryId: 'the old one' as never } : member,
+  );
+  const envelope = { ...known.envelope, config: { ...threeServers, members } };
+  const effects = step(
+    server,
+    { type: 'message', message: { ...known, envelope } },
+    monotonicMs(1),
+  );
+  t.true(ofType(effects, 'tell').some(({ event }) => event.type === 'foreignDirectory'));
+  for (let nowMs = 100; nowMs < 9000; nowMs += 100) stepAt(server, nowMs, { type: 'tick' });
+  t.is(server.role, 'fresh');
+  t.is(server.term, 0 as never);
+});
+
+test('messages from another cluster or for another server are ignored', t => {
+  const server = freshServer();
+  const message = makeMessage({ type: 'heartbeat', probeMs: 0 }, [freshFact('n1')]);
+  for (const change of [{ clusterName: 'other' }, { to: nodeId('n2') }]) {
+    const envelope = { ...message.envelope, ...change };
+    const event = { type: 'message', message: { ...message, envelope } } as const;
+    t.deepEqual(sentMessages(step(server, event, monotonicMs(1))), []);
+  }
+  t.is(server.facts.size, 0);
+  t.true(sentMessages(receiveFacts(server, 2, freshFact('n1'))).length > 0);
+});
+
+test('a joining server reports the configuration that added it and ignores older ones', t => {
+  const server = freshServer();
+  const configured = (nowMs: number, config: Config): Effect[] => {
+    const { envelope, body } = makeMessage({ type: 'heartbeat', probeMs: 0 }, [fact('n1')]);
+    const message = { envelope: { ...envelope, config }, body };
+    return step(server, { type: 'message', message }, monotonicMs(nowMs));
+  };
+  const withOwnDirectory = (id: Config['id'], directoryId: DirectoryId | undefined): Config => ({
+    clusterId,
+    id,
+    members: threeServers.members.map(member =>
+      member.id === 'n0' ? { ...member, directoryId, isVoter: false } : member,
+    ),
+  });
+  const newer = { term: 4, version: 3 } as Config['id'];
+  const [reply] = ofType(configured(10, withOwnDirectory(newer, undefined)), 'send');
+  t.deepEqual(reply?.message.envelope.facts[0]?.fact.configId, newer);
+  configured(20, withOwnDirectory({ term: 3, version: 9 } as Config['id'], directoryIdFor('n0')));
+  t.is(server.config, undefined, 'the older configuration is obsolete');
+  configured(30, withOwnDirectory({ ...newer, version: 4 }, directoryIdFor('n0')));
+  t.deepEqual(server.config?.id, { ...newer, version: 4 });
+});

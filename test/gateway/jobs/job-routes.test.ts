@@ -1,0 +1,237 @@
+import test from 'ava';
+import type { InjectedResponse } from '../../fixtures/inject-request.ts';
+import { InMemoryGateway } from '../in-memory-gateway.ts';
+
+/* Tests the job routes against in-memory state machines. */
+
+const ndjson = { 'content-type': 'application/x-ndjson' };
+const getId = ({ body }: InjectedResponse): string => String(body['id']);
+
+type Claimed = { readonly id: string; readonly token: number };
+async function claim(app: InMemoryGateway, fields: object = {}): Promise<Claimed[]> {
+  const { body } = await app.post('/v1/jobs/claim', { worker: 'w1', ...fields });
+  return body['jobs'] as Claimed[];
+}
+const settle = (
+  app: InMemoryGateway,
+  { id, token }: Claimed,
+  action: string,
+  fields: object = {},
+) => app.post(`/v1/jobs/${id}/${action}`, { token, ...fields });
+
+test("a job's payload and result are returned byte for byte", async t => {
+  const app = new InMemoryGateway();
+  const payload = '{"n":12345678901234567890, "n" : 1e400,"ü":[ ]}';
+  const added = await app.post('/v1/jobs', `{"payload": ${payload} , "queue":"mail"}`, json);
+  t.like(added, { status: 201, body: { state: 'ready', term: 1, leader: 'n0' } });
+  t.regex(getId(added), /^j-\d+$/);
+  const claimed = await app.post('/v1/jobs/claim', { worker: 'w1', queues: ['mail'] });
+  t.true(claimed.text.includes(`"payload":${payload}`));
+  const [job = { id: '', token: 0 }] = claimed.body['jobs'] as Claimed[];
+  const result = '[1.0, 1.00]';
+  const path = `/v1/jobs/${job.id}`;
+  const done = `{"result":${result},"token":${job.token}}`;
+  t.like(await app.post(`${path}/complete`, done, json), { status: 200, body: { state: 'done' } });
+  const { text, body } = await app.get(path);
+  t.true(text.includes(`"payload":${payload}`) && text.includes(`"result":${result}`));
+  t.like(body, { state: 'done', queue: 'mail', attempt: 1, max_attempts: 3, priority: 500 });
+  t.like(body['attempts'], [{ worker: 'w1', end: 'done', error: null }]);
+});
+const json = { 'content-type': 'application/json' };
+
+test('a batch of jobs can be added as a JSON array or as NDJSON', async t => {
+  const app = new InMemoryGateway();
+  const three = [{ payload: 1 }, { payload: null, delayMs: 5 }, { payload: 3, id: 'own' }];
+  const added = await app.post('/v1/jobs', three);
+  t.is(added.status, 201);
+  const [first, second, third] = added.body['jobs'] as Record<string, unknown>[];
+  t.like(first, { state: 'ready' });
+  t.like(second, { state: 'scheduled' });
+  t.deepEqual(third, { id: 'own', state: 'ready' });
+  const fromNdjson = await app.post('/v1/jobs', '{"payload": 4}\r\n\n{"payload":\t5}\n', ndjson);
+  t.is((fromNdjson.body['jobs'] as unknown[]).length, 2);
+  const payloads = await Promise.all(
+    (fromNdjson.body['jobs'] as Claimed[]).map(
+      async ({ id }) => (await app.get(`/v1/jobs/${id}`)).body,
+    ),
+  );
+  t.deepEqual(
+    payloads.map(({ payload }) => payload),
+    [4, 5],
+  );
+});
+
+test('a custom job ID deduplicates identical jobs and rejects conflicting ones', async t => {
+  const app = new InMemoryGateway();
+  const job = { id: 'order-7', payload: { n: 1 } };
+  t.like(await app.post('/v1/jobs', job), { status: 201, body: { id: 'order-7' } });
+  const again = await app.post('/v1/jobs', job);
+  t.like(again, { status: 200, body: { id: 'order-7', duplicate: true, state: 'ready' } });
+  const other = { ...job, payload: { n: 2 } };
+  const conflict = await app.post('/v1/jobs', other);
+  t.like(conflict, { status: 409, body: { code: 'idConflict' } });
+  t.notRegex(String(conflict.body['detail']), /job 0/);
+  const many = await app.post('/v1/jobs', [{ payload: 1 }, job, other]);
+  t.like(many, { status: 409, body: { code: 'idConflict' } });
+  t.regex(String(many.body['detail']), /^job 2 \(counted from 0\)/);
+  const mixed = await app.post('/v1/jobs', [{ payload: 1 }, job]);
+  t.is(mixed.status, 201);
+  t.like(mixed.body['jobs'], [{ state: 'ready' }, { id: 'order-7', duplicate: true }]);
+  t.is(((await app.get('/v1/jobs')).body['jobs'] as unknown[]).length, 2);
+});
+
+test('a job retried with its Idempotency-Key is added once, with the same response', async t => {
+  const app = new InMemoryGateway();
+  const job = { payload: 1, runAt: app.log.wallMs + 1000 };
+  const add = () => app.post('/v1/jobs', job, { 'idempotency-key': 'k' });
+  const first = await add();
+  t.is(first.body['state'], 'scheduled');
+  // The response is replayed even after `runAt` has passed.
+  app.log.wallMs += 2000;
+  const again = await add();
+  t.deepEqual(again.body, first.body);
+  t.is(again.headers.get('idempotent-replayed'), 'true');
+  t.is(((await app.get('/v1/jobs')).body['jobs'] as unknown[]).length, 1);
+});
+
+test('adding a job returns 429 with the byte limit when job storage is full', async t => {
+  const app = new InMemoryGateway();
+  app.log.tick([{ op: 'jobs.limit', bytesMax: 1000 }]);
+  t.is((await app.post('/v1/jobs', { payload: 1 })).status, 201);
+  const full = await app.post('/v1/jobs', { payload: 'x'.repeat(1000) });
+  t.like(full, { status: 429, body: { code: 'queueFull' } });
+  t.regex(String(full.body['detail']), /1000 bytes/);
+});
+
+test('a claim token ends an attempt once, and only an identical retry is accepted', async t => {
+  const app = new InMemoryGateway();
+  await app.post('/v1/jobs', [{ payload: 1 }, { payload: 2 }, { payload: 3 }]);
+  const [job1, job2, three] = (await claim(app, { max: 5 })) as [Claimed, Claimed, Claimed];
+  t.like(await settle(app, job1, 'heartbeat', { progress: 0.5 }), {
+    status: 200,
+    body: { state: 'claimed', cancelled: false },
+  });
+  const complete = () => settle(app, job1, 'complete', { result: 'ok' });
+  t.like(await complete(), { status: 200, body: { state: 'done' } });
+  t.like(await complete(), { status: 200, body: { state: 'done' } });
+  const stale = { status: 409, body: { code: 'staleToken' } };
+  t.like(await settle(app, job1, 'complete', { result: 'other' }), stale);
+  t.like(await settle(app, job1, 'heartbeat'), stale);
+  t.like(await settle(app, { id: job2.id, token: three.token }, 'complete'), stale);
+  t.like(await settle(app, job2, 'fail', { error: 'no', retry: false }), {
+    body: { state: 'dead' },
+  });
+  t.like(await settle(app, three, 'release'), { body: { state: 'ready' } });
+  const [again] = await claim(app);
+  t.is(again?.id, three.id);
+  t.true(Number(again?.token) > three.token);
+  t.like(await settle(app, three, 'complete'), stale);
+});
+
+test('cancelling a claimed job shows in the heartbeat and invalidates the token', async t => {
+  const app = new InMemoryGateway();
+  const { id } = (await app.post('/v1/jobs', { payload: 1 })).body as Claimed;
+  const [job] = (await claim(app)) as [Claimed];
+  const cancel = () => app.request({ method: 'DELETE', path: `/v1/jobs/${id}` });
+  t.like(await cancel(), { status: 200, body: { id, state: 'cancelled' } });
+  t.like(await cancel(), { status: 200, body: { id, state: 'cancelled' } });
+  t.like(await settle(app, job, 'heartbeat'), { status: 200, body: { cancelled: true } });
+  const late = await settle(app, job, 'complete');
+  t.like(late, { status: 409, body: { code: 'staleToken' } });
+  t.regex(String(late.body['detail']), /was cancelled/);
+  t.like(await app.post(`/v1/jobs/${id}/retry`), { status: 200, body: { state: 'ready' } });
+  const wrongState = { status: 409, body: { code: 'wrongState' } };
+  t.like(await app.post(`/v1/jobs/${id}/promote`), wrongState);
+  const [again] = (await claim(app)) as [Claimed];
+  await settle(app, again, 'complete');
+  t.like(await cancel(), wrongState);
+});
+
+test('POST /v1/jobs/settle returns a separate result for each job', async t => {
+  const app = new InMemoryGateway();
+  await app.post('/v1/jobs', [{ payload: 1 }, { payload: 2 }]);
+  const [job1, job2] = (await claim(app, { max: 2 })) as [Claimed, Claimed];
+  const jobs = [
+    { id: job1.id, token: job1.token, action: 'complete', result: { a: 1 } },
+    { id: job2.id, token: job1.token, action: 'release' },
+    { id: 'nobody', token: 1, action: 'heartbeat' },
+    { id: job2.id, token: job2.token, action: 'fail', error: 'no', delayMs: 9 },
+  ];
+  const { status, body } = await app.post('/v1/jobs/settle', { jobs });
+  t.is(status, 200);
+  t.deepEqual(body['jobs'], [
+    { id: job1.id, accepted: true, cancelled: false, state: 'done' },
+    { id: job2.id, accepted: false, cancelled: false, state: 'claimed', code: 'staleToken' },
+    { id: 'nobody', accepted: false, cancelled: false, state: null, code: 'jobNotFound' },
+    { id: job2.id, accepted: true, cancelled: false, state: 'failed' },
+  ]);
+  t.like((await app.get(`/v1/jobs/${job1.id}`)).body, { result: { a: 1 } });
+});
+
+test('the job list is paginated and filters by queue, state, type and worker', async t => {
+  const app = new InMemoryGateway();
+  const jobs = Array.from({ length: 7 }, (_, n) => ({
+    ...{ queue: n % 2 === 0 ? 'even' : 'odd', type: n === 3 ? 'three' : 'other', payload: n },
+  }));
+  await app.post('/v1/jobs', jobs);
+  await claim(app, { queues: ['odd'], max: 2 });
+  const countJobs = async (query: string): Promise<number> => {
+    let count = 0;
+    for (let cursor: unknown = ''; cursor !== null; ) {
+      const from = cursor === '' ? '' : `&cursor=${String(cursor)}`;
+      const { body } = await app.get(`/v1/jobs?limit=2${query}${from}`);
+      count += (body['jobs'] as unknown[]).length;
+      cursor = body['cursor'] as string | null;
+    }
+    return count;
+  };
+  t.is(await countJobs(''), 7);
+  t.is(await countJobs('&queue=even&state=ready'), 4);
+  t.is(await countJobs('&worker=w1'), 2);
+  t.is(await countJobs('&type=three'), 1);
+  const queues = (await app.get('/v1/queues')).body;
+  t.like(queues['queues'], [
+    { queue: 'even', jobs: { ready: 4, claimed: 0 } },
+    { queue: 'odd', jobs: { ready: 1, claimed: 2 } },
+  ]);
+  t.deepEqual((await app.get('/v1/workers')).body, {
+    workers: [{ worker: 'w1', jobs: 2, role: 'worker' }],
+    waiting_here: 0,
+  });
+});
+
+test('one bulk request cancels thousands of jobs, and a dry run only counts them', async t => {
+  const app = new InMemoryGateway();
+  await app.post(
+    '/v1/jobs',
+    Array.from({ length: 2500 }, () => ({ queue: 'mail', payload: 0 })),
+  );
+  const cancel = { action: 'cancel', queue: 'mail', state: 'ready' };
+  const dryRun = await app.post('/v1/jobs/bulk', { ...cancel, dryRun: true });
+  t.deepEqual(dryRun.body, { action: 'cancel', count: 2500, dry_run: true });
+  const done = await app.post('/v1/jobs/bulk', cancel);
+  t.deepEqual(done.body, { action: 'cancel', count: 2500, dry_run: false });
+  t.is((await app.post('/v1/jobs/bulk', cancel)).body['count'], 0);
+});
+
+test('long polls on jobs share one watch and return when their job finishes', async t => {
+  const app = new InMemoryGateway();
+  const ids = [
+    await app.post('/v1/jobs', { payload: 1 }),
+    await app.post('/v1/jobs', { payload: 2 }),
+  ];
+  const responses = ids.map(added => app.get(`/v1/jobs/${getId(added)}?wait=60`));
+  const [job1, job2] = (await claim(app, { max: 2 })) as [Claimed, Claimed];
+  t.is(app.watchCount, 1);
+  await settle(app, job1, 'fail', { error: 'once' });
+  await settle(app, job2, 'complete');
+  t.like(await responses[1], { status: 200, body: { state: 'done' } });
+  t.is(app.watchCount, 1);
+  await app.post(`/v1/jobs/${job1.id}/promote`);
+  const [again] = (await claim(app)) as [Claimed];
+  await settle(app, again, 'complete');
+  t.like(await responses[0], { status: 200, body: { state: 'done', attempt: 2 } });
+  t.is(app.watchCount, 0);
+  t.like(await app.get(`/v1/jobs/${job1.id}?wait=60`), { body: { state: 'done' } });
+  t.is((await app.get('/v1/jobs/nobody?wait=60')).status, 404);
+});

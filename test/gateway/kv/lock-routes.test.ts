@@ -1,0 +1,158 @@
+import test from 'ava';
+import { sharedCluster } from '../../fixtures/shared-cluster.ts';
+import { until } from '../../fixtures/until.ts';
+
+/* Tests the wait queues of locks over HTTP. */
+
+const { request: ask, getCluster } = sharedCluster(test);
+
+type AcquireResult = { readonly token: number; readonly code?: string };
+const acquire = async (lock: string, body: object): Promise<AcquireResult> =>
+  (await ask('POST', `/v1/locks/${lock}/acquire`, { ttl: 60, ...body }))
+    .body as unknown as AcquireResult;
+const release = (lock: string, { token }: AcquireResult) =>
+  ask('POST', `/v1/locks/${lock}/release`, { token });
+const listWaiters = async (lock: string): Promise<string[]> => {
+  const { body } = await ask('GET', `/v1/locks/${lock}`);
+  return (body['waiters'] as { holder: string }[]).map(({ holder }) => holder);
+};
+const waitUntilQueued = (lock: string, holder: string) =>
+  until(`${holder} waits`, async () => (await listWaiters(lock)).includes(holder));
+
+test('waiters acquire the lock in FIFO order with increasing fencing tokens', async t => {
+  const first = await acquire('line', { holder: 'a' });
+  const order: string[] = [];
+  const tokens: number[] = [first.token];
+  const acquireAndRelease = async (holder: string): Promise<void> => {
+    const held = await acquire('line', { holder, waitMs: 30_000 });
+    order.push(holder);
+    tokens.push(held.token);
+    await release('line', held);
+  };
+  const attempts: Promise<void>[] = [];
+  for (const holder of ['b', 'c', 'd']) {
+    attempts.push(acquireAndRelease(holder));
+    await waitUntilQueued('line', holder);
+  }
+  t.deepEqual(await listWaiters('line'), ['b', 'c', 'd']);
+  await release('line', first);
+  await Promise.all(attempts);
+  t.deepEqual(order, ['b', 'c', 'd']);
+  t.deepEqual(
+    tokens,
+    tokens.toSorted((a, b) => a - b),
+  );
+  t.is(new Set(tokens).size, tokens.length);
+});
+
+test('a lock waiter that times out gets 409 and leaves the queue', async t => {
+  const held = await acquire('late', { holder: 'a' });
+  const late = await ask('POST', '/v1/locks/late/acquire', { holder: 'b', ttl: 1, waitMs: 2500 });
+  t.is(late.status, 409);
+  t.like(late.body, { code: 'lockHeld' });
+  t.regex(String(late.body['detail']), /within 2500 ms/);
+  t.deepEqual(await listWaiters('late'), []);
+  await release('late', held);
+  t.like((await ask('GET', '/v1/locks/late')).body, { held: false });
+});
+
+test('a lock waiter stays in the queue for longer than its TTL', async t => {
+  const held = await acquire('patient', { holder: 'a' });
+  const waiting = acquire('patient', { holder: 'b', ttl: 0.5, waitMs: 30_000 });
+  await waitUntilQueued('patient', 'b');
+  const startedAt = Date.now();
+  while (Date.now() - startedAt < 2500) {
+    t.deepEqual(await listWaiters('patient'), ['b']);
+    await new Promise(resolve => setTimeout(resolve, 50));
+  }
+  await release('patient', held);
+  t.true((await waiting).token > held.token);
+});
+
+test('a lock waiter that disconnects leaves the queue', async t => {
+  const held = await acquire('hung-up', { holder: 'a' });
+  const controller = new AbortController();
+  const hanging = fetch(`${getCluster().url}/v1/locks/hung-up/acquire`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ holder: 'b', ttl: 60, waitMs: 60_000 }),
+    signal: controller.signal,
+  });
+  await waitUntilQueued('hung-up', 'b');
+  const next = acquire('hung-up', { holder: 'c', waitMs: 30_000 });
+  await waitUntilQueued('hung-up', 'c');
+  controller.abort();
+  t.is(await hanging.catch(() => 'gone'), 'gone');
+  await until('b has left', async () => !(await listWaiters('hung-up')).includes('b'));
+  await release('hung-up', held);
+  t.true((await next).token > held.token);
+});
+
+test('an expired lock passes to the next waiter', async t => {
+  const silent = await acquire('silent', { holder: 'a', ttl: 1 });
+  const next = await acquire('silent', { holder: 'b', waitMs: 30_000 });
+  t.true(next.token > silent.token);
+  t.like((await ask('GET', '/v1/locks/silent')).body, { holder: 'b', waiting: 0, waiters: [] });
+});
+
+test('held locks are listed in name order', async t => {
+  for (const name of ['list-b', 'list-a', 'list-c']) await acquire(name, { holder: 'me' });
+  const { body } = await ask('GET', '/v1/locks?start=list-a&limit=2');
+  t.like(body, {
+    locks: [
+      { lock: 'list-a', holder: 'me' },
+      { lock: 'list-b', holder: 'me' },
+    ],
+    next: 'list-c',
+  });
+});
+
+test('two requests from one holder share a queue position, which survives one timing out', async t => {
+  const held = await acquire('twice', { holder: 'a' });
+  const first = acquire('twice', { holder: 'b', waitMs: 30_000 });
+  await waitUntilQueued('twice', 'b');
+  const second = acquire('twice', { holder: 'b', waitMs: 500 });
+  t.like(await second, { code: 'lockHeld' });
+  t.deepEqual(await listWaiters('twice'), ['b'], 'the other request still waits');
+  await release('twice', held);
+  t.true((await first).token > held.token);
+});
+
+test('a lock waiter rejoins the queue when its private lease is revoked', async t => {
+  const held = await acquire('again', { holder: 'a' });
+  const waiting = acquire('again', { holder: 'b', ttl: 1, waitMs: 30_000 });
+  await waitUntilQueued('again', 'b');
+  // Another gateway revokes this lease when a request from the same holder disconnects there.
+  const { leases } = (await ask('GET', '/v1/leases?limit=1000')).body as {
+    leases: { lease: number; ttl_ms: number }[];
+  };
+  const { lease } = leases.find(({ ttl_ms: ttlMs }) => ttlMs === 1000) ?? {};
+  t.like((await ask('DELETE', `/v1/leases/${lease}`)).body, { revoked: true });
+  await waitUntilQueued('again', 'b');
+  await release('again', held);
+  t.true((await waiting).token > held.token);
+});
+
+test('retrying a timed-out acquire with its Idempotency-Key fails and suggests a new key', async t => {
+  const held = await acquire('keyed', { holder: 'a' });
+  const request = { holder: 'b', ttl: 1, waitMs: 300 };
+  const attempt = () =>
+    ask('POST', '/v1/locks/keyed/acquire', request, { 'idempotency-key': 'keyed-1' });
+  for (const detail of [/within 300 ms/, /within 300 ms|no longer in the wait queue/]) {
+    const { status, body } = await attempt();
+    t.is(status, 409);
+    t.regex(String(body['detail']), detail);
+    t.regex(String(body['hint']), /another Idempotency-Key/);
+  }
+  await release('keyed', held);
+});
+
+test('a lock waiter gets leaseNotFound when its lease expires', async t => {
+  const held = await acquire('ended', { holder: 'a' });
+  const { lease } = (await ask('POST', '/v1/leases', { ttlMs: 1000 })).body;
+  const request = { holder: 'b', lease, waitMs: 30_000 };
+  const waiting = ask('POST', '/v1/locks/ended/acquire', request);
+  await waitUntilQueued('ended', 'b');
+  t.like((await waiting).body, { status: 404, code: 'leaseNotFound' });
+  await release('ended', held);
+});

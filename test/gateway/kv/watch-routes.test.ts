@@ -1,0 +1,128 @@
+import test, { type ExecutionContext } from 'ava';
+import { EventReader } from '../../fixtures/event-reader.ts';
+import { sharedCluster } from '../../fixtures/shared-cluster.ts';
+import { until } from '../../fixtures/until.ts';
+
+const { request, getCluster } = sharedCluster(test);
+
+function watch(t: ExecutionContext, query: string, headers?: Record<string, string>): EventReader {
+  const reader = new EventReader(`${getCluster().url}/v1/watch?${query}`, headers);
+  t.teardown(() => reader.close());
+  return reader;
+}
+
+/** Makes four changes under a prefix and returns their revisions. */
+async function makeChanges(prefix: string): Promise<number[]> {
+  const responses = [
+    await request('PUT', `/v1/kv/${prefix}a`, '1'),
+    await request('PUT', `/v1/kv/${prefix}b`, '2'),
+    await request('PUT', `/v1/kv/${prefix}a`, '3'),
+    await request('DELETE', `/v1/kv/${prefix}a`),
+  ];
+  return responses.map(({ body }) => Number(body['revision']));
+}
+
+const formatEvents = (reader: EventReader): string =>
+  reader.events
+    .filter(({ event }) => event === 'put' || event === 'delete')
+    .map(({ event, data }) => `${event} ${data['key']} ${data['value'] ?? ''}`.trim())
+    .join(', ');
+
+test('a watch starts at a past revision given by after, from or Last-Event-ID', async t => {
+  const [first = 0, second = 0] = await makeChanges('any/');
+  const readers = [
+    watch(t, `prefix=any/&after=${first}`),
+    watch(t, `prefix=any/&from=${second}`),
+    watch(t, 'prefix=any/', { 'last-event-id': String(first) }),
+    watch(t, 'prefix=any/&after=999999', { 'last-event-id': String(first) }),
+  ];
+  for (const reader of readers) {
+    await until('all events arrive', () => reader.ofType('delete').length > 0);
+    t.is(formatEvents(reader), 'put any/b 2, put any/a 3, delete any/a');
+  }
+});
+
+test('a watch filters by event type, key, prefix or range', async t => {
+  const [first = 0] = await makeChanges('one/');
+  const after = `after=${first - 1}`;
+  const cases: readonly (readonly [string, string])[] = [
+    ['prefix=one/&filter=put', 'put one/a 1, put one/b 2, put one/a 3'],
+    ['prefix=one/&filter=delete', 'delete one/a'],
+    ['key=one/b', 'put one/b 2'],
+    ['start=one/b&end=one/c', 'put one/b 2'],
+    ['start=one/a&end=one/b', 'put one/a 1, put one/a 3, delete one/a'],
+  ];
+  for (const [query, expected] of cases) {
+    const reader = watch(t, `${query}&${after}`);
+    await until(query, () => formatEvents(reader).length >= expected.length);
+    t.is(formatEvents(reader), expected);
+  }
+});
+
+test('a watch with prev=true includes the previous values', async t => {
+  const [first = 0] = await makeChanges('before/');
+  const reader = watch(t, `prefix=before/&prev=true&after=${first - 1}`);
+  await until('all events arrive', () => reader.ofType('delete').length > 0);
+  const before = reader.events
+    .filter(({ data }) => data['key'] === 'before/a')
+    .map(({ data }) => (data['prev'] as { value: string } | null)?.value ?? null);
+  t.deepEqual(before, [null, '1', '3']);
+});
+
+test('an idle watch with progress=true sends periodic progress events', async t => {
+  await makeChanges('quiet/');
+  const [first = 0] = await makeChanges('else/');
+  const reader = watch(t, `prefix=quiet/&progress=true&after=${first - 1}`);
+  const progressEvents = () => reader.ofType('progress').filter(({ id }) => id >= first);
+  await until('a second progress event arrives', () => progressEvents().length > 1, 25_000);
+  t.is(reader.ofType('put').length, 0);
+});
+
+test.serial(
+  'a watch from a compacted revision ends with the oldest available revision',
+  async t => {
+    const [first = 0, , , last = 0] = await makeChanges('old/');
+    await request('POST', '/v1/kv/compact', { revision: last });
+    const reader = watch(t, `prefix=old/&after=${first}`);
+    await until('the watch ends', () => reader.ofType('end').length > 0);
+    const [end] = reader.ofType('end');
+    t.is(end?.data['code'], 'forgotten');
+    t.regex(String(end?.data['detail']), new RegExp(`after revision ${last} are available$`));
+    t.is(end?.data['oldest_revision'], last);
+    const again = watch(t, `prefix=old/&after=${end?.data['oldest_revision']}`);
+    await request('PUT', '/v1/kv/old/new', 'x');
+    await until('the new watch receives the put', () => again.ofType('put').length > 0);
+  },
+);
+
+test('a lock watch reports the current holder and each later one', async t => {
+  const url = `${getCluster().url}/v1/locks/office/watch`;
+  const reader = new EventReader(url);
+  t.teardown(() => reader.close());
+  await until('the lock is reported free', () => reader.ofType('free').length > 0);
+  const campaign = (holder: string) =>
+    request('POST', '/v1/locks/office/acquire', { holder, ttl: 60, waitMs: 20_000 });
+  const first = (await campaign('x')).body;
+  await until('x holds the lock', () => reader.ofType('held').length > 0);
+  const second = campaign('y');
+  await until('y waits', async () => {
+    const { body } = await request('GET', '/v1/locks/office');
+    return (body['waiters'] as { holder: string }[])[0]?.holder === 'y';
+  });
+  await request('POST', '/v1/locks/office/release', { token: first['token'] });
+  t.true(Number((await second).body['token']) > Number(first['token']));
+  await until('y holds the lock', () => reader.ofType('held').length > 1);
+  t.deepEqual(
+    reader.ofType('held').map(({ data }) => [data['holder'], data['token']]),
+    [
+      ['x', first['token']],
+      ['y', (await second).body['token']],
+    ],
+  );
+  const late = new EventReader(url);
+  t.teardown(() => late.close());
+  await until(
+    'a new watch reports the holder',
+    () => late.ofType('held')[0]?.data['holder'] === 'y',
+  );
+});

@@ -1,0 +1,168 @@
+import assert from 'node:assert/strict';
+import { checkAdmission } from '../../../src/host/core/admission.ts';
+import { FeatureLevelManager } from '../../../src/host/core/feature-level.ts';
+import { type Command, decodeCommand } from '../../../src/machines/runtime/command.ts';
+import type { Operation } from '../../../src/machines/runtime/registry.ts';
+import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
+import type { Case } from '../../fixtures/cases.ts';
+import { transactCommand, txn } from '../../fixtures/commands.ts';
+
+/** Creates a fake leader that supports level 3 in a cluster at level 1, and records its raises. */
+function createLeader(levels: Readonly<Record<string, number>>) {
+  const state = createReplicatedState();
+  const world = { role: 'leader', levels, isBusy: false, commit: { term: 2, index: 0 } };
+  const raises: number[] = [];
+  const applied: (() => void)[] = [];
+  let timers: (() => void)[] = [];
+  let advance = (): void => undefined;
+  const context = {
+    applyLoop: { state },
+    host: {
+      now: () => 1000,
+      view: () => ({
+        role: world.role,
+        term: 2,
+        commit: world.commit,
+        stamp: () => undefined,
+        identity: { commandLevel: 3 },
+        membersBelow: (level: number, { isBeginning = false } = {}) =>
+          Object.keys(world.levels).filter(
+            id => (world.levels[id] || (isBeginning ? level : 0)) < level,
+          ),
+      }),
+    },
+    requests: {
+      onAdvance: (run: () => void) => {
+        advance = run;
+        return () => undefined;
+      },
+      propose: ([payload]: Uint8Array[], callback: (answer: object) => void) => {
+        const command: Command | undefined = payload && decodeCommand(payload);
+        if (command?.type === 'raiseLevel' && !world.isBusy) raises.push(command.level);
+        callback({ type: world.isBusy ? 'overloaded' : 'appended', position: {} });
+      },
+      appliedAt: (_: unknown, callback: () => void) => applied.push(callback),
+    },
+    timers: {
+      after: (_: number, run: () => void) => {
+        timers.push(run);
+        return () => undefined;
+      },
+    },
+  };
+  const manager = new FeatureLevelManager(context as never);
+  manager.start();
+  return {
+    ...{ context, state, world, raises },
+    advance: () => advance(),
+    /** Commits and applies the proposed raises. */
+    apply(): void {
+      state.level = Math.max(state.level, ...raises);
+      for (const callback of applied.splice(0)) callback();
+      advance();
+    },
+    wait(): void {
+      const due = timers;
+      timers = [];
+      for (const run of due) run();
+    },
+  };
+}
+
+const put: Operation = {
+  ...{ op: 'keys.put', key: 'k' as never, value: 'v' as never, type: 'text/plain' },
+  ...{ ttlMs: undefined, lease: undefined, wantsPrevious: false },
+};
+
+export const featureLevelCases: readonly Case[] = [
+  {
+    title: 'the feature level is raised to the highest level that all members support',
+    run: () => {
+      const { advance, apply, wait, world, raises } = createLeader({ n0: 3, n1: 2, n2: 1 });
+      advance();
+      assert.deepEqual(raises, []);
+      world.levels = { n0: 3, n1: 2, n2: 2 };
+      wait();
+      assert.deepEqual(raises, [2]);
+      apply();
+      wait();
+      assert.deepEqual(raises, [2]);
+      world.levels = { n0: 3, n1: 3, n2: 3 };
+      wait();
+      assert.deepEqual(raises, [2, 3]);
+    },
+  },
+  {
+    title:
+      'a new cluster raises its feature level without waiting for members that have not reported',
+    run: () => {
+      const { advance, apply, state, world, raises } = createLeader({ n0: 3, n1: 2, n2: 0 });
+      advance();
+      assert.deepEqual(raises, [2]);
+      apply();
+      state.clock = { nowMs: 1, term: 1, wallMs: 1 };
+      world.levels = { n0: 3, n1: 3, n2: 0 };
+      advance();
+      assert.deepEqual(raises, [2]);
+    },
+  },
+  {
+    title: 'a leader that is still replaying its log does not treat the cluster as new',
+    run: () => {
+      const { advance, state, world, raises } = createLeader({ n0: 3, n1: 3, n2: 0 });
+      state.appliedIndex = 1;
+      world.commit = { term: 1, index: 1 };
+      advance();
+      world.commit = { term: 2, index: 6 };
+      advance();
+      assert.deepEqual(raises, []);
+    },
+  },
+  {
+    title: 'a feature level raise is not proposed again while it is in flight',
+    run: () => {
+      const { advance, apply, raises } = createLeader({ n0: 3, n1: 2, n2: 2 });
+      advance();
+      advance();
+      assert.deepEqual(raises, [2]);
+      apply();
+      assert.deepEqual(raises, [2]);
+    },
+  },
+  {
+    title: 'a rejected feature level raise is retried',
+    run: () => {
+      const { advance, wait, world, raises } = createLeader({ n0: 3, n1: 2, n2: 2 });
+      world.isBusy = true;
+      advance();
+      world.isBusy = false;
+      wait();
+      assert.deepEqual(raises, [2]);
+    },
+  },
+  {
+    title: 'a follower does not raise the feature level',
+    run: () => {
+      const { advance, wait, world, raises } = createLeader({ n0: 3, n1: 3, n2: 3 });
+      world.role = 'follower';
+      advance();
+      wait();
+      assert.deepEqual(raises, []);
+    },
+  },
+  {
+    title: 'commands above the feature level are rejected, naming the outdated members',
+    run: () => {
+      const { context, state } = createLeader({ n0: 3, n1: 3, n2: 0 });
+      state.level = 0;
+      const commands = [txn(), txn(put), txn()].map((transaction, sequence) =>
+        transactCommand({ session: 1, sequence }, transaction),
+      );
+      const rejection = checkAdmission(context as never, commands as never);
+      assert.deepEqual(rejection?.indexes, [1]);
+      assert.match(rejection?.detail ?? '', /n2$/);
+      state.level = 1;
+      assert.equal(checkAdmission(context as never, commands as never), undefined);
+    },
+  },
+];

@@ -1,0 +1,241 @@
+import assert from 'node:assert/strict';
+import { setImmediate as flushPromises } from 'node:timers/promises';
+import { LeaseManager } from '../../../src/host/leases/lease-manager.ts';
+import { QueryExecutor } from '../../../src/host/queries.ts';
+import {
+  checkpointLevel,
+  keepAliveMarginMs,
+  type LeasesState,
+} from '../../../src/machines/leases/lease-table.ts';
+import { encodeCommand } from '../../../src/machines/runtime/command.ts';
+import type { Operation } from '../../../src/machines/runtime/registry.ts';
+import {
+  applyEntry,
+  createReplicatedState,
+  replaceState,
+} from '../../../src/machines/runtime/replicated-state.ts';
+import { createRestoredState } from '../../../src/machines/runtime/restored-state.ts';
+import { captureState, StateBuilder } from '../../../src/machines/runtime/snapshot-records.ts';
+import type { Case } from '../../fixtures/cases.ts';
+
+type Proposal = { payload: Uint8Array; wallMs: number; onApplied?: (isApplied: boolean) => void };
+
+/** Successive leaders of one log, on a manual clock. Proposals wait until `commit`. */
+export class FakeLeader {
+  readonly state = createReplicatedState();
+  readonly manager: LeaseManager;
+  readonly traffic = { entries: 0, bytes: 0 };
+  nowMs = 0;
+  isOverloaded = false;
+  readonly #queries: QueryExecutor;
+  readonly #pending: Proposal[] = [];
+  readonly #timers = new Set<{ atMs: number; run: () => void }>();
+  #term = 1;
+  #onAdvance = (): void => undefined;
+
+  constructor(level = checkpointLevel) {
+    const position = () => ({ term: this.#term });
+    const view = () => ({
+      role: 'leader',
+      ...position(),
+      positionAt: position,
+      stamp: () => this.nowMs,
+    });
+    const requests = {
+      onAdvance: (run: () => void) => {
+        this.#onAdvance = run;
+      },
+      propose: ([payload]: [Uint8Array], reply: (answer: object) => void) => {
+        if (this.isOverloaded) return reply({ type: 'refused' });
+        const proposal = { payload, wallMs: this.nowMs };
+        this.#pending.push(proposal);
+        this.traffic.entries += 1;
+        this.traffic.bytes += payload.length;
+        reply({ type: 'appended', position: proposal });
+      },
+      appliedAt: (proposal: Proposal, onApplied: () => void) =>
+        Object.assign(proposal, { onApplied }),
+      confirmLeadership: (reply: (answer: object) => void) => reply({ type: 'readable', index: 0 }),
+      whenApplied: (_index: number, _applied: number, run: (is: boolean) => void) => run(true),
+    };
+    const after = (delayMs: number, run: () => void) => {
+      const timer = { atMs: this.nowMs + delayMs, run };
+      this.#timers.add(timer);
+      return () => this.#timers.delete(timer);
+    };
+    const host = { view, now: () => this.nowMs, checkClock: () => true };
+    const context = { applyLoop: this, host, requests, timers: { after }, counters: {} };
+    this.state.level = level;
+    this.manager = new LeaseManager(context as never);
+    this.#queries = new QueryExecutor({ ...context, leases: this.manager } as never);
+    this.manager.start();
+  }
+
+  get leases(): LeasesState {
+    return this.state.states['leases'] as LeasesState;
+  }
+
+  propose(...operations: Operation[]): this {
+    const payload = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations });
+    this.#pending.push({ payload, wallMs: this.nowMs });
+    return this;
+  }
+
+  commit(): this {
+    for (let next = this.#pending.shift(); next; next = this.#pending.shift()) {
+      const index = this.state.appliedIndex + 1;
+      applyEntry(this.state, { ...next, kind: 'command', term: this.#term, index });
+      next.onApplied?.(true);
+      this.#onAdvance();
+    }
+    return this;
+  }
+
+  /** Lets time pass, runs the timers and commits what they propose. */
+  wait(durationMs: number): this {
+    const endMs = this.nowMs + durationMs;
+    for (this.commit(); ; this.commit()) {
+      const [next] = [...this.#timers].sort((a, b) => a.atMs - b.atMs);
+      if (next === undefined || next.atMs > endMs) break;
+      this.#timers.delete(next);
+      this.nowMs = Math.max(this.nowMs, next.atMs);
+      next.run();
+    }
+    this.nowMs = endMs;
+    return this;
+  }
+
+  /** Loses the uncommitted entries. The next leader starts from a snapshot. */
+  changeLeader(): this {
+    for (const { onApplied } of this.#pending.splice(0)) onApplied?.(false);
+    const builder = new StateBuilder();
+    for (const record of captureState(this.state)) builder.add(record);
+    replaceState(this.state, builder.finish());
+    this.#term += 1;
+    this.#onAdvance();
+    return this;
+  }
+
+  /** Sends a keep-alive, and returns a function that reads its current outcome. */
+  async keepAlive(leases = [1]): Promise<() => Promise<string>> {
+    const options = { consistency: 'quorum', maxStalenessMs: 0, minIndex: 0 } as const;
+    const outcome = this.#queries
+      .run('leases.keepAlive', { leases }, options)
+      .then(({ answer }) => (answer?.leases[0]?.ttlMs ? 'confirmed' : 'failed'));
+    await flushPromises();
+    return () => Promise.race([outcome, flushPromises('waiting')]);
+  }
+}
+
+const withLease = (ttlMs: number, level?: number): FakeLeader =>
+  new FakeLeader(level).propose({ op: 'leases.grant', ttlMs }).commit();
+
+const acquire = (ttlMs: number): Operation => ({
+  ...{ op: 'keys.acquire', lock: 'lock', holder: 'ada' },
+  ...{ ttlMs, lease: undefined, waits: false },
+});
+
+export const leaseCheckpointCases: readonly Case[] = [
+  {
+    title: 'a lease ends on time although the leader changes more often than its TTL',
+    run: () => {
+      const leader = withLease(8000).wait(2000).propose({ op: 'leases.grant', ttlMs: 6000 });
+      leader.wait(1000).changeLeader().wait(3000).changeLeader();
+      assert.equal(leader.wait(1999).leases.granted.size, 2);
+      assert.equal(leader.wait(1).leases.granted.size, 0);
+      assert.equal(leader.leases.deadlines.size, 0);
+      const { entries } = leader.traffic;
+      assert.equal(leader.wait(600_000).traffic.entries, entries);
+    },
+  },
+  {
+    title: 'a keep-alive after a checkpoint is confirmed only when the next leader will honour it',
+    run: async () => {
+      const leader = withLease(8000).wait(6000);
+      const lost = await leader.keepAlive();
+      assert.equal(await lost(), 'waiting');
+      leader.changeLeader().commit();
+      assert.equal(await lost(), 'failed');
+      const retried = await leader.keepAlive();
+      leader.commit();
+      assert.equal(await retried(), 'confirmed');
+      assert.equal(leader.changeLeader().manager.remainingMs(1), 8000);
+    },
+  },
+  {
+    title: 'a keep-alive waits for the log while the first command of a term is in flight',
+    run: async () => {
+      const leader = withLease(600_000);
+      await leader.keepAlive();
+      leader.commit().changeLeader();
+      leader.nowMs += keepAliveMarginMs + 5000;
+      await leader.keepAlive();
+      assert.equal(leader.commit().changeLeader().manager.remainingMs(1), 600_000);
+    },
+  },
+  {
+    title: 'regular keep-alives never wait for the log, and the lease ends after they stop',
+    run: async () => {
+      const leader = withLease(30_000);
+      await leader.keepAlive();
+      for (let count = 0; count < 40; count += 1) {
+        const outcome = await leader.wait(10_000).keepAlive();
+        assert.equal(await outcome(), 'confirmed');
+      }
+      for (let count = 0; count < 20; count += 1) leader.wait(10_000).changeLeader();
+      assert.equal(leader.leases.granted.size, 0);
+    },
+  },
+  {
+    title: 'a renewal in flight does not undo a later keep-alive',
+    run: async () => {
+      const leader = new FakeLeader().propose(acquire(8000)).commit();
+      const token = leader.state.token;
+      await leader.keepAlive();
+      leader.commit().propose({ op: 'keys.renew', lock: 'lock', token, ttlMs: 8000 });
+      leader.nowMs += 3000;
+      assert.equal(await (await leader.keepAlive())(), 'confirmed');
+      assert.equal(leader.propose().commit().changeLeader().manager.remainingMs(1), 8000);
+      leader.propose({ op: 'keys.renew', lock: 'lock', token, ttlMs: 5000 }).wait(2000);
+      assert.equal(leader.changeLeader().manager.remainingMs(1), 3000);
+    },
+  },
+  {
+    title: 'checkpoints resume after the leader has rejected proposals',
+    run: async () => {
+      const leader = withLease(8000);
+      leader.isOverloaded = true;
+      assert.equal(await (await leader.wait(2000).keepAlive())(), 'failed');
+      leader.isOverloaded = false;
+      assert.equal(leader.wait(3000).changeLeader().manager.remainingMs(1), 3000);
+    },
+  },
+  {
+    title: 'holders get time to renew after an election and after a stall',
+    run: () => {
+      const elected = withLease(8000).wait(7900).propose().commit().changeLeader();
+      assert.equal(elected.manager.remainingMs(1), 1000);
+      const stalled = withLease(8000);
+      stalled.nowMs += 20_000;
+      assert.equal(stalled.propose().commit().manager.remainingMs(1), 8000);
+    },
+  },
+  {
+    title: 'a lease has its full TTL after a restore',
+    run: () => {
+      const leader = withLease(8000).wait(6000);
+      replaceState(leader.state, createRestoredState(leader.state, 1e12));
+      assert.equal(leader.changeLeader().manager.remainingMs(1), 8000);
+    },
+  },
+  {
+    title: 'below the checkpoint level, neither the log nor snapshots contain deadlines',
+    run: async () => {
+      const leader = withLease(8000, checkpointLevel - 1).wait(6000);
+      assert.equal(await (await leader.keepAlive())(), 'confirmed');
+      assert.equal(leader.traffic.entries, 0);
+      const snapshot = Buffer.concat([...captureState(leader.state)]).toString();
+      assert.doesNotMatch(snapshot, /deadlines|firstCheckpointMs/);
+    },
+  },
+];

@@ -1,5 +1,0 @@
-import test from 'ava';
-import { featureLevelCases } from './level-cases.ts';
-
-for (const { title, run } of featureLevelCases)
-  test(title, t => t.notThrowsAsync(async () => run()));

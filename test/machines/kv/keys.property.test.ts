@@ -1,0 +1,38 @@
+import test from 'ava';
+import { checkCompaction } from './compaction-check.ts';
+import {
+  checkAborts,
+  checkEncoding,
+  checkKeys,
+  checkRestores,
+  checkVersionLookups,
+} from './property-checks.ts';
+import { checkHistoryRetention } from './retention-check.ts';
+
+test('keys, locks and leases match their reference models at every retained revision', t => {
+  t.is(checkKeys(300), undefined);
+});
+
+test('a transaction that aborts after its last operation has no effect', t => {
+  t.is(checkAborts(100), undefined);
+});
+
+test('a key-value state restored from a snapshot behaves like the original', t => {
+  t.is(checkRestores(100), undefined);
+});
+
+test('operations and results round-trip through their codecs, and truncated input is rejected', t => {
+  t.is(checkEncoding(50), undefined);
+});
+
+test('reading the oldest of 10,000 versions of a key takes at most 100 lookups', t => {
+  t.is(checkVersionLookups(10_000, 100), undefined);
+});
+
+test('compaction preserves the later versions of a key that is repeatedly deleted and recreated', t => {
+  t.is(checkCompaction(), undefined);
+});
+
+test('history retention respects the count, size and age limits', t => {
+  t.is(checkHistoryRetention(), undefined);
+});

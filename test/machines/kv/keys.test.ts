@@ -1,0 +1,323 @@
+import test, { type ExecutionContext } from 'ava';
+import { type ByteString, encodeUtf8, endOfKey } from '../../../src/common/codec/byte-string.ts';
+import type { ValuesOf } from '../../../src/common/codec/codec.ts';
+import type { Draft } from '../../../src/machines/contract/draft.ts';
+import { QueryRefused } from '../../../src/machines/contract/machine.ts';
+import { keyRange } from '../../../src/machines/kv/key-range.ts';
+import { keys } from '../../../src/machines/kv/machine.ts';
+import { leases } from '../../../src/machines/leases/machine.ts';
+import { followerContext, MachineHarness } from '../machine-harness.ts';
+
+const { operations, conditions, queries } = keys;
+const key = encodeUtf8;
+
+type Put = ValuesOf<typeof operations.put.input>;
+const put = (draft: Draft, name: string, value: string, overrides: Partial<Put> = {}) =>
+  operations.put.apply(draft, {
+    key: key(name),
+    value: key(value),
+    type: 'text/plain',
+    ttlMs: undefined,
+    lease: undefined,
+    wantsPrevious: false,
+    ...overrides,
+  });
+const singleKey = (name: string) => ({ start: key(name), end: endOfKey(key(name)) });
+const all = { start: '' as ByteString, end: '' as ByteString };
+const remove = (draft: Draft, range: typeof all, wantsPrevious = false) =>
+  operations.delete.apply(draft, { ...range, wantsPrevious });
+const add = (draft: Draft, name: string, by: number) =>
+  operations.add.apply(draft, { key: key(name), by });
+
+type RangeQuery = ValuesOf<typeof queries.range.input>;
+const read = (harness: MachineHarness, range = all, overrides: Partial<RangeQuery> = {}) =>
+  queries.range.execute?.(
+    harness.keys,
+    keyRange({ limit: 100, ...range, ...overrides }),
+    followerContext,
+  );
+const text = (harness: MachineHarness, range = all, overrides: Partial<RangeQuery> = {}): string =>
+  read(harness, range, overrides)
+    ?.items.map(item => `${item.key}=${item.value}`)
+    .join() ?? '';
+
+const refusal = (t: ExecutionContext, run: () => void): string | undefined =>
+  t.throws(run, { instanceOf: QueryRefused })?.reason;
+
+test('revisions start at 1 and increase only for transactions that change keys', t => {
+  const harness = new MachineHarness();
+  t.is(harness.do(draft => put(draft, 'a', '1')).revision, 1);
+  harness.do(draft => operations.range.apply(draft, { ...all, limit: 1, withValues: true }));
+  t.is(harness.do(draft => remove(draft, singleKey('absent'))).revision, 1);
+  harness.do(draft => {
+    put(draft, 'b', '2');
+    return put(draft, 'c', '3');
+  });
+  t.is(harness.do(draft => put(draft, 'd', '4')).revision, 3);
+  const aborted = (draft: Draft) => [put(draft, 'e', 'x'), add(draft, 'e', 1)];
+  t.is(harness.run(aborted), 'notANumber');
+  t.is(read(harness)?.revision, 3);
+});
+
+test('a key tracks its version and revisions, which reset after a delete', t => {
+  const harness = new MachineHarness();
+  const putValue = (value: string) => harness.do(draft => put(draft, 'a', value)).item;
+  t.like(putValue('1'), { version: 1, createRevision: 1, modRevision: 1, bytes: 1 });
+  t.like(putValue('2'), { version: 2, createRevision: 1, modRevision: 2 });
+  t.like(
+    harness.do(draft => remove(draft, singleKey('a'), true)),
+    { deleted: 1, previous: [{ value: key('2') }] },
+  );
+  t.like(
+    harness.do(draft => remove(draft, singleKey('a'))),
+    { deleted: 0, previous: [] },
+  );
+  t.like(putValue('3'), { version: 1, createRevision: 4, modRevision: 4 });
+});
+
+test('every revision can be read until it is compacted', t => {
+  const harness = new MachineHarness();
+  harness.do(draft => put(draft, 'a', '1'));
+  harness.do(draft => put(draft, 'b', '1'));
+  harness.do(draft => put(draft, 'a', '2'));
+  harness.do(draft => remove(draft, singleKey('a')));
+  harness.do(draft => put(draft, 'a', '3'));
+  const expectedByRevision = ['', 'a=1', 'a=1,b=1', 'a=2,b=1', 'b=1', 'a=3,b=1'];
+  for (const [revision, expected] of expectedByRevision.entries()) {
+    if (revision > 0) t.is(text(harness, all, { revision }), expected);
+    if (revision > 0) t.is(read(harness, all, { revision })?.count, expected.split(',').length);
+  }
+  t.is(
+    refusal(t, () => read(harness, all, { revision: 6 })),
+    'future',
+  );
+  harness.do(draft => operations.compact.apply(draft, { revision: 4 }));
+  t.is(
+    refusal(t, () => read(harness, all, { revision: 3 })),
+    'forgotten',
+  );
+  t.is(text(harness, all, { revision: 4 }), 'b=1');
+  t.is(text(harness), 'a=3,b=1');
+  t.is(harness.keys.deleted.size, 0);
+});
+
+test('a range comparison must hold for every key, and treats an empty range as an absent key', t => {
+  const harness = new MachineHarness();
+  harness.do(draft => [put(draft, 'a', '5'), put(draft, 'b', '6')]);
+  const holds = <Input>(
+    rule: { holds(draft: Draft, condition: Input): boolean },
+    condition: Input,
+  ): boolean => harness.run(draft => rule.holds(draft, condition)) === true;
+  const { value, version, modRevision } = conditions;
+  t.true(holds(value, { ...all, is: '>', value: key('4') }));
+  t.false(holds(value, { ...all, is: '>', value: key('5') }));
+  t.true(holds(version, { ...all, is: '=', number: 1 }));
+  t.true(holds(modRevision, { ...singleKey('c'), is: '=', number: 0 }));
+  t.true(holds(value, { ...singleKey('c'), is: '!=', value: key('') }));
+  for (const is of ['=', '<', '>'] as const) {
+    t.false(holds(value, { ...singleKey('c'), is, value: key('') }));
+  }
+});
+
+test('increments are exact for 64-bit integers and abort on overflow', t => {
+  const harness = new MachineHarness();
+  const largest = String(2n ** 63n - 1n);
+  harness.do(draft => put(draft, 'n', String(2n ** 63n - 2n)));
+  t.is(harness.do(draft => add(draft, 'n', 1)).item.value, key(largest));
+  t.is(
+    harness.run(draft => add(draft, 'n', 1)),
+    'outOfRange',
+  );
+  harness.do(draft => put(draft, 'text', 'x'));
+  t.is(
+    harness.run(draft => add(draft, 'text', 1)),
+    'notANumber',
+  );
+  t.is(text(harness, singleKey('n')), `n=${largest}`);
+});
+
+test('a key with a TTL gets a private lease, which is removed with the key', t => {
+  const harness = new MachineHarness();
+  const first = harness.do(draft => put(draft, 'a', '1', { ttlMs: 1000 })).item.lease;
+  t.is(harness.do(draft => put(draft, 'a', '2', { ttlMs: 50 })).item.lease, first);
+  t.is(harness.do(draft => add(draft, 'a', 1)).item.lease, first);
+  t.is(harness.leases.granted.size, 1);
+  t.is(harness.do(draft => put(draft, 'a', '4')).item.lease, undefined);
+  t.is(harness.leases.granted.size, 0);
+  const { lease = 0 } = harness.do(draft => put(draft, 'a', '5', { ttlMs: 1 })).item;
+  t.is(
+    harness.run(draft => put(draft, 'b', '1', { lease })),
+    'leaseIsPrivate',
+  );
+  harness.do(draft => remove(draft, all));
+  t.is(harness.leases.granted.size, 0);
+});
+
+test('revoking a lease deletes all its keys in one revision', t => {
+  const harness = new MachineHarness();
+  const { lease } = harness.do(draft => leases.operations.grant.apply(draft, { ttlMs: 1000 }));
+  for (const name of ['a', 'b', 'c']) harness.do(draft => put(draft, name, '1', { lease }));
+  harness.do(draft => put(draft, 'b', '2'));
+  const { ended } = harness.do(draft => leases.operations.revoke.apply(draft, { leases: [lease] }));
+  t.is(ended, 1);
+  t.is(text(harness), 'b=2');
+  t.is(read(harness)?.revision, 5);
+  t.is(
+    harness.run(draft => put(draft, 'a', '1', { lease })),
+    'leaseNotFound',
+  );
+});
+
+test('puts and deletes of reserved keys are rejected', t => {
+  const harness = new MachineHarness();
+  t.is(
+    harness.run(draft => put(draft, '\0lock\0x', '1')),
+    'reservedKey',
+  );
+  t.is(
+    harness.run(draft => remove(draft, { ...all, start: key('\0') })),
+    'reservedKey',
+  );
+});
+
+test('compaction keeps later revisions readable and rejects a future revision', t => {
+  const harness = new MachineHarness();
+  harness.do(draft => put(draft, 'a', '1'));
+  harness.do(draft => remove(draft, singleKey('a')));
+  harness.do(draft => put(draft, 'a', '2'));
+  harness.do(draft => remove(draft, singleKey('a')));
+  harness.do(draft => operations.compact.apply(draft, { revision: 2 }));
+  t.is(text(harness, all, { revision: 2 }), '');
+  t.is(text(harness, all, { revision: 3 }), 'a=2');
+  t.is(read(harness, all, { revision: 3 })?.count, 1);
+  t.is(
+    harness.run(draft => operations.compact.apply(draft, { revision: 5 })),
+    'futureRevision',
+  );
+});
+
+test('a watch receives retained changes and is rejected for compacted revisions', t => {
+  const harness = new MachineHarness();
+  for (const value of ['1', '2', '3']) harness.do(draft => put(draft, 'a', value));
+  harness.do(draft => operations.compact.apply(draft, { revision: 1 }));
+  const filter = { ...all, puts: true, deletes: true, withPrevious: true };
+  const after = (cursor: number, maxBytes: number) =>
+    keys.changes.after(harness.keys, { cursor, maxBytes }, filter, followerContext);
+  t.is(
+    refusal(t, () => after(0, 1)),
+    'forgotten',
+  );
+  t.like(after(1, 1), { through: 2 });
+  t.like(after(1, 1000).changes, [
+    { revision: 2, item: { value: key('2') }, previous: { value: key('1') } },
+    { revision: 3, item: { value: key('3') }, previous: { value: key('2') } },
+  ]);
+  t.deepEqual(after(7, 1), { changes: [], through: 7 });
+});
+
+test('history older than the age limit is compacted', t => {
+  const harness = new MachineHarness();
+  harness.do(draft => operations.limit.apply(draft, { setsMax: 9, bytesMax: 9999, ageMs: 100 }));
+  harness.nowMs = 10;
+  harness.do(draft => put(draft, 'a', '1'));
+  harness.nowMs = 50;
+  harness.do(draft => put(draft, 'a', '2'));
+  t.is(keys.due.nextMs(harness.keys), 135);
+  harness.nowMs = 135;
+  t.is(
+    harness.run(draft => keys.due.fire(draft, 1000)),
+    1,
+  );
+  t.is(read(harness)?.oldest, 1);
+  t.is(keys.due.nextMs(harness.keys), 175);
+  t.is(text(harness, all, { revision: 1 }), 'a=1');
+});
+
+test('compaction by age respects the per-entry limit', t => {
+  const harness = new MachineHarness();
+  harness.do(draft => operations.limit.apply(draft, { setsMax: 99, bytesMax: 99_999, ageMs: 100 }));
+  for (let step = 1; step <= 25; step += 1) harness.do(draft => put(draft, 'a', String(step)));
+  harness.nowMs = 125;
+  harness.do(draft => put(draft, 'a', 'new'));
+  const oldest: unknown[] = [];
+  while ((keys.due.nextMs(harness.keys) ?? Infinity) <= harness.nowMs) {
+    harness.run(draft => keys.due.fire(draft, 10));
+    oldest.push(read(harness)?.oldest);
+    t.true(oldest.length < 10);
+  }
+  t.deepEqual(oldest, [10, 20, 25]);
+  t.is(text(harness, all, { revision: 25 }), 'a=25');
+});
+
+test('after a restore, revisions continue above the base index and the history is empty', t => {
+  const harness = new MachineHarness();
+  harness.do(draft => put(draft, 'a', '1'));
+  harness.do(draft => [put(draft, 'a', '2'), put(draft, 'b', '1')]);
+  const state = keys.afterRestore(harness.keys, 1000);
+  harness.states = { ...harness.states, keys: state };
+  t.like(read(harness), { revision: 1000, oldest: 1000, count: 2 });
+  t.like(harness.do(draft => put(draft, 'a', '3')).item, { version: 3, modRevision: 1001 });
+  t.is(text(harness, singleKey('a'), { revision: 1000 }), 'a=2');
+  t.is(
+    refusal(t, () => read(harness, all, { revision: 999 })),
+    'forgotten',
+  );
+});
+
+test('a transaction aborts if it would return more than 64 KiB of values', t => {
+  const harness = new MachineHarness();
+  harness.do(draft => put(draft, 'a', 'x'.repeat(64 * 1024)));
+  harness.do(draft => put(draft, 'b', 'x'));
+  const range = { withValues: true, limit: 10 };
+  const get = (bounds: typeof all) =>
+    harness.run(draft => operations.range.apply(draft, { ...bounds, ...range }));
+  t.not(get(singleKey('a')), 'answerTooLarge');
+  t.is(get(all), 'answerTooLarge');
+});
+
+test('key operations are formatted as prompt commands, with binary data in base64', t => {
+  const binary = '\u00ff' as ByteString;
+  const line = (name: ByteString, value: ByteString, overrides: Partial<Put> = {}) =>
+    operations.put.text({
+      key: name,
+      value,
+      type: 'text/plain',
+      ttlMs: undefined,
+      lease: undefined,
+      wantsPrevious: false,
+      ...overrides,
+    });
+  t.is(line(key('name 1'), key('ä'), { ttlMs: 5 }), 'SET "name 1" ä TTL 5');
+  t.is(
+    line(key('a'), binary, { type: 'image/png', lease: 7 }),
+    'SET_BASE64 a /w== TYPE image/png LEASE 7',
+  );
+  t.is(line(binary, key('1')), 'SET_RAW /w== MQ==');
+  t.is(operations.delete.text({ ...singleKey('a'), wantsPrevious: false }), 'DEL a');
+  t.is(operations.delete.text({ ...all, wantsPrevious: false }), 'DEL_RANGE "" ""');
+  t.is(operations.add.text({ key: key('n'), by: -3 }), 'INCR n -3');
+});
+
+test('a transaction aborts if it scans too many keys', t => {
+  const harness = new MachineHarness();
+  for (let part = 0; part < 11; part += 1) {
+    harness.do(draft => {
+      for (let index = 0; index < 10_000; index += 1) put(draft, `${part}-${index}`, '');
+      return {};
+    });
+  }
+  t.is(
+    harness.run(draft => remove(draft, all)),
+    'rangeTooLarge',
+  );
+  const allExist = { ...all, is: '>' as const, number: 0 };
+  t.is(
+    harness.run(draft => conditions.version.holds(draft, allExist)),
+    'rangeTooLarge',
+  );
+  t.like(
+    harness.do(draft => remove(draft, { start: key('1'), end: key('2') })),
+    { deleted: 20_000 },
+  );
+  t.is(read(harness, all, { countOnly: true })?.count, 90_000);
+});

@@ -1,4 +1,0 @@
-import test from 'ava';
-import { legacyCases } from './legacy-cases.ts';
-
-for (const { title, run } of legacyCases) test(title, t => t.notThrowsAsync(async () => run()));

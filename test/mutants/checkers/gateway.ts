@@ -1,0 +1,32 @@
+import { jobClaimsCases } from '../../client/jobs/claims-cases.ts';
+import { keySelectorCases } from '../../client/kv/key-selector-cases.ts';
+import { watchMultiplexerCases } from '../../client/watch/watch-multiplexer-cases.ts';
+import { inFlightCases } from '../../client/write/in-flight-cases.ts';
+import { findFailingCase } from '../../fixtures/cases.ts';
+import { checkGateway } from '../../gateway/gateway-checks.ts';
+import { workerSafetyCases } from '../../sdk/jobs/worker-safety-cases.ts';
+import { isolationCases } from '../../server/isolation-cases.ts';
+import { storedDataCases } from '../../server/stored-data-cases.ts';
+import { validationCases } from '../../server/validation-cases.ts';
+import type { Checker } from '../checker.ts';
+import { checkTextFiles } from '../text-file-checks.ts';
+
+/** Checkers for user-facing code: configuration files, text logs, the gateway and the SDK. */
+export const checkers: readonly Checker[] = [
+  { name: 'configuration and text files', focus: 'textFiles', run: checkTextFiles },
+  {
+    name: 'bad requests',
+    focus: 'gateway',
+    run: () => findFailingCase([...validationCases, ...isolationCases, ...storedDataCases]),
+  },
+  { name: 'gateway logic', focus: 'gateway', run: checkGateway },
+  { name: 'concurrent write batches', focus: 'gateway', run: () => findFailingCase(inFlightCases) },
+  { name: 'in-flight job claims', focus: 'gateway', run: () => findFailingCase(jobClaimsCases) },
+  {
+    name: 'watch multiplexing',
+    focus: 'gateway',
+    run: () => findFailingCase(watchMultiplexerCases),
+  },
+  { name: 'worker safety', focus: 'gateway', run: () => findFailingCase(workerSafetyCases) },
+  { name: 'key selectors', focus: 'gateway', run: () => findFailingCase(keySelectorCases) },
+];

@@ -1,0 +1,49 @@
+import { spawn } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { takeOver } from '../../../src/orchestrator/daemon/state-files.ts';
+import { overwrite } from '../../../src/orchestrator/drivers/overwrite.ts';
+import { readStartTime } from '../../../src/orchestrator/drivers/process/process-record.ts';
+import { moduleUrl, runWithUlimit } from '../drivers/ulimit.ts';
+
+/* Tests that the agent's state files are safe on a full disk. */
+
+function createTempDir(t: ExecutionContext): string {
+  const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
+  t.teardown(() => rmSync(folder, { recursive: true }));
+  return folder;
+}
+
+test('overwrite replaces the content without shrinking the file', t => {
+  const path = join(createTempDir(t), 'text');
+  overwrite(path, '{"lease":1}');
+  const { size } = statSync(path);
+  for (const lease of [1e15, 2]) {
+    overwrite(path, JSON.stringify({ lease }));
+    t.deepEqual(JSON.parse(readFileSync(path, 'utf8')), { lease });
+    t.is(statSync(path).size, size);
+  }
+  const long = JSON.stringify('ü'.repeat(size));
+  overwrite(path, long);
+  t.is(readFileSync(path, 'utf8'), long);
+  overwrite(path, '3');
+  t.is(JSON.parse(readFileSync(path, 'utf8')), 3);
+});
+
+test('takeOver kills the previous agent only if the owner file is writable', async t => {
+  const folder = createTempDir(t);
+  const path = join(folder, 'agent.json');
+  const previousAgent = spawn('sleep', ['60']);
+  t.teardown(() => previousAgent.kill());
+  const { pid = 0 } = previousAgent;
+  writeFileSync(path, JSON.stringify({ pid, startedAt: readStartTime(pid) }));
+  const script = `import { takeOver } from '${moduleUrl('orchestrator/daemon/state-files')}';
+    await takeOver('${folder}').catch(({ code }) => console.log(code));`;
+  t.is(runWithUlimit('-f 0', script), 'EFBIG\n');
+  t.not(readStartTime(pid), undefined);
+  await takeOver(folder);
+  t.is(readStartTime(pid), undefined);
+  t.is(JSON.parse(readFileSync(path, 'utf8')).pid, process.pid);
+});

@@ -1,0 +1,88 @@
+import { setTimeout as wait } from 'node:timers/promises';
+import { until } from '../fixtures/until.ts';
+import {
+  agreedLeader,
+  findLeaderChanges,
+  findWriteGaps,
+  type PartitionMetrics,
+  type PartitionWindow,
+  recoveredSince,
+} from './metrics.ts';
+import { type Link, setBlockedLinks } from './network.ts';
+import { Observation } from './observation.ts';
+import { parseLinks, type Scenario } from './scenarios.ts';
+import type { System } from './systems.ts';
+
+const startMaxMs = 180_000;
+const flapIntervalMs = 2000;
+/** Less than an election timeout. */
+const lagMs = 700;
+/** A cluster counts as stable after being healthy for this long. */
+const stableMs = 3000;
+const recoveryMaxMs = 60_000;
+
+/** Partitions a freshly started cluster under write load, heals it, and returns the metrics. */
+export async function runScenario(
+  system: System,
+  scenario: Scenario,
+  lengthMs: number,
+): Promise<PartitionMetrics> {
+  const count = system.ids.length;
+  const { samples, acknowledgedAtMs } = new Observation(system);
+  // Wait for steady writes first, so that startup delays are not attributed to the partition.
+  const leader = await until(
+    'an agreed leader and steady writes',
+    () => {
+      const now = performance.now();
+      const recent = { partitionedAtMs: now - stableMs, healedAtMs: now };
+      const isSteady = findWriteGaps(acknowledgedAtMs, recent).length === 0;
+      return isSteady && agreedLeader(samples.at(-1)?.statuses ?? [], count);
+    },
+    startMaxMs,
+  );
+
+  const times = await applyPartition(
+    [leader, ...system.ids.filter(id => id !== leader)],
+    scenario,
+    lengthMs,
+  );
+  const hasRecovered = (): boolean => {
+    const sinceMs = recoveredSince(samples, count, times.healedAtMs);
+    return sinceMs !== undefined && performance.now() > sinceMs + stableMs;
+  };
+  await until('the cluster to recover', hasRecovered, recoveryMaxMs).catch(() => undefined);
+  const sinceMs = recoveredSince(samples, count, times.healedAtMs);
+  return {
+    gaps: findWriteGaps(acknowledgedAtMs, times),
+    ...findLeaderChanges(samples, times),
+    recoveryMs: sinceMs === undefined ? undefined : sinceMs - times.healedAtMs,
+  };
+}
+
+/**
+ * Blocks the scenario's links for `lengthMs` and then restores them. `servers[0]` is the leader.
+ */
+async function applyPartition(
+  servers: readonly string[],
+  scenario: Scenario,
+  lengthMs: number,
+): Promise<PartitionWindow> {
+  let blocked: readonly Link[] = [];
+  const change = async (text: string): Promise<void> => {
+    const links = parseLinks(text, servers);
+    await setBlockedLinks(scenario.packets ?? 'every', blocked, links);
+    blocked = links;
+  };
+  if (scenario.before !== undefined) {
+    await change(scenario.before);
+    await wait(lagMs);
+  }
+  const cutAtMs = performance.now();
+  for (let phase = 0; performance.now() < cutAtMs + lengthMs; phase += 1) {
+    await change(scenario.blocked[phase % scenario.blocked.length] ?? '');
+    const remainingMs = cutAtMs + lengthMs - performance.now();
+    await wait(scenario.blocked.length > 1 ? Math.min(flapIntervalMs, remainingMs) : remainingMs);
+  }
+  await change('');
+  return { partitionedAtMs: cutAtMs, healedAtMs: performance.now() };
+}

@@ -1,0 +1,211 @@
+import { EventEmitter } from 'node:events';
+import test from 'ava';
+import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
+import { mebibyte } from '../../../src/common/types.ts';
+import { keyRange } from '../../../src/machines/kv/key-range.ts';
+import { encodeCommand } from '../../../src/machines/runtime/command.ts';
+import { encodeFilter, encodeQuery, executeQuery } from '../../../src/machines/runtime/query.ts';
+import {
+  applyEntry,
+  createReplicatedState,
+  type ReplicatedState,
+} from '../../../src/machines/runtime/replicated-state.ts';
+import { AckStream } from '../../../src/server/rpc/ack-stream.ts';
+import { queries } from '../../../src/server/rpc/queries.ts';
+import { watch } from '../../../src/server/rpc/watch.ts';
+import { write } from '../../../src/transport/grpc/backpressure.ts';
+import { PullReplyQueue } from '../../../src/transport/peer/pull-replies.ts';
+import { at, fact, makeEntries, makeMessage } from '../../consensus/fixtures.ts';
+import { putKey, transactCommand, txn } from '../../fixtures/commands.ts';
+
+/** A fake stream whose client reads nothing until `drain` is called. */
+class SlowStream extends EventEmitter {
+  readonly request: unknown;
+  readonly written: object[] = [];
+  readonly cancelled = false;
+  writableEnded = false;
+  #callbacks: (() => void)[] = [];
+
+  constructor(request: object = {}) {
+    super();
+    this.request = request;
+  }
+
+  write(message: object, callback?: () => void): void {
+    this.written.push(message);
+    if (callback !== undefined) this.#callbacks.push(callback);
+  }
+
+  /** Completes all writes made so far. */
+  drain(): void {
+    const callbacks = this.#callbacks;
+    this.#callbacks = [];
+    for (const callback of callbacks) callback();
+  }
+
+  end(): void {
+    this.writableEnded = true;
+  }
+}
+
+test('AckStream disconnects a client that does not read, to bound memory', t => {
+  const call = new SlowStream();
+  const options = { intervalMs: 1000, isBusy: () => false };
+  const acks = new AckStream(call as never, options);
+  t.teardown(() => acks.stop());
+  const result = Buffer.alloc(mebibyte);
+  return new Promise<void>(resolve => {
+    let sequence = 0;
+    const push = (): void => {
+      sequence += 1;
+      acks.push({ sequence, position: at(1, sequence), result });
+      if (sequence < 40) setImmediate(push);
+      else {
+        t.true(call.writableEnded);
+        t.true(call.written.length < 20);
+        resolve();
+      }
+    };
+    push();
+  });
+});
+
+test('AckStream sends keep-alives only while a commit is pending', async t => {
+  const call = new SlowStream();
+  let isBusy = false;
+  const acks = new AckStream(call as never, { intervalMs: 5, isBusy: () => isBusy });
+  t.teardown(() => acks.stop());
+  t.is(call.written.length, 1);
+  await new Promise(resolve => setTimeout(resolve, 50));
+  t.is(call.written.length, 1);
+  isBusy = true;
+  await new Promise(resolve => setTimeout(resolve, 50));
+  t.true(call.written.length > 1);
+});
+
+test('a blocked write fails with the stream error, not with a timeout', async t => {
+  const call = Object.assign(new EventEmitter(), { cancelled: false, write: () => false });
+  const written = write(call as never, {});
+  call.emit('error', new Error('the connection is gone'));
+  await t.throwsAsync(written, { message: 'the connection is gone' });
+});
+
+test('a blocked write times out only if the client makes no progress', async t => {
+  const call = Object.assign(new EventEmitter(), {
+    cancelled: false,
+    writableLength: 16,
+    write: () => false,
+  });
+  const reader = setInterval(() => {
+    call.writableLength -= 1;
+    if (call.writableLength === 0) call.emit('drain');
+  }, 20);
+  t.teardown(() => clearInterval(reader));
+  await t.notThrowsAsync(write(call as never, {}, 100));
+  clearInterval(reader);
+  await t.throwsAsync(write(call as never, {}, 100), { message: /has read nothing for 0.1 s/ });
+});
+
+/** Sets the keys k1, k2, … with values of 1 MiB. */
+function setKeys(state: ReplicatedState, count: number): void {
+  const entry = { term: 1, wallMs: 1, kind: 'command' as const };
+  const open = encodeCommand({ type: 'openSession', nonce: 'n' });
+  applyEntry(state, { ...entry, index: 1, payload: open });
+  for (let index = 2; index <= count + 1; index += 1) {
+    const set = txn(putKey(`k${index}`, 'v'.repeat(mebibyte)));
+    const command = transactCommand({ session: 1, sequence: index }, set);
+    applyEntry(state, { ...entry, index, payload: encodeCommand(command) });
+  }
+}
+
+test('a watch pauses while the client does not read, then delivers every change', t => {
+  const state = createReplicatedState();
+  const range = { start: encodeUtf8('k'), end: encodeUtf8('l') };
+  const options = { ...range, puts: true, deletes: true, withPrevious: false };
+  const filter = encodeFilter('keys', options);
+  const call = new SlowStream({ machine: 'keys', filter, after: 0 });
+  let advanced = (): void => undefined;
+  const requests = {
+    onAdvance: (run: () => void) => {
+      advanced = run;
+      return () => undefined;
+    },
+  };
+  const host = { view: () => ({ leader: undefined }) };
+  const queries = { view: () => ({ nowMs: 0, leaseRemainingMs: () => undefined }) };
+  const context = { requests, applyLoop: { state }, host, queries };
+  watch(context as never)(call as never);
+  setKeys(state, 30);
+  advanced();
+  const sentChanges = (): number =>
+    (call.written as { changes?: unknown[] }[]).reduce(
+      (sum, { changes }) => sum + (changes?.length ?? 0),
+      0,
+    );
+  t.true(sentChanges() >= 4 && sentChanges() < 8);
+  for (let round = 0; round < 30; round += 1) call.drain();
+  t.is(sentChanges(), 30);
+  call.emit('close');
+});
+
+test('a pull stream buffers little for a slow follower and drops batches of a superseded pull', t => {
+  const call = new SlowStream();
+  const answers = new PullReplyQueue(call as never);
+  const { envelope } = makeMessage({ type: 'updatePosition', isOneWay: false }, [fact('n1')]);
+  const send = (pullId: number, index: number): void => {
+    const entries = makeEntries([1], index).map(entry => ({
+      ...entry,
+      payload: new Uint8Array(mebibyte),
+    }));
+    const prev = at(1, index - 1);
+    const sourceLast = at(1, 100);
+    answers.send(envelope, { type: 'pullBatch', pullId, prev, entries, sourceLast, path: [] });
+  };
+  for (let index = 1; index <= 100; index += 1) send(1, index);
+  t.is(call.written.length, 2);
+  send(2, 7);
+  for (let round = 0; round < 10; round += 1) call.drain();
+  const batches = (call.written as { batch: { pullId: number; piece: object } }[]).map(
+    ({ batch }) => batch,
+  );
+  t.deepEqual(
+    batches.map(({ pullId }) => pullId),
+    [1, 1, 2, 2, 2, 2],
+  );
+  t.is(batches.length, 6);
+  for (let index = 8; index <= 100; index += 1) send(2, index);
+  for (let round = 0; round < 500; round += 1) call.drain();
+  // Batches beyond the buffer limit are dropped. The follower then starts a new pull.
+  t.true(call.written.length < 6 + 4 * 34);
+});
+
+test('Queries encodes large responses only as the client reads, and drops expired ones', async t => {
+  const state = createReplicatedState();
+  setKeys(state, 10);
+  const view = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined } as never;
+  const run = async (name: 'keys.range', query: never) => ({
+    answer: executeQuery(state.states, name, query, view),
+    guarantee: { consistency: 'local' },
+  });
+  const context = { queries: { run }, applyLoop: { state }, host: { view: () => ({ term: 1 }) } };
+  const call = Object.assign(new SlowStream(), { pause: () => undefined, resume: () => undefined });
+  const fields = encodeQuery('keys.range', keyRange({ limit: 1000 }));
+  const consistency = 'CONSISTENCY_LOCAL';
+  const query = { name: 'keys.range', fields, consistency, maxStalenessMs: 0, minIndex: 0 };
+  const batch = Array.from({ length: 20 }, (_, id) => ({
+    ...{ id, query },
+    leftMs: id === 19 ? 0 : 60_000,
+  }));
+  queries(context as never)(call as never).handle({ queries: batch } as never);
+  const flushEventLoop = async (): Promise<void> => {
+    for (let round = 0; round < 50; round += 1) await new Promise(resolve => setImmediate(resolve));
+  };
+  await flushEventLoop();
+  // Each response is several MiB.
+  t.true(call.written.length <= 5, `${call.written.length} responses were encoded`);
+  for (let times = 0; times < 20; times += 1) {
+    call.drain();
+    await flushEventLoop();
+  }
+  t.is(call.written.length, 19);
+});

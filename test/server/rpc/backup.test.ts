@@ -1,0 +1,162 @@
+import test, { type ExecutionContext } from 'ava';
+import { openBackup } from '../../../src/client/cluster/backup-stream.ts';
+import { ServerCalls } from '../../../src/client/connection/server-calls.ts';
+import { ServerDirectory } from '../../../src/client/connection/server-directory.ts';
+import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
+import type { BackupItem } from '../../../src/formats/backup-items.ts';
+import type { ServerContext } from '../../../src/server/core/server-context.ts';
+import { backup } from '../../../src/server/rpc/backup.ts';
+import type { BackupReply } from '../../../src/transport/generated/gossipraft/BackupReply.ts';
+import type { ClientToServerHandlers } from '../../../src/transport/generated/gossipraft/ClientToServer.ts';
+import { startGrpcServer } from '../../../src/transport/grpc/grpc-server.ts';
+import { ClientToServer } from '../../../src/transport/grpc/proto-definitions.ts';
+import { freePorts } from '../../fixtures/free-ports.ts';
+import { JournalFixture } from '../../host/core/journal-fixture.ts';
+
+type Call = Parameters<ClientToServerHandlers['Backup']>[0];
+
+/** Creates the minimal server context that the backup handler needs. The leader is n0. */
+function createContext(id: string, server: JournalFixture): ServerContext {
+  const requests = {
+    confirmLeadership: (callback: (answer: unknown) => void) =>
+      callback(
+        id === 'n0' ? { type: 'readable', index: server.state.appliedIndex } : { type: 'refused' },
+      ),
+    whenApplied: (index: number, appliedIndex: number, run: (isApplied: boolean) => void) =>
+      run(index <= appliedIndex),
+  };
+  const context = {
+    ...server.sources,
+    cluster: () => ({ clusterId: 'an-id', clusterName: 'test' }),
+    host: { view: () => ({ leader: 'n0', positionAt: (index: number) => ({ term: 1, index }) }) },
+    applyLoop: { state: server.state },
+    requests,
+  };
+  return context as never;
+}
+
+/** Creates servers with identical journals. */
+async function createServers(count: number): Promise<JournalFixture[]> {
+  const fixtures = await Promise.all(Array.from({ length: count }, () => JournalFixture.create()));
+  for (const server of fixtures) {
+    for (let round = 0; round < 3; round += 1) {
+      for (let put = 0; put < 20; put += 1) server.post(2);
+      await server.save();
+    }
+    server.setKey();
+    server.post(1);
+  }
+  return fixtures;
+}
+
+async function startCluster(
+  t: ExecutionContext,
+  fixtures: readonly JournalFixture[],
+  before: (id: string, call: Call) => void = () => undefined,
+): Promise<ServerDirectory> {
+  const ports = await freePorts(fixtures.length);
+  const addresses = ports.map((port, index) => ({ id: `n${index}`, host: '127.0.0.1', port }));
+  for (const [index, server] of fixtures.entries()) {
+    const { id, host, port } = addresses[index] ?? { id: '', host: '', port: 0 };
+    const Backup: ClientToServerHandlers['Backup'] = call => {
+      before(id, call);
+      backup(createContext(id, server))(call);
+    };
+    const grpc = await startGrpcServer({ host, port }, [
+      { definition: ClientToServer.service, implementation: { Backup } },
+    ]);
+    t.teardown(() => grpc.close());
+  }
+  const directory = new ServerDirectory('test', addresses);
+  t.teardown(() => directory.close());
+  return directory;
+}
+
+async function runBackup(directory: ServerDirectory): Promise<string[]> {
+  const { parts } = await openBackup(new ServerCalls(directory), directory, 5000);
+  const received: BackupItem[] = [];
+  for await (const part of parts) received.push(part);
+  return received.flatMap(part =>
+    part.type === 'batch' ? Buffer.from(part.batch.data).toString().slice(1, -1).split(',') : [],
+  );
+}
+
+test('a backup fetches journal entries that the leader cannot read from another server', async t => {
+  const fixtures = await createServers(3);
+  const [leader, second] = fixtures;
+  const [, middle = ''] = leader?.archiveFiles ?? [];
+  leader?.disk.remove(middle);
+  // The second server has those entries but is missing later ones.
+  second?.disk.remove(second.archiveFiles.at(-1) ?? '');
+  t.deepEqual(await runBackup(await startCluster(t, fixtures)), leader?.posted);
+});
+
+test('a backup fails, naming the range, if no server can read some journal entries', async t => {
+  const fixtures = await createServers(3);
+  for (const server of fixtures) server.disk.remove(server.archiveFiles[1] ?? '');
+  const error = await t.throwsAsync(async () => runBackup(await startCluster(t, fixtures)), {
+    instanceOf: ClusterError,
+  });
+  t.regex(
+    error?.message ?? '',
+    /^no server can read journal entries 41 to 121 \(n0: journal entry 41 cannot be read on this server: .*; n1: .*; n2: .*\); no backup was made$/,
+  );
+});
+
+test('a backup detects a lost chunk and continues from another server', async t => {
+  const fixtures = await createServers(2);
+  let chunks = 0;
+  const dropChunk = (id: string, call: Call): void => {
+    const write = call.write.bind(call);
+    call.write = (reply: BackupReply) => {
+      const isBatch = reply.piece?.kind === 'BACKUP_KIND_BATCH';
+      if (isBatch) chunks += 1;
+      return id === 'n0' && isBatch && chunks === 10 ? true : write(reply);
+    };
+  };
+  t.deepEqual(await runBackup(await startCluster(t, fixtures, dropChunk)), fixtures[0]?.posted);
+});
+
+test('a backup fails if the leader disconnects while sending the state', async t => {
+  const fixtures = await createServers(2);
+  const disconnect = (_: string, call: Call): void => {
+    const write = call.write.bind(call);
+    call.write = (reply: BackupReply) => {
+      if (reply.header === undefined) call.end();
+      return reply.header === undefined ? true : write(reply);
+    };
+  };
+  await t.throwsAsync(async () => runBackup(await startCluster(t, fixtures, disconnect)), {
+    message:
+      /^the backup stream from n0 failed \(the stream ended before the backup was complete\); no backup was made$/,
+  });
+});
+
+test('Backup rejects an invalid range and a range that the server has not applied', async t => {
+  const [server] = await createServers(1);
+  const getRejection = (range: object): string | undefined => {
+    let refused: string | undefined;
+    const call = {
+      request: { clusterId: 'an-id', clusterName: 'test', range },
+      write: (reply: BackupReply) => {
+        refused = `${reply.refused?.reason}: ${reply.refused?.detail}`;
+      },
+      end: () => undefined,
+    };
+    if (server !== undefined) backup(createContext('n1', server))(call as never);
+    return refused;
+  };
+  const validRange = { fromSeq: 1, throughSeq: 2, appliedIndex: 3 };
+  for (const field of Object.keys(validRange)) {
+    for (const number of [Number.NaN, -1, 1.5, 2 ** 53]) {
+      t.is(
+        getRejection({ ...validRange, [field]: number }),
+        `REFUSAL_INVALID: ${field} is ${number}, expected an integer from 0 to 2^52`,
+      );
+    }
+  }
+  t.is(
+    getRejection({ ...validRange, appliedIndex: 1e9 }),
+    'REFUSAL_OVERLOADED: entry 1000000000 is not applied on this server yet',
+  );
+});

@@ -1,0 +1,103 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import {
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test, { type ExecutionContext } from 'ava';
+import { noPosition } from '../../../src/consensus/state/position.ts';
+import type { LogIndex, Term } from '../../../src/consensus/state/types.ts';
+import { openDataDirectory } from '../../../src/storage/directory/data-directory.ts';
+import { nodeFileSystem } from '../../../src/storage/fs/file-system.ts';
+import { openServerStorage } from '../../../src/storage/server-storage.ts';
+import { testUnless } from '../../fixtures/prerequisites.ts';
+import { until } from '../../fixtures/until.ts';
+import { entry } from '../crash-points.ts';
+import { dataDirectoryCases } from './data-directory-cases.ts';
+
+const owner = { clusterName: 'test', nodeId: 'n0' };
+
+function createTempDir(t: ExecutionContext): string {
+  const path = mkdtempSync(join(tmpdir(), 'gossip-raft-data-'));
+  t.teardown(() => rmSync(path, { recursive: true }));
+  return path;
+}
+const sorted = (names: readonly string[]): string[] => names.toSorted((a, b) => (a < b ? -1 : 1));
+const readProcessState = (pid: number): string =>
+  readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.[0] ?? '';
+
+test('startup removes temporary files left by a crash, and nothing else', async t => {
+  const path = createTempDir(t);
+  (await openDataDirectory(path, owner, nodeFileSystem)).lock.release();
+  const temporary = ['snapshot.new', 'entries.new', 'metadata.json.new', 'snapshot.part'];
+  const drafts = ['lock.999999999', 'lock.dead.999999999'];
+  const unrelated = [`lock.${process.ppid}`, 'new', 'notes.newer', 'lock.txt'];
+  const text = JSON.stringify({ pid: 999_999_999, startedAt: '' });
+  for (const name of [...temporary, ...drafts, ...unrelated]) writeFileSync(join(path, name), text);
+  const { lock, isNew } = await openDataDirectory(path, owner, nodeFileSystem);
+  t.false(isNew);
+  t.deepEqual(sorted(readdirSync(path)), sorted(['lock', 'metadata.json', ...unrelated]));
+  lock.release();
+});
+
+for (const { title, run } of dataDirectoryCases) {
+  test(title, t => t.notThrowsAsync(async () => run()));
+}
+
+const testWithProc = testUnless(existsSync('/proc/self/stat') ? undefined : 'there is no /proc');
+
+testWithProc('a lock held by a zombie process is treated as stale', async t => {
+  const path = createTempDir(t);
+  // The shell execs `sleep`, which never reaps its child.
+  const parent = spawn('sh', ['-c', 'sleep 0.01 & echo $!; exec sleep 60']);
+  t.teardown(() => parent.kill('SIGKILL'));
+  const [line] = await once(parent.stdout, 'data');
+  const pid = Number(String(line).trim());
+  await until('the owner is a zombie', () => readProcessState(pid) === 'Z');
+  writeFileSync(join(path, 'lock'), JSON.stringify({ pid, startedAt: '' }));
+  await t.notThrowsAsync(async () =>
+    (await openDataDirectory(path, owner, nodeFileSystem)).lock.release(),
+  );
+  writeFileSync(join(path, 'lock'), JSON.stringify({ pid: process.ppid, startedAt: '' }));
+  await t.throwsAsync(openDataDirectory(path, owner, nodeFileSystem), {
+    message: /in use by process/,
+  });
+});
+
+test('the data directory and its metadata are accessible only to their owner', async t => {
+  const path = join(createTempDir(t), 'n0');
+  (await openDataDirectory(path, owner, nodeFileSystem)).lock.release();
+  t.is(statSync(path).mode & 0o777, 0o700);
+  t.is(statSync(join(path, 'metadata.json')).mode & 0o777, 0o600);
+});
+
+test('startup rejects metadata whose term is older than the log', async t => {
+  const path = join(createTempDir(t), 'n0');
+  const open = () =>
+    openServerStorage({
+      ...owner,
+      dataDirectory: path,
+      tailMaxBytes: 1000,
+      segmentMaxBytes: 1000,
+      reserveBytes: 1,
+      listener: { persisted: () => undefined, failed: error => t.fail(error.message) },
+      load: async () => ({ position: noPosition, isFetched: false, damaged: [] }),
+    });
+  const first = await open();
+  const old = readFileSync(join(path, 'metadata.json'));
+  first.metadata.persistVote(3 as Term, undefined);
+  first.log.append([entry(1, 3)], 0);
+  await first.close();
+  const reopened = await open();
+  t.is(reopened.recovered.lastIndex, 1 as LogIndex);
+  await reopened.close();
+  writeFileSync(join(path, 'metadata.json'), old);
+  await t.throwsAsync(open(), { message: /older than the log \(term 0, .*term 3/ });
+});

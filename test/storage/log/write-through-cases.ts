@@ -1,0 +1,80 @@
+import assert from 'node:assert/strict';
+import { Random } from '../../../src/simulation/core/random.ts';
+import { FsyncError } from '../../../src/storage/fs/file-system.ts';
+import {
+  createSegment,
+  type Segment,
+  writeDurably,
+  writeMark,
+} from '../../../src/storage/log/segment.ts';
+import type { Case } from '../../fixtures/cases.ts';
+import { SimulatedDisk } from '../simulated-disk.ts';
+
+const records = Buffer.alloc(100, 1);
+
+async function createFixture(): Promise<{
+  readonly disk: SimulatedDisk;
+  readonly segment: Segment;
+}> {
+  const disk = new SimulatedDisk();
+  const options = { firstIndex: 1, directoryId: 'directory-1', fillBytes: 1000 };
+  return { disk, segment: await createSegment(disk, '/data', options) };
+}
+
+function assertAllSurvives(disk: SimulatedDisk, { path }: Segment): void {
+  assert.ok(disk.content(path).includes(records));
+  for (let seed = 1; seed <= 20; seed += 1) {
+    assert.deepEqual(disk.afterPowerLoss(new Random(seed)).content(path), disk.content(path));
+  }
+}
+
+/** A write with O_DSYNC makes its own bytes durable, and no others. */
+export const writeThroughCases: readonly Case[] = [
+  {
+    title: 'records that fit in preallocated space are durable without an fdatasync',
+    run: async () => {
+      const { disk, segment } = await createFixture();
+      segment.file.datasync = () => assert.fail('unexpected fdatasync');
+      await writeDurably(segment, records);
+      assertAllSurvives(disk, segment);
+    },
+  },
+  {
+    title: 'an unsynced mark becomes durable with the records that follow it',
+    run: async () => {
+      const { disk, segment } = await createFixture();
+      await writeMark(segment, 0);
+      await writeDurably(segment, records);
+      assertAllSurvives(disk, segment);
+    },
+  },
+  {
+    title: 'a mark is skipped on a full disk, and the next records use its offset',
+    run: async () => {
+      const { disk, segment } = await createFixture();
+      const { endOffset } = segment;
+      disk.errorAt = disk.operationCount + 1;
+      await writeMark(segment, 0);
+      await writeDurably(segment, records);
+      assert.equal(disk.content(segment.path).indexOf(records), endOffset);
+      assertAllSurvives(disk, segment);
+    },
+  },
+  ...(['write', 'flush'] as const).map((phase, index) => ({
+    title: `records are rewritten, not just synced, if the ${phase} runs out of space`,
+    run: async () => {
+      const { disk, segment } = await createFixture();
+      disk.errorAt = disk.operationCount + 1 + index;
+      await writeDurably(segment, records);
+      assertAllSurvives(disk, segment);
+    },
+  })),
+  {
+    title: 'an I/O error during write-through is treated as a failed fsync',
+    run: async () => {
+      const { disk, segment } = await createFixture();
+      Object.assign(disk, { errorAt: disk.operationCount + 2, errorCode: 'EIO' });
+      await assert.rejects(writeDurably(segment, records), FsyncError);
+    },
+  },
+];

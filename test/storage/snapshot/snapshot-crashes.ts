@@ -1,0 +1,70 @@
+import type { ClusterId, LogIndex, Term } from '../../../src/common/types.ts';
+import { Random } from '../../../src/simulation/core/random.ts';
+import {
+  installFetched,
+  readSnapshot,
+  snapshotPaths,
+  writeSnapshot,
+} from '../../../src/storage/snapshot/snapshot-file.ts';
+import { PowerLoss, SimulatedDisk } from '../simulated-disk.ts';
+
+export const directory = '/data';
+export const header = (index: number) => ({
+  clusterName: 'c',
+  clusterId: 'id' as ClusterId,
+  position: { term: 3 as Term, index: index as LogIndex },
+  commandLevel: 1,
+});
+export const sampleRecords = (index: number): Uint8Array[] =>
+  Array.from({ length: 5 }, (_, offset) => Buffer.from(`${index} ${'é\u00ff—'.repeat(offset)}`));
+
+/** Verifies the newest snapshot and returns its index, or 0 if there is none. */
+export async function verifyNewest(disk: SimulatedDisk): Promise<number> {
+  const [path] = snapshotPaths(disk, directory);
+  if (path === undefined) return 0;
+  const records: Uint8Array[] = [];
+  const { position } = await readSnapshot(disk, path, record => records.push(record));
+  const isSame = Buffer.concat(records).equals(Buffer.concat(sampleRecords(position.index)));
+  if (!isSame) throw new Error('the snapshot has unexpected records');
+  return position.index;
+}
+
+/** Writes two local snapshots, then installs one fetched from another server. */
+async function workload(disk: SimulatedDisk, completed: number[]): Promise<void> {
+  for (const index of [7, 20]) {
+    await writeSnapshot(disk, directory, header(index), sampleRecords(index));
+    completed.push(index);
+  }
+  const peerDisk = new SimulatedDisk();
+  const saved = await writeSnapshot(peerDisk, directory, header(30), sampleRecords(30));
+  const part = `${directory}/snapshot.part`;
+  const file = await disk.openLogFile(part);
+  await file.write(peerDisk.content(saved?.path ?? ''), 0);
+  await installFetched(disk, directory, part, header(30).position);
+  completed.push(30);
+}
+
+/**
+ * After a power loss at any operation, the last completed snapshot or a newer one must be intact.
+ */
+export async function checkSnapshotCrashes(outcomes: number): Promise<string[]> {
+  const baseline = new SimulatedDisk();
+  await workload(baseline, []);
+  const violations: string[] = [];
+  for (let point = 1; point <= baseline.operationCount; point += 1) {
+    const disk = new SimulatedDisk();
+    disk.failsAfter = point;
+    const completed = [0];
+    await workload(disk, completed).catch((error: unknown) => {
+      if (!(error instanceof PowerLoss)) throw error;
+    });
+    for (let outcome = 0; outcome < outcomes; outcome += 1) {
+      const rebooted = disk.afterPowerLoss(new Random(point, outcome));
+      const result = await verifyNewest(rebooted).catch((error: Error) => error.message);
+      const isValid = typeof result === 'number' && result >= Math.max(...completed);
+      if (!isValid)
+        violations.push(`at ${point}, ${outcome}: ${result} after ${completed.join(' ')}`);
+    }
+  }
+  return violations;
+}
