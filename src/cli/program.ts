@@ -7,6 +7,7 @@ import { addClusterCommands } from './cluster/commands.ts';
 import { addJobCommands } from './jobs/commands.ts';
 import { addKvCommands } from './kv/commands.ts';
 import { addRunCommands } from './run/commands.ts';
+import { addSecurityCommands } from './security/commands.ts';
 import { addServiceCommands } from './services/commands.ts';
 import { addToolCommands } from './tools/commands.ts';
 
@@ -30,6 +31,7 @@ export function createProgram(): Command {
   addJobCommands(program);
   addServiceCommands(program);
   addClusterCommands(program);
+  addSecurityCommands(program);
   addBackupCommands(program);
   addToolCommands(program);
   return program;

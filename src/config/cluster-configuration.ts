@@ -3,6 +3,7 @@ import { canonicalHost, formatAddress, isLoopback } from '../common/addresses.ts
 import { serverName, serverNameRule } from '../common/server-name.ts';
 import { leaseMaxMs, mebibyte } from '../common/types.ts';
 import { expandAddress, hostSchema } from './address-schemas.ts';
+import { securityFields } from './security-settings.ts';
 
 /** Schema of cluster-configuration.json. Only `nodes` is required. */
 
@@ -303,6 +304,8 @@ const configurationSchema = z
       retention: retentionSchema.default(() => retentionSchema.parse({})),
       /** Enables services. If omitted, the servers run none. */
       workloads: workloadsSchema.optional(),
+      /** Enables TLS and tokens. If omitted, anyone who reaches a port has full access. */
+      security: z.strictObject(securityFields, { error: objectError }).optional(),
       /** Host names that gateways accept besides IP addresses and localhost. Defaults to none. */
       allowedHosts: z
         .array(

@@ -13,6 +13,7 @@ import {
   readJsonDocument,
   type TextPosition,
 } from './json-document.ts';
+import { resolveSecurityPaths, type SecuritySettings } from './security-settings.ts';
 import {
   completeConfiguration,
   isXml,
@@ -54,6 +55,10 @@ export function loadClientConfiguration(path: string): LoadedConfiguration {
   return { ...loaded, nodes: applyClientEnvFile(loaded.nodes, path) };
 }
 
+/** Loads the `security` section, which the environment cannot override. */
+export const loadSecuritySettings = (path: string): SecuritySettings | undefined =>
+  loadFile(path).security;
+
 function loadFile(path: string): LoadedConfiguration {
   const text = readText(path);
   if (isXml(stripBom(text))) return loadXml(path, stripBom(text));
@@ -67,6 +72,7 @@ function loadFile(path: string): LoadedConfiguration {
   const { configuration } = parsed;
   return {
     ...configuration,
+    ...(configuration.security && { security: resolveSecurityPaths(configuration.security, path) }),
     path,
     dataRoot: resolve(dirname(path), configuration.dataDirectory),
     warnings: collectWarnings(path, text, document, configuration),

@@ -100,7 +100,7 @@ export const integerParser =
     throw new InvalidArgumentError(`Expected an integer ${limits}.`);
   };
 
-function parseHostArgument(text: string): string {
+export function parseHostArgument(text: string): string {
   const host = parseHost(text);
   if (host === undefined) throw new InvalidArgumentError(hostRule);
   return host;

@@ -1,0 +1,93 @@
+import { Argument, type Command, Option } from 'commander';
+import { securityModes } from '../../config/security-settings.ts';
+import { identityKinds } from '../../security/identity.ts';
+import { configOption, integerParser } from '../support/options.ts';
+import { caCertOption, caKeyOption, certificateHostOption } from './options.ts';
+
+/** Registers the commands that create and rotate credentials. */
+export function addSecurityCommands(program: Command): void {
+  program
+    .command('init')
+    .description('create the configuration, certificates and admin token of a secured cluster')
+    .argument('<servers...>', 'servers as NAME=HOST:PORT, such as n0=10.0.0.1:17051')
+    .requiredOption('--dir <dir>', 'directory to write to')
+    .option('--name <name>', 'cluster name', 'gossip-raft')
+    .addOption(certificateHostOption())
+    .addOption(caCertOption())
+    .addOption(caKeyOption('private key of --ca-cert'))
+    .action(async (servers: readonly string[], options) => {
+      const { initCluster } = await import('./init.ts');
+      await initCluster(servers, options);
+    });
+  addRolloutCommands(program);
+  addTlsCommands(program);
+}
+
+function addRolloutCommands(program: Command): void {
+  const security = program.command('security').description('secure an existing cluster');
+  security
+    .command('init')
+    .description('create certificates and an admin token, and set the mode to "accept"')
+    .addOption(configOption())
+    .addOption(certificateHostOption())
+    .addOption(caCertOption())
+    .addOption(caKeyOption('private key of --ca-cert'))
+    .action(async options => {
+      const { initSecurity } = await import('./init.ts');
+      await initSecurity(options);
+    });
+  security
+    .command('mode')
+    .description('set the security mode in the configuration file')
+    .addArgument(new Argument('<mode>', 'new mode').choices(securityModes))
+    .option('--force', 'allow skipping a mode, which interrupts a running cluster')
+    .addOption(configOption())
+    .action(async (mode, options) => {
+      const { setSecurityMode } = await import('./mode.ts');
+      setSecurityMode(mode, options);
+    });
+}
+
+function addTlsCommands(program: Command): void {
+  const tls = program.command('tls').description('issue certificates and rotate the CA');
+  tls
+    .command('issue')
+    .description('issue or renew a certificate')
+    .addArgument(new Argument('<kind>', 'kind of holder').choices(identityKinds))
+    .argument('<name>', 'name of the server, gateway or user')
+    .addOption(certificateHostOption())
+    .addOption(daysOption())
+    .option('--out <dir>', 'write a separate TLS directory (default: the configured one)')
+    .addOption(caKeyOption())
+    .addOption(configOption())
+    .action(async (kind, name: string, options) => {
+      const { issueCertificate } = await import('./issue.ts');
+      await issueCertificate({ kind, name }, options);
+    });
+
+  const rotate = tls.command('rotate-ca').description('replace the CA in three steps');
+  const load = () => import('./rotate-ca.ts');
+  rotate
+    .command('start')
+    .description('add a new CA to ca.pem')
+    .addOption(caCertOption())
+    .addOption(configOption())
+    .action(async options => (await load()).startRotation(options));
+  rotate
+    .command('reissue')
+    .description('reissue all certificates with the new CA')
+    .addOption(daysOption())
+    .addOption(caKeyOption('private key of the new CA, if it is your own'))
+    .addOption(configOption())
+    .action(async options => (await load()).reissueCertificates(options));
+  rotate
+    .command('finish')
+    .description('remove the old CA from ca.pem')
+    .addOption(configOption())
+    .action(async options => (await load()).finishRotation(options));
+}
+
+const daysOption = (): Option =>
+  new Option('--days <days>', 'days until expiry (default: 3650)').argParser(
+    integerParser(1, 7300),
+  );

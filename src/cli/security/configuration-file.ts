@@ -1,0 +1,37 @@
+import { resolve } from 'node:path';
+import { applyEdits, modify } from 'jsonc-parser';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
+import type { SecuritySettings } from '../../config/security-settings.ts';
+import { readText } from '../support/read-text.ts';
+
+export type SecuredConfiguration = LoadedConfiguration & { readonly security: SecuritySettings };
+
+export const configurationFileName = 'cluster-configuration.json';
+
+/** Loads a configuration. Throws a StartupError if it has no `security` section. */
+export function loadSecuredConfiguration(path: string): SecuredConfiguration {
+  const configuration = loadConfiguration(resolve(path));
+  const { security } = configuration;
+  if (security !== undefined) return { ...configuration, security };
+  throw new StartupError(
+    `${configuration.path} has no "security" section; run "gossip-raft security init" first`,
+  );
+}
+
+/** Returns the JSON text of a configuration file, without defaults or environment overrides. */
+export function readConfigurationText({ path, ownServer }: LoadedConfiguration): string {
+  if (ownServer === undefined) return readText(path).replace(/^\ufeff/, '');
+  throw new StartupError(
+    `${path} is XML, which has no security settings; convert it with "gossip-raft config import"`,
+  );
+}
+
+/** Sets one field of a JSON text and preserves the layout of the others. */
+export function setField(text: string, field: readonly string[], value: unknown): string {
+  const formattingOptions = { insertSpaces: true, tabSize: 2 };
+  return applyEdits(text, modify(text, [...field], value, { formattingOptions }));
+}
+
+export const formatConfiguration = (value: object): string =>
+  `${JSON.stringify(value, undefined, 2)}\n`;

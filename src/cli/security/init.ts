@@ -1,0 +1,140 @@
+import { isIP } from 'node:net';
+import { dirname, join, relative, resolve } from 'node:path';
+import type { Endpoint } from '../../common/addresses.ts';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import {
+  type ClusterConfiguration,
+  parseConfiguration,
+} from '../../config/cluster-configuration.ts';
+import { loadConfiguration } from '../../config/load-configuration.ts';
+import type { Identity } from '../../security/identity.ts';
+import { CertificateAuthority } from '../../security/issuing/certificate-authority.ts';
+import {
+  assertAbsent,
+  keyPairOutput,
+  type OutputFile,
+  writeFiles,
+} from '../../security/issuing/write-files.ts';
+import { caFile, caKeyFile, readPem } from '../../security/tls-files.ts';
+import { createToken, formatTokenDigest } from '../../security/token.ts';
+import { print } from '../support/print.ts';
+import {
+  configurationFileName,
+  formatConfiguration,
+  readConfigurationText,
+  setField,
+} from './configuration-file.ts';
+import { configuredHosts } from './issue.ts';
+import { parseServerArgument } from './server-argument.ts';
+
+type InitOptions = {
+  readonly host?: readonly string[];
+  readonly caCert?: string;
+  readonly caKey?: string;
+};
+
+/** `gossip-raft init`: works offline and overwrites nothing. */
+export async function initCluster(
+  servers: readonly string[],
+  options: InitOptions & { readonly dir: string; readonly name: string },
+): Promise<void> {
+  const nodes = new Map<string, Endpoint>();
+  for (const [name, endpoint] of servers.map(parseServerArgument)) {
+    if (nodes.has(name)) throw new StartupError(`the server ${name} is listed twice`);
+    nodes.set(name, endpoint);
+  }
+  const hosts = [...[...nodes.values()].map(({ host }) => host), ...(options.host ?? [])];
+  const document = {
+    clusterName: options.name,
+    nodes: Object.fromEntries(nodes),
+    ...allowHostNames(hosts),
+  };
+  const parsed = parseConfiguration(document);
+  if (parsed.type === 'invalid') throw new StartupError(`${parsed.field}: ${parsed.problem}`);
+  const path = resolve(options.dir, configurationFileName);
+  assertAbsent([{ path }]);
+  const { files, adminTokenHash } = await createCredentials(
+    dirname(path),
+    parsed.configuration,
+    options,
+  );
+  const security = { mode: 'require', tls: './tls', adminTokenHash };
+  writeFiles([...files, { path, content: formatConfiguration({ ...document, security }) }]);
+  printDistribution(path, parsed.configuration, options);
+  print('Then, in the directory with the files:');
+  print('  gossip-raft server NAME --http 8000                # on each machine');
+  print('  gossip-raft member list --token-file admin.token   # here');
+}
+
+/** `gossip-raft security init`: the first step of securing a running cluster. */
+export async function initSecurity(
+  options: InitOptions & { readonly config: string },
+): Promise<void> {
+  const configuration = loadConfiguration(resolve(options.config));
+  const { path } = configuration;
+  if (configuration.security !== undefined) {
+    throw new StartupError(
+      `${path} already has a "security" section; use "security mode" or "tls issue" to change it`,
+    );
+  }
+  const text = readConfigurationText(configuration);
+  const { files, adminTokenHash } = await createCredentials(dirname(path), configuration, options);
+  const content = setField(text, ['security'], { mode: 'accept', tls: './tls', adminTokenHash });
+  writeFiles([...files, { path, content }]);
+  printDistribution(path, configuration, options);
+  print('The mode is "accept": the cluster is not protected until it is "require".');
+  print('"gossip-raft security status" shows when the next step is safe.');
+}
+
+/** Prepares `tls/` and `admin.token` in `directory` without writing them. Throws if any exists. */
+export async function createCredentials(
+  directory: string,
+  configuration: ClusterConfiguration,
+  options: InitOptions = {},
+): Promise<{ readonly files: readonly OutputFile[]; readonly adminTokenHash: string }> {
+  const tls = join(directory, 'tls');
+  const authority = await chooseAuthority(configuration.clusterName, options);
+  const admin = createToken();
+  const files: OutputFile[] = [
+    { path: join(directory, 'admin.token'), content: `${admin.token}\n`, isSecret: true },
+    { path: caFile(tls), content: authority.pem },
+  ];
+  if (options.caKey === undefined) {
+    files.push({ path: caKeyFile(tls), content: authority.exportKey(), isSecret: true });
+  }
+  const identities: Identity[] = [
+    { kind: 'gateway', name: 'gateway' },
+    ...Object.keys(configuration.nodes).map(name => ({ kind: 'server' as const, name })),
+  ];
+  for (const identity of identities) {
+    const hosts = [...configuredHosts(configuration, identity), ...(options.host ?? [])];
+    files.push(...keyPairOutput(tls, identity, await authority.issue(identity, { hosts })));
+  }
+  assertAbsent(files);
+  return { files, adminTokenHash: formatTokenDigest(admin) };
+}
+
+function chooseAuthority(name: string, { caCert: cert, caKey: key }: InitOptions) {
+  if (cert === undefined && key === undefined) return CertificateAuthority.create(name);
+  if (cert === undefined || key === undefined) {
+    throw new StartupError('--ca-cert and --ca-key must be given together');
+  }
+  return CertificateAuthority.load(readPem(cert), readPem(key), { cert, key });
+}
+
+function printDistribution(path: string, { nodes }: ClusterConfiguration, options: InitOptions) {
+  print(`Wrote the credentials to ${dirname(path)}. Copy them, keeping the layout:`);
+  print(`  every machine: tls/ca.pem ${relative(dirname(path), path)}`);
+  for (const [name, { host }] of Object.entries(nodes)) {
+    print(`  ${name} (${host}): tls/servers/${name}.pem tls/servers/${name}.key`);
+  }
+  print('  a standalone gateway: tls/gateway.pem tls/gateway.key');
+  const secrets = options.caKey === undefined ? 'admin.token and tls/ca.key' : 'admin.token';
+  print(`Keep ${secrets} private and off the servers.`);
+}
+
+/** Gateways reject requests for host names that `allowedHosts` does not list. */
+function allowHostNames(hosts: readonly string[]) {
+  const allowedHosts = [...new Set(hosts)].filter(host => !isIP(host) && host !== 'localhost');
+  return allowedHosts.length === 0 ? {} : { allowedHosts };
+}

@@ -1,0 +1,72 @@
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import type { ClusterConfiguration } from '../../config/cluster-configuration.ts';
+import { parseCertificates } from '../../security/certificates.ts';
+import { formatIdentity, type Identity, listAltNames } from '../../security/identity.ts';
+import { CertificateAuthority } from '../../security/issuing/certificate-authority.ts';
+import { keyPairOutput, writeFiles } from '../../security/issuing/write-files.ts';
+import { caFile, caKeyFile, identityFiles, readPem } from '../../security/tls-files.ts';
+import { print } from '../support/print.ts';
+import { loadSecuredConfiguration } from './configuration-file.ts';
+import { assertValidName } from './server-argument.ts';
+
+type Options = {
+  readonly config: string;
+  readonly host?: readonly string[];
+  readonly days?: number;
+  readonly out?: string;
+  readonly caKey?: string;
+};
+
+/** `gossip-raft tls issue`. Without `--host`, a renewal keeps the hosts of the old certificate. */
+export async function issueCertificate(identity: Identity, options: Options): Promise<void> {
+  assertValidName(identity.name);
+  if (identity.kind === 'user' && options.host !== undefined) {
+    throw new StartupError('a user certificate has no hosts; omit --host');
+  }
+  const configuration = loadSecuredConfiguration(options.config);
+  const { tls } = configuration.security;
+  const directory = resolve(options.out ?? tls);
+  const authority = await loadAuthority(tls, options.caKey);
+  const hosts = [
+    ...configuredHosts(configuration, identity),
+    ...(options.host ?? previousHosts(directory, identity)),
+  ];
+  const pair = await authority.issue(identity, { hosts, days: options.days });
+  const files = keyPairOutput(directory, identity, pair);
+  if (directory !== tls) files.unshift({ path: caFile(directory), content: readPem(caFile(tls)) });
+  writeFiles(files);
+  const expiry = new Date(parseCertificates(pair.cert, 'the certificate')[0].validTo);
+  print(
+    `issued a certificate for ${formatIdentity(identity)}, valid until ${expiry.toISOString()}`,
+  );
+  for (const { path } of files) print(`  ${path}`);
+}
+
+/** Loads the CA in the directory's `ca.pem` that the key file belongs to. */
+export function loadAuthority(
+  directory: string,
+  key = caKeyFile(directory),
+): Promise<CertificateAuthority> {
+  const cert = caFile(directory);
+  const keyPem = readPem(key, 'run this where the CA key is kept, or pass --ca-key FILE');
+  return CertificateAuthority.load(readPem(cert), keyPem, { cert, key });
+}
+
+/** A server's own host, or every server's host for a gateway, plus `allowedHosts`. */
+export function configuredHosts(
+  { nodes, allowedHosts }: ClusterConfiguration,
+  { kind, name }: Identity,
+): string[] {
+  const servers = Object.entries(nodes).filter(([id]) => kind === 'gateway' || id === name);
+  return [...servers.map(([, { host }]) => host), ...allowedHosts];
+}
+
+/** The hosts in the identity's existing certificate, if it has one. */
+export function previousHosts(directory: string, identity: Identity): string[] {
+  const { cert } = identityFiles(directory, identity);
+  if (!existsSync(cert)) return [];
+  const [{ subjectAltName }] = parseCertificates(readPem(cert), cert);
+  return [...listAltNames(subjectAltName, 'DNS'), ...listAltNames(subjectAltName, 'IP Address')];
+}

@@ -1,0 +1,34 @@
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { loadConfiguration } from '../../config/load-configuration.ts';
+import { writeFiles } from '../../security/issuing/write-files.ts';
+import { loadSecuredConfiguration, readConfigurationText, setField } from './configuration-file.ts';
+
+/**
+ * Returns the configuration file for `dev --secure`. A file without a `security` section gets a
+ * secured copy, `NAME.secure.json`, whose credentials and data are in `secure/`.
+ */
+export async function prepareSecureConfiguration(
+  original: string,
+  log: (message: string) => void,
+): Promise<string> {
+  const configuration = loadConfiguration(original);
+  const copy = `${original.replace(/\.json$/, '')}.secure.json`;
+  const path = configuration.security === undefined ? copy : original;
+  if (!existsSync(path)) {
+    const text = setField(readConfigurationText(configuration), ['dataDirectory'], './secure/data');
+    const { createCredentials } = await import('./init.ts');
+    const directory = join(dirname(path), 'secure');
+    const { files, adminTokenHash } = await createCredentials(directory, configuration);
+    const security = { mode: 'require', tls: './secure/tls', adminTokenHash };
+    writeFiles([...files, { path, content: setField(text, ['security'], security) }]);
+    log(`created certificates and an admin token in ${directory}`);
+  }
+  const { mode } = loadSecuredConfiguration(path).security;
+  if (mode !== 'require') {
+    throw new StartupError(`--secure expects the mode "require", but ${path} has "${mode}"`);
+  }
+  log(`using the configuration ${path}`);
+  return path;
+}

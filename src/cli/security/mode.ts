@@ -1,0 +1,26 @@
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { type SecurityMode, securityModes } from '../../config/security-settings.ts';
+import { writeFiles } from '../../security/issuing/write-files.ts';
+import { print } from '../support/print.ts';
+import { loadSecuredConfiguration, readConfigurationText, setField } from './configuration-file.ts';
+
+/** `gossip-raft security mode MODE` */
+export function setSecurityMode(
+  mode: SecurityMode,
+  options: { readonly config: string; readonly force?: boolean },
+): void {
+  const configuration = loadSecuredConfiguration(options.config);
+  const { path, security } = configuration;
+  const from = securityModes.indexOf(security.mode);
+  const steps = securityModes.indexOf(mode) - from;
+  if (Math.abs(steps) > 1 && options.force !== true) {
+    throw new StartupError(
+      `servers in the modes "${security.mode}" and "${mode}" cannot communicate; set ` +
+        `"${securityModes[from + Math.sign(steps)]}" everywhere first, or pass --force`,
+    );
+  }
+  const content = setField(readConfigurationText(configuration), ['security', 'mode'], mode);
+  writeFiles([{ path, content }]);
+  print(`${path}: the mode is "${mode}"`);
+  print('Make the same change on every machine, then check "gossip-raft security status".');
+}

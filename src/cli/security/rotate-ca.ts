@@ -1,0 +1,125 @@
+import { existsSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import {
+  findTrustPath,
+  findValidityError,
+  formatCertificates,
+  parseCertificates,
+} from '../../security/certificates.ts';
+import { readCaBundle } from '../../security/credentials.ts';
+import { formatIdentity, type Identity, parseIdentity } from '../../security/identity.ts';
+import { CertificateAuthority } from '../../security/issuing/certificate-authority.ts';
+import { keyPairOutput, type OutputFile, writeFiles } from '../../security/issuing/write-files.ts';
+import { caFile, caKeyFile, identityFiles, readPem } from '../../security/tls-files.ts';
+import { print } from '../support/print.ts';
+import { loadSecuredConfiguration, type SecuredConfiguration } from './configuration-file.ts';
+import { configuredHosts, previousHosts } from './issue.ts';
+
+type Options = { readonly config: string };
+
+/** The new CA. This file exists from `start` until `finish`. */
+const nextCaFile = (directory: string): string => join(directory, 'ca.next.pem');
+/** Replaces `ca.key` at `reissue`. Before that, not every machine trusts its signatures. */
+const nextKeyFile = (directory: string): string => join(directory, 'ca.next.key');
+
+/** `gossip-raft tls rotate-ca start`. It does not need the old key. */
+export async function startRotation(
+  options: Options & { readonly caCert?: string },
+): Promise<void> {
+  const { clusterName, security } = loadSecuredConfiguration(options.config);
+  const { tls } = security;
+  if (existsSync(nextCaFile(tls))) {
+    throw new StartupError(
+      `a rotation is in progress (${nextCaFile(tls)} exists); continue with "reissue" or "finish"`,
+    );
+  }
+  const trusted = readCaBundle(tls);
+  const { chain, key } = await chooseNextCa(clusterName, options.caCert);
+  writeFiles([
+    ...(key === undefined ? [] : [{ path: nextKeyFile(tls), content: key, isSecret: true }]),
+    { path: caFile(tls), content: formatCertificates([...trusted, ...chain]) },
+    { path: nextCaFile(tls), content: formatCertificates(chain) },
+  ]);
+  print(`${caFile(tls)} now holds the old and the new CA. Copy it to every machine and client.`);
+  printNextStep('reissue');
+}
+
+/** `gossip-raft tls rotate-ca reissue` */
+export async function reissueCertificates(
+  options: Options & { readonly caKey?: string; readonly days?: number },
+): Promise<void> {
+  const configuration = loadSecuredConfiguration(options.config);
+  const { tls } = configuration.security;
+  const key = options.caKey ?? (existsSync(nextKeyFile(tls)) ? nextKeyFile(tls) : caKeyFile(tls));
+  const authority = await CertificateAuthority.load(
+    readNextCa(tls),
+    readPem(key, 'pass the key of the new CA with --ca-key FILE'),
+    { cert: nextCaFile(tls), key },
+  );
+  const identities = listIdentities(configuration);
+  const files: OutputFile[] = [];
+  for (const identity of identities) {
+    const hosts = [...configuredHosts(configuration, identity), ...previousHosts(tls, identity)];
+    const pair = await authority.issue(identity, { hosts, days: options.days });
+    files.push(...keyPairOutput(tls, identity, pair));
+  }
+  writeFiles(files);
+  if (existsSync(nextKeyFile(tls))) renameSync(nextKeyFile(tls), caKeyFile(tls));
+  print(`Reissued ${identities.map(formatIdentity).join(', ')}. Copy each pair to its machine.`);
+  printNextStep('finish');
+}
+
+/** `gossip-raft tls rotate-ca finish` */
+export function finishRotation(options: Options): void {
+  const configuration = loadSecuredConfiguration(options.config);
+  const { tls } = configuration.security;
+  const next = parseCertificates(readNextCa(tls), nextCaFile(tls));
+  for (const identity of listIdentities(configuration)) {
+    const { cert } = identityFiles(tls, identity);
+    if (existsSync(cert) && findTrustPath(readChain(cert), next) !== undefined) continue;
+    throw new StartupError(
+      `${formatIdentity(identity)} has no certificate from the new CA and would be locked out; ` +
+        'run "gossip-raft tls rotate-ca reissue" first',
+    );
+  }
+  writeFiles([{ path: caFile(tls), content: formatCertificates(next) }]);
+  rmSync(nextCaFile(tls));
+  print(`${caFile(tls)} now holds only the new CA. Copy it to every machine and client.`);
+}
+
+async function chooseNextCa(clusterName: string, file: string | undefined) {
+  if (file === undefined) {
+    const authority = await CertificateAuthority.create(clusterName);
+    return { chain: authority.chain, key: authority.exportKey() };
+  }
+  const chain = readChain(file);
+  const isComplete = chain.every(one => one.ca && findTrustPath([one], chain) !== undefined);
+  const error = isComplete ? findValidityError(chain) : 'expected CA certificates up to the root';
+  if (error !== undefined) throw new StartupError(`${file}: ${error}`);
+  return { chain, key: undefined };
+}
+
+/** The configured servers, and every holder of a certificate in the TLS directory. */
+function listIdentities({ nodes, security: { tls } }: SecuredConfiguration): Identity[] {
+  const listNames = (folder: string): string[] =>
+    (existsSync(join(tls, folder)) ? readdirSync(join(tls, folder)) : [])
+      .filter(file => file.endsWith('.pem'))
+      .map(file => basename(file, '.pem'));
+  const servers = new Set([...Object.keys(nodes), ...listNames('servers')]);
+  const { cert } = identityFiles(tls, { kind: 'gateway' });
+  const gateway = existsSync(cert) ? parseIdentity(readChain(cert)[0].subjectAltName) : undefined;
+  return [
+    ...[...servers].map(name => ({ kind: 'server' as const, name })),
+    ...(gateway?.kind === 'gateway' ? [gateway] : []),
+    ...listNames('users').map(name => ({ kind: 'user' as const, name })),
+  ];
+}
+
+const readChain = (file: string) => parseCertificates(readPem(file), file);
+
+const readNextCa = (directory: string): string =>
+  readPem(nextCaFile(directory), 'run "gossip-raft tls rotate-ca start" first');
+
+const printNextStep = (step: string): void =>
+  print(`Check "gossip-raft security status", then run "gossip-raft tls rotate-ca ${step}".`);

@@ -1,0 +1,28 @@
+import {
+  type Endpoint,
+  findAddressError,
+  isWildcard,
+  parseAddress,
+} from '../../common/addresses.ts';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { serverName, serverNameRule } from '../../common/server-name.ts';
+
+/** Parses `NAME=HOST:PORT`. */
+export function parseServerArgument(text: string): [name: string, endpoint: Endpoint] {
+  const [, name, address] = /^([^=]*)=(.*)$/.exec(text) ?? [];
+  if (name === undefined || address === undefined) {
+    throw new StartupError(`expected NAME=HOST:PORT, got ${JSON.stringify(text.slice(0, 64))}`);
+  }
+  assertValidName(name);
+  const error = findAddressError(address);
+  if (error !== undefined) throw new StartupError(`${name}: ${error}`);
+  const endpoint = parseAddress(address);
+  if (!isWildcard(endpoint.host)) return [name, endpoint];
+  throw new StartupError(`${name}: expected an address that others can reach, got ${address}`);
+}
+
+/** Names become file names and parts of URIs. */
+export function assertValidName(name: string): void {
+  if (serverName.test(name)) return;
+  throw new StartupError(`${serverNameRule}, got ${JSON.stringify(name.slice(0, 64))}`);
+}

@@ -1,0 +1,142 @@
+import { statSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
+import { StartupError } from '../common/errors/startup-error.ts';
+import { loadSecuritySettings } from '../config/load-configuration.ts';
+import type { SecuritySettings } from '../config/security-settings.ts';
+import { type Credentials, loadTlsMaterial, type MaterialOptions } from './credentials.ts';
+import { caFile, identityFiles } from './tls-files.ts';
+
+const pollMs = 500;
+
+export type CredentialSource = {
+  /** Configuration file to follow. Its `security` section takes precedence over `security`. */
+  readonly path?: string | undefined;
+  readonly security?: SecuritySettings | undefined;
+};
+
+export type CredentialStoreOptions = MaterialOptions & {
+  /** Called once for each change that cannot be applied. */
+  readonly warn?: ((message: string) => void) | undefined;
+};
+
+type ChangeListener = (current: Credentials, previous: Credentials) => void;
+
+/**
+ * The security mode, CAs and certificate of one process, reloaded when their files change. An
+ * invalid change leaves the previous values in use.
+ */
+export class CredentialStore {
+  readonly #path: string | undefined;
+  readonly #options: CredentialStoreOptions;
+  readonly #listeners = new Set<ChangeListener>();
+  readonly #timer: NodeJS.Timeout;
+  #settings: SecuritySettings;
+  #current: Credentials;
+  #hasSection = false;
+  #fileVersions: string;
+  #failure: { readonly message: string; count: number } | undefined;
+
+  /** Throws a StartupError if a required file is missing or invalid. */
+  constructor({ path, security }: CredentialSource, options: CredentialStoreOptions = {}) {
+    this.#path = path;
+    this.#options = options;
+    this.#settings = security ?? { mode: options.ca === undefined ? 'off' : 'require', tls: 'tls' };
+    this.#fileVersions = this.#readFileVersions();
+    // The caller's copy may be old, as in a restarted agent.
+    this.#readSettings();
+    const { mode, adminTokenHash } = this.#settings;
+    const tls = mode === 'off' ? undefined : loadTlsMaterial(this.#settings, options);
+    this.#current = { mode, adminTokenHash, tls };
+    this.#timer = setInterval(() => this.#poll(), pollMs).unref();
+  }
+
+  get current(): Credentials {
+    return this.#current;
+  }
+
+  /** Calls the listener after every change. Returns a function that unsubscribes it. */
+  onChange(listener: ChangeListener): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Rereads the files now. */
+  reload(): void {
+    const previous = this.#current;
+    const settingsError = this.#readSettings();
+    const { mode, adminTokenHash } = this.#settings;
+    let tls = previous.tls;
+    try {
+      const loaded = mode === 'off' ? undefined : loadTlsMaterial(this.#settings, this.#options);
+      if (!isDeepStrictEqual(loaded, tls)) tls = loaded;
+      this.#report(settingsError);
+    } catch (error) {
+      if (!(error instanceof StartupError)) throw error;
+      const result = tls ? 'the previous certificates stay in use' : 'security stays off';
+      this.#report(`${error.message}; ${result}`);
+      if (tls === undefined) return;
+    }
+    const current = { mode, adminTokenHash, tls };
+    if (isDeepStrictEqual(current, previous)) return;
+    this.#current = current;
+    for (const listener of [...this.#listeners]) listener(current, previous);
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+    this.#listeners.clear();
+  }
+
+  #poll(): void {
+    const versions = this.#readFileVersions();
+    if (versions === this.#fileVersions && this.#failure === undefined) return;
+    this.#fileVersions = versions;
+    this.reload();
+  }
+
+  /** Updates the settings from the configuration file, or returns why they are unchanged. */
+  #readSettings(): string | undefined {
+    if (this.#path === undefined) return undefined;
+    let error = `${this.#path} has lost its "security" section; to disable it, set "mode": "off"`;
+    try {
+      const settings = loadSecuritySettings(this.#path);
+      if (settings !== undefined) {
+        this.#settings = settings;
+        this.#hasSection = true;
+        return undefined;
+      }
+    } catch (cause) {
+      if (!(cause instanceof StartupError)) throw cause;
+      error = cause.message;
+    }
+    // Restoring an old configuration file must not open the cluster.
+    const { mode } = this.#settings;
+    return this.#hasSection && mode !== 'off' ? `${error}; the mode stays "${mode}"` : undefined;
+  }
+
+  /** Warns on the second failure in a row, since a certificate and its key arrive one by one. */
+  #report(message: string | undefined): void {
+    if (message !== this.#failure?.message) {
+      this.#failure = message === undefined ? undefined : { message, count: 0 };
+    }
+    if (this.#failure === undefined) return;
+    this.#failure.count += 1;
+    if (this.#failure.count === 2) this.#options.warn?.(this.#failure.message);
+  }
+
+  #readFileVersions(): string {
+    const { mode, tls, https } = this.#settings;
+    const own = this.#options.identity && identityFiles(tls, this.#options.identity);
+    const files = mode === 'off' ? [] : [caFile(tls), own?.cert, own?.key, https?.cert, https?.key];
+    return [this.#path, ...files].map(file => file && readFileVersion(file)).join();
+  }
+}
+
+function readFileVersion(file: string): string {
+  try {
+    const { ino, size, ctimeMs } = statSync(file);
+    return `${ino} ${size} ${ctimeMs}`;
+  } catch {
+    return 'unreadable';
+  }
+}

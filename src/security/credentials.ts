@@ -1,0 +1,109 @@
+import type { X509Certificate } from 'node:crypto';
+import { createSecureContext } from 'node:tls';
+import { StartupError } from '../common/errors/startup-error.ts';
+import type { SecurityMode, SecuritySettings } from '../config/security-settings.ts';
+import {
+  type CertificateInfo,
+  describeCertificate,
+  findTrustPath,
+  findValidityError,
+  formatCertificates,
+  formatName,
+  type KeyPair,
+  parseCertificates,
+  parsePrivateKey,
+} from './certificates.ts';
+import { type ExpectedIdentity, findIdentityError } from './identity.ts';
+import { caFile, identityFiles, type KeyPairFiles, readPem } from './tls-files.ts';
+
+export type Credentials = {
+  readonly mode: SecurityMode;
+  readonly adminTokenHash: string | undefined;
+  /** Undefined only in mode `off`. Stays the same object until the files change. */
+  readonly tls: TlsMaterial | undefined;
+};
+
+export type TlsMaterial = {
+  /** PEM bundle of the trusted CAs. */
+  readonly ca: string;
+  readonly authorities: readonly CertificateInfo[];
+  readonly own: OwnCertificate | undefined;
+  /** The pair named by `security.https`. */
+  readonly https: KeyPair | undefined;
+};
+
+export type OwnCertificate = KeyPair & CertificateInfo & { readonly rootFingerprint: string };
+
+export type MaterialOptions = {
+  /** Identity whose certificate and key to load. By default only the CAs are loaded. */
+  readonly identity?: ExpectedIdentity | undefined;
+  /** PEM bundle to trust instead of `ca.pem`. Without a `security` section it implies `require`. */
+  readonly ca?: string | undefined;
+  /** Whether to load `security.https`. */
+  readonly servesHttps?: boolean | undefined;
+};
+
+/** Reads and validates the TLS files. Throws a StartupError that names the file and the cause. */
+export function loadTlsMaterial(
+  { tls: directory, https }: SecuritySettings,
+  { identity, ca, servesHttps }: MaterialOptions,
+): TlsMaterial {
+  const trusted = ca === undefined ? readCaBundle(directory) : parseCertificates(ca, 'the CA');
+  return {
+    ca: formatCertificates(trusted),
+    authorities: trusted.map(describeCertificate),
+    own: identity && loadOwnCertificate(directory, identity, trusted),
+    https: servesHttps && https ? loadKeyPair(https, 'check security.https').pair : undefined,
+  };
+}
+
+export function readCaBundle(directory: string): X509Certificate[] {
+  const advice = 'copy it from the machine where the cluster was initialized';
+  return parseCertificates(readPem(caFile(directory), advice), caFile(directory));
+}
+
+/** The extended key usages serverAuth and clientAuth (RFC 5280, 4.2.1.12). */
+const mutualTlsUsages = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
+
+function loadOwnCertificate(
+  directory: string,
+  identity: ExpectedIdentity,
+  trusted: readonly X509Certificate[],
+): OwnCertificate {
+  const files = identityFiles(directory, identity);
+  const command = `gossip-raft tls issue ${identity.kind} ${identity.name ?? 'NAME'}`;
+  const { pair, chain } = loadKeyPair(files, `create it with "${command}"`);
+  const [leaf] = chain;
+  const path = findTrustPath(chain, trusted) ?? [];
+  const root = path.at(-1);
+  if (root === undefined) {
+    throw new StartupError(
+      `${files.cert}: the certificate is not signed by a trusted CA: its issuer ` +
+        `"${formatName(leaf.issuer)}" does not lead to a root in ${caFile(directory)}`,
+    );
+  }
+  const info = describeCertificate(leaf);
+  const error = findValidityError(path) ?? findIdentityError(info.identity, identity);
+  if (error !== undefined) throw new StartupError(`${files.cert}: ${error}`);
+  const { keyUsage = mutualTlsUsages } = leaf;
+  if (identity.kind !== 'user' && !mutualTlsUsages.every(usage => keyUsage.includes(usage))) {
+    throw new StartupError(`${files.cert}: expected the key usages serverAuth and clientAuth`);
+  }
+  return { ...pair, ...info, rootFingerprint: describeCertificate(root).fingerprint };
+}
+
+function loadKeyPair(files: KeyPairFiles, advice: string) {
+  const chain = parseCertificates(readPem(files.cert, advice), files.cert);
+  const pair = { cert: formatCertificates(chain), key: readPem(files.key, advice) };
+  if (!chain[0].checkPrivateKey(parsePrivateKey(pair.key, files.key))) {
+    throw new StartupError(`${files.key} is not the key of ${files.cert}; copy both files again`);
+  }
+  const error = findValidityError([chain[0]]);
+  if (error !== undefined) throw new StartupError(`${files.cert}: ${error}`);
+  try {
+    createSecureContext(pair);
+  } catch (cause) {
+    throw new StartupError(`${files.cert} is unusable: ${(cause as Error).message}`, { cause });
+  }
+  return { pair, chain };
+}

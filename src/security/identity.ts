@@ -1,0 +1,46 @@
+export const identityKinds = ['server', 'gateway', 'user'] as const;
+export type IdentityKind = (typeof identityKinds)[number];
+
+/** The holder of a certificate, from its subject alternative name `gossip-raft://KIND/NAME`. */
+export type Identity = { readonly kind: IdentityKind; readonly name: string };
+/** Without a name, any identity of the kind matches. */
+export type ExpectedIdentity = { readonly kind: IdentityKind; readonly name?: string | undefined };
+
+const scheme = 'gossip-raft://';
+
+export const identityUri = ({ kind, name = 'NAME' }: ExpectedIdentity): string =>
+  `${scheme}${kind}/${name}`;
+
+export const formatIdentity = ({ kind, name }: ExpectedIdentity): string =>
+  name === undefined ? `a ${kind}` : `${kind} ${name}`;
+
+/** Lists the subject alternative names of one type, given the string that Node.js reports. */
+export const listAltNames = (
+  subjectAltName: string | undefined,
+  type: 'URI' | 'DNS' | 'IP Address',
+): string[] =>
+  // Node.js escapes commas within a name, so one name cannot pose as two.
+  (subjectAltName?.split(', ') ?? [])
+    .filter(entry => entry.startsWith(`${type}:`))
+    .map(entry => entry.slice(type.length + 1));
+
+/** Returns undefined unless the subject alternative names contain exactly one identity. */
+export function parseIdentity(subjectAltName: string | undefined): Identity | undefined {
+  const [uri, ...others] = listAltNames(subjectAltName, 'URI').filter(u => u.startsWith(scheme));
+  if (uri === undefined || others.length > 0) return undefined;
+  const [, kindText, name] = /^(\w+)\/([^/\s]+)$/.exec(uri.slice(scheme.length)) ?? [];
+  const kind = identityKinds.find(known => known === kindText);
+  return kind === undefined || name === undefined ? undefined : { kind, name };
+}
+
+/** Returns an error message unless `actual` is the expected identity. */
+export function findIdentityError(
+  actual: Identity | undefined,
+  expected: ExpectedIdentity,
+): string | undefined {
+  const isNameAllowed = expected.name === undefined || actual?.name === expected.name;
+  if (actual?.kind === expected.kind && isNameAllowed) return undefined;
+  const holder = actual === undefined ? 'no single identity' : formatIdentity(actual);
+  const wanted = `${formatIdentity(expected)} (URI ${identityUri(expected)})`;
+  return `the certificate names ${holder}, expected ${wanted}`;
+}

@@ -1,0 +1,67 @@
+import { randomUUID } from 'node:crypto';
+import {
+  chmodSync,
+  chownSync,
+  existsSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import { dirname } from 'node:path';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { makeDirectories } from '../../common/platform/make-directory.ts';
+import type { KeyPair } from '../certificates.ts';
+import type { Identity } from '../identity.ts';
+import { identityFiles } from '../tls-files.ts';
+
+export type OutputFile = {
+  readonly path: string;
+  readonly content: string;
+  /** A secret file has mode 0600. */
+  readonly isSecret?: boolean;
+};
+
+export function keyPairOutput(directory: string, identity: Identity, pair: KeyPair): OutputFile[] {
+  const files = identityFiles(directory, identity);
+  return [
+    { path: files.key, content: pair.key, isSecret: true },
+    { path: files.cert, content: pair.cert },
+  ];
+}
+
+/** Throws a StartupError if one of the files exists. */
+export function assertAbsent(files: readonly { readonly path: string }[]): void {
+  const existing = files.find(({ path }) => existsSync(path));
+  if (existing === undefined) return;
+  throw new StartupError(
+    `${existing.path} already exists; nothing was changed. Move it or use another directory.`,
+  );
+}
+
+/**
+ * Creates or replaces files. All are staged first and then renamed in order, so a failed write
+ * changes none of them and a running server never reads a partial file.
+ */
+export function writeFiles(files: readonly OutputFile[]): void {
+  const staged = new Map<string, string>();
+  try {
+    for (const { path, content, isSecret } of files) {
+      makeDirectories(dirname(path));
+      const old = statSync(path, { throwIfNoEntry: false });
+      const target = old === undefined ? path : realpathSync(path);
+      const temporary = `${target}.${randomUUID()}.tmp`;
+      staged.set(temporary, target);
+      const mode = isSecret || old !== undefined ? 0o600 : 0o644;
+      writeFileSync(temporary, content, { flag: 'wx', mode, flush: true });
+      if (old === undefined) continue;
+      // The server's account must still be able to read a file that root replaces.
+      if (process.getuid?.() === 0) chownSync(temporary, old.uid, old.gid);
+      if (!isSecret) chmodSync(temporary, old.mode);
+    }
+    for (const [temporary, target] of staged) renameSync(temporary, target);
+  } finally {
+    for (const temporary of staged.keys()) rmSync(temporary, { force: true });
+  }
+}

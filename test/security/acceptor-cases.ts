@@ -1,0 +1,130 @@
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import { createServer as createHttpServer } from 'node:http';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
+import type { SecurityMode } from '../../src/config/security-settings.ts';
+import type { KeyPair } from '../../src/security/certificates.ts';
+import { clientTlsOptions } from '../../src/security/client-tls.ts';
+import type { ExpectedIdentity } from '../../src/security/identity.ts';
+import { CertificateAuthority } from '../../src/security/issuing/certificate-authority.ts';
+import { keyPairOutput, writeFiles } from '../../src/security/issuing/write-files.ts';
+import { TlsAcceptor, type TlsAcceptorOptions } from '../../src/security/tls-acceptor.ts';
+import { describeTlsError } from '../../src/security/tls-errors.ts';
+import { fetchWithCa } from '../fixtures/test-security.ts';
+import { createStore, n0, n1, type Owner } from './scratch.ts';
+
+/** Starts an HTTP server that responds with what the acceptor knows about the caller. */
+async function listen(t: Owner, mode: SecurityMode, options: Partial<TlsAcceptorOptions> = {}) {
+  const files = await createStore(t, mode);
+  const rejections: string[] = [];
+  const http = createHttpServer(({ socket }, response) => {
+    const { isTls, peer, certificateError } = acceptor.connectionOf(socket) ?? {};
+    response.end(peer?.identity?.name ?? certificateError ?? (isTls ? 'anonymous' : 'plaintext'));
+  });
+  http.keepAliveTimeout = 0;
+  const acceptor: TlsAcceptor = new TlsAcceptor(files.store, {
+    admit: ({ socket }) => http.emit('connection', socket),
+    rejected: (_address, reason) => rejections.push(reason),
+    requestsCertificate: true,
+    plaintextResponse: 'use TLS',
+    ...options,
+  });
+  const server = createServer({ allowHalfOpen: true }, socket => acceptor.accept(socket));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.teardown(() => {
+    server.close();
+    acceptor.close();
+    for (const { socket } of acceptor.connections()) socket.destroy();
+  });
+  const address = { host: '127.0.0.1', port: (server.address() as AddressInfo).port };
+  const dial = (own?: KeyPair, expected: ExpectedIdentity = n0, ca = files.security.ca) =>
+    connectTls({ ...address, ...clientTlsOptions({ ca, own }, expected) });
+  return { ...files, acceptor, rejections, address, dial };
+}
+
+/** Returns the response body, the cause of a TLS failure, or `closed`. */
+const request = (socket: Socket): Promise<string> =>
+  new Promise(resolve => {
+    if (socket.destroyed) resolve('closed');
+    socket.once('data', data => resolve(String(data).split('\r\n').at(-1) ?? ''));
+    socket.on('error', error => resolve(describeTlsError(error) ?? 'closed'));
+    socket.once('close', () => resolve('closed'));
+    socket.write('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n');
+  });
+
+export const acceptorCases: Readonly<Record<string, (t: Owner) => Promise<void>>> = {
+  async 'the mode decides between plaintext and TLS, also for open connections'(t) {
+    const { store, writeMode, address, dial, security } = await listen(t, 'off');
+    const early = connect(address);
+    assert.equal(await request(early), 'plaintext');
+    assert.match(await request(dial()), /not use TLS/);
+    writeMode('accept');
+    store.reload();
+    assert.equal(await request(connect(address)), 'plaintext');
+    const secure = dial();
+    assert.equal(await request(secure), 'anonymous');
+    writeMode('require');
+    store.reload();
+    assert.equal(await request(early), 'closed');
+    assert.equal(await request(connect(address)), 'use TLS');
+    assert.equal(await request(secure), 'anonymous');
+    const response = await fetchWithCa(`https://127.0.0.1:${address.port}`, security.ca);
+    assert.equal(await response.text(), 'anonymous');
+  },
+
+  async 'only a verified client certificate yields an identity'(t) {
+    const { dial, security } = await listen(t, 'require');
+    const foreign = await CertificateAuthority.create('other');
+    assert.equal(await request(dial(await security.issue(n1))), 'n1');
+    assert.match(await request(dial(await foreign.issue(n1))), /not signed by a trusted CA/);
+    assert.match(await request(dial(await security.issue(n1, { days: -1 }))), /has expired/);
+  },
+
+  async 'a client rejects a foreign or misnamed listener'(t) {
+    const { dial } = await listen(t, 'require');
+    const foreign = await CertificateAuthority.create('other');
+    assert.equal(await request(dial(undefined, { kind: 'server' })), 'anonymous');
+    assert.match(await request(dial(undefined, n1)), /names server n0, expected server n1/);
+    assert.match(await request(dial(undefined, { kind: 'gateway' })), /expected a gateway/);
+    assert.match(await request(dial(undefined, n0, foreign.pem)), /not signed by a trusted CA/);
+  },
+
+  async 'removing a CA closes only the connections that depend on it'(t) {
+    const { dial, security, store } = await listen(t, 'require');
+    const next = await CertificateAuthority.create('next');
+    const old = dial(await security.issue(n1));
+    assert.equal(await request(old), 'n1');
+    writeFileSync(security.caFile, security.ca + next.pem);
+    writeFiles(keyPairOutput(security.directory, n0, await next.issue(n0)));
+    store.reload();
+    const renewed = dial(await next.issue(n1), n0, next.pem);
+    assert.deepEqual([await request(renewed), await request(old)], ['n1', 'n1']);
+    writeFileSync(security.caFile, next.pem);
+    store.reload();
+    assert.deepEqual([await request(renewed), await request(old)], ['n1', 'closed']);
+  },
+
+  async 'a revoked certificate loses its connection and gets no new one'(t) {
+    let isRevoked = false;
+    const { dial, security, acceptor } = await listen(t, 'require', { isRevoked: () => isRevoked });
+    const pair = await security.issue(n1);
+    const socket = dial(pair);
+    assert.equal(await request(socket), 'n1');
+    isRevoked = true;
+    acceptor.recheck();
+    assert.deepEqual([await request(socket), await request(dial(pair))], ['closed', 'closed']);
+  },
+
+  async 'a stalled handshake times out, and a TCP probe is not reported'(t) {
+    const patient = await listen(t, 'require');
+    await once(connect(patient.address).end().resume(), 'close');
+    assert.deepEqual(patient.rejections, []);
+    const { address, rejections } = await listen(t, 'require', { timeoutMs: 50 });
+    const stalled = connect(address).on('error', () => undefined);
+    stalled.write(Buffer.of(0x16));
+    await new Promise(resolve => stalled.once('close', resolve));
+    assert.match(rejections[0] ?? '', /timed out/);
+  },
+};

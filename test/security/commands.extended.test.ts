@@ -1,0 +1,103 @@
+import { X509Certificate } from 'node:crypto';
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import test from 'ava';
+import { loadSecuredConfiguration } from '../../src/cli/security/configuration-file.ts';
+import { initCluster, initSecurity } from '../../src/cli/security/init.ts';
+import { issueCertificate } from '../../src/cli/security/issue.ts';
+import { setSecurityMode } from '../../src/cli/security/mode.ts';
+import {
+  finishRotation,
+  reissueCertificates,
+  startRotation,
+} from '../../src/cli/security/rotate-ca.ts';
+import { loadTlsMaterial } from '../../src/security/credentials.ts';
+import type { ExpectedIdentity } from '../../src/security/identity.ts';
+import { parseToken, parseTokenDigest } from '../../src/security/token.ts';
+import { TestSecurity } from '../fixtures/test-security.ts';
+import { runCli } from './run-cli.ts';
+import { createScratchFolder, n0, type Owner } from './scratch.ts';
+
+function createWorkspace(t: Owner) {
+  const dir = createScratchFolder(t);
+  const config = join(dir, 'cluster-configuration.json');
+  const load = (identity: ExpectedIdentity = n0) =>
+    loadTlsMaterial(loadSecuredConfiguration(config).security, { identity });
+  return { dir, config, load };
+}
+
+test.serial('init writes private secrets, prints none and overwrites nothing', async t => {
+  const { dir, config, load } = createWorkspace(t);
+  const output = await runCli(dir, 'init --dir . --host raft.test n0=a.test:1');
+  const token = readFileSync(join(dir, 'admin.token'), 'utf8').trim();
+  const { security, allowedHosts } = loadSecuredConfiguration(config);
+  t.is(security.mode, 'require');
+  t.deepEqual(allowedHosts, ['a.test', 'raft.test']);
+  t.deepEqual(parseToken(token), parseTokenDigest(security.adminTokenHash ?? ''));
+  t.false((output + readFileSync(config, 'utf8')).includes(token));
+  for (const file of ['admin.token', 'tls/ca.key', 'tls/gateway.key', 'tls/servers/n0.key']) {
+    t.is(statSync(join(dir, file)).mode.toString(8), '100600');
+  }
+  const before = load();
+  await t.throwsAsync(initCluster(['n0=a:1'], { dir, name: 'x' }), { message: /already exists/ });
+  await t.throwsAsync(issueCertificate({ ...n0, name: '../ca' }, { config }), {
+    message: /a name/,
+  });
+  t.deepEqual(load(), before);
+});
+
+test.serial('init rejects an invalid server list and writes nothing', async t => {
+  const { dir } = createWorkspace(t);
+  const cases = [
+    [['n0'], /NAME=HOST:PORT/],
+    [['n0=a'], /expected an address/],
+    [['n0=0.0.0.0:1'], /others can reach/],
+    [['n0=a:1', 'n0=a:2'], /listed twice/],
+    [['n0=a:1', 'n1=a:1'], /already used/],
+  ] as const;
+  for (const [servers, message] of cases) {
+    await t.throwsAsync(initCluster(servers, { dir, name: 'x' }), { message });
+  }
+  t.deepEqual(readdirSync(dir), []);
+});
+
+test.serial(
+  'security init keeps other settings, and the mode changes one step at a time',
+  async t => {
+    const { dir, config } = createWorkspace(t);
+    writeFileSync(config, '\ufeff{"nodes": {"n0": "a:1"},\r\n"clusterName": "old"}');
+    await runCli(dir, 'security init');
+    await t.throwsAsync(initSecurity({ config }), { message: /already has/ });
+    t.throws(() => setSecurityMode('require', { config }), { message: /set "connect"/ });
+    await runCli(dir, 'security mode connect');
+    t.like(loadSecuredConfiguration(config), { clusterName: 'old', security: { mode: 'connect' } });
+  },
+);
+
+test.serial(
+  'CA rotation needs no old key, keeps hosts and enforces the order of steps',
+  async t => {
+    const { dir, config, load } = createWorkspace(t);
+    const security = await TestSecurity.create(dir, []);
+    const alice = { kind: 'user', name: 'alice' } as const;
+    await security.issue(n0, { hosts: ['extra.test', 'fd00::2'] });
+    await security.issue(alice);
+    writeFileSync(config, JSON.stringify({ nodes: { n0: 'extra.test:1' }, security: {} }));
+    const altNames = () => new X509Certificate(load().own?.cert ?? '').subjectAltName?.split(', ');
+    const before = altNames();
+    rmSync(join(dir, 'tls/ca.key'));
+    await t.throwsAsync(reissueCertificates({ config }), { message: /rotate-ca start/ });
+    await runCli(dir, 'tls rotate-ca start');
+    const [old, next] = load().authorities;
+    t.is(load().own?.rootFingerprint, old?.fingerprint);
+    await t.throwsAsync(startRotation({ config }), { message: /in progress/ });
+    t.throws(() => finishRotation({ config }), { message: /locked out/ });
+    await runCli(dir, 'tls rotate-ca reissue');
+    await runCli(dir, 'tls rotate-ca finish');
+    await runCli(dir, 'tls issue server n0');
+    for (const identity of [n0, alice, { kind: 'gateway' } as const]) {
+      t.deepEqual(load(identity).authorities, [next]);
+    }
+    t.deepEqual(new Set(altNames()), new Set(before));
+  },
+);

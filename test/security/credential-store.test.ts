@@ -1,0 +1,97 @@
+import { rmSync, writeFileSync } from 'node:fs';
+import test from 'ava';
+import { CredentialStore } from '../../src/security/credential-store.ts';
+import { parseIdentity } from '../../src/security/identity.ts';
+import { CertificateAuthority } from '../../src/security/issuing/certificate-authority.ts';
+import { keyPairOutput, writeFiles } from '../../src/security/issuing/write-files.ts';
+import {
+  createToken,
+  formatTokenDigest,
+  parseToken,
+  parseTokenDigest,
+} from '../../src/security/token.ts';
+import { until } from '../fixtures/until.ts';
+import { createStore, n0, n1 } from './scratch.ts';
+
+test('the store polls for a new security section and a renewed certificate', async t => {
+  const { store, security, writeMode } = await createStore(t, undefined);
+  const changes: string[] = [];
+  store.onChange((current, previous) => changes.push(`${previous.mode} ${current.mode}`));
+  writeMode('accept');
+  const tls = await until('the certificates', () => store.current.tls);
+  writeMode('connect');
+  store.reload();
+  store.reload();
+  t.is(store.current.tls, tls);
+  const { key } = await security.issue(n0);
+  await until('the new key', () => store.current.tls?.own?.key === key);
+  t.deepEqual(changes, ['off accept', 'accept connect', 'connect connect']);
+});
+
+test('invalid credentials fail at startup, and on reload warn once and change nothing', async t => {
+  const { store, security, path, warnings } = await createStore(t, 'require');
+  const { authority, directory } = security;
+  const [valid, other] = [await authority.issue(n0), await authority.issue(n1)];
+  const cases = [
+    [other, /n0\.pem: the certificate names server n1, expected server n0/],
+    [await authority.issue(n0, { days: -1 }), /n0\.pem: .* expired on/],
+    [await (await CertificateAuthority.create('other')).issue(n0), /not signed by a trusted CA/],
+    [{ ...valid, key: other.key }, /n0\.key is not the key of/],
+    [{ ...valid, key: valid.key.slice(0, 90) }, /n0\.key contains no valid private key/],
+    [{ ...valid, cert: valid.cert.slice(0, 90) }, /n0\.pem: certificate 1 is corrupt/],
+    [{ ...valid, cert: '' }, /n0\.pem contains no certificate/],
+  ] as const;
+  const before = store.current;
+  for (const [pair, message] of cases) {
+    writeFiles(keyPairOutput(directory, n0, pair));
+    t.throws(() => new CredentialStore({ path }, { identity: n0 }), { message });
+    for (let poll = 0; poll < 3; poll += 1) store.reload();
+    t.is(store.current, before);
+    t.is(warnings.length, 1);
+    t.regex(warnings.pop() ?? '', message);
+  }
+});
+
+test('a missing section or a broken configuration file never lowers the mode', async t => {
+  const { store, path, writeMode } = await createStore(t, 'require');
+  for (const edit of [
+    () => writeMode(undefined),
+    () => writeFileSync(path, '{'),
+    () => rmSync(path),
+  ]) {
+    edit();
+    store.reload();
+    t.is(store.current.mode, 'require');
+  }
+  writeMode('off');
+  store.reload();
+  t.like(store.current, { mode: 'off', tls: undefined });
+});
+
+test('the mode can be raised while a TLS file is missing', async t => {
+  const { store, security, writeMode } = await createStore(t, 'connect');
+  rmSync(security.caFile);
+  writeMode('require');
+  store.reload();
+  t.is(store.current.mode, 'require');
+});
+
+test('an identity is exactly one well-formed URI', t => {
+  const uri = 'URI:gossip-raft://server/n0';
+  t.deepEqual(parseIdentity(`DNS:a, URI:spiffe://a/b, ${uri}`), n0);
+  const invalid = [
+    undefined,
+    `${uri}/x`,
+    `${uri}, ${uri}1`,
+    `DNS:"a\\u002c ${uri}"`,
+    'URI:gossip-raft://root/n0',
+  ];
+  for (const names of invalid) t.is(parseIdentity(names), undefined);
+});
+
+test('a token parses to its digest, and a malformed token to nothing', t => {
+  const { token, ...digest } = createToken();
+  t.deepEqual(parseToken(token), digest);
+  t.deepEqual(parseTokenDigest(formatTokenDigest(digest)), digest);
+  for (const text of ['', `${token}\n`, token.slice(0, -1)]) t.is(parseToken(text), undefined);
+});
