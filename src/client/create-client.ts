@@ -1,10 +1,15 @@
+import { resolveLocalAddress } from '../config/bind-address.ts';
 import type { LoadedConfiguration } from '../config/load-configuration.ts';
 import { ClusterClient, type ClusterClientOptions, uncheckedClient } from './cluster-client.ts';
 import type { ServerAddress } from './connection/server-connection.ts';
 
 /** Returns the server addresses in the configuration file. */
-export const listSeedServers = ({ nodes }: LoadedConfiguration): ServerAddress[] =>
-  Object.entries(nodes).map(([id, { host, port }]) => ({ id, host, port }));
+export const listSeedServers = ({ nodes, localServer }: LoadedConfiguration): ServerAddress[] =>
+  Object.entries(nodes).map(([id, { host, port }]) =>
+    id === localServer?.id
+      ? { id, ...resolveLocalAddress({ host, port }, localServer.bind) }
+      : { id, host, port },
+  );
 
 /** A client of the cluster that a configuration file describes. */
 export const createCheckedClient = (

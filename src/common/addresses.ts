@@ -81,7 +81,7 @@ export const isWildcard = (host: string): boolean =>
   ['0.0.0.0', '::'].includes(canonicalHost(host));
 
 /** As a destination, a wildcard means this machine. */
-function connectableHost(host: string): string {
+export function connectableHost(host: string): string {
   if (!isWildcard(host)) return host;
   return isIPv6(host) ? '::1' : '127.0.0.1';
 }

@@ -3,6 +3,7 @@ import { dirname, join, resolve } from 'node:path';
 import { canonicalHost, parseHost } from '../common/addresses.ts';
 import { nearestName } from '../common/errors/did-you-mean.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
+import { type BindAddress, parseBindAddress } from './bind-address.ts';
 import { type ClusterConfiguration, noWorkloads } from './cluster-configuration.ts';
 import { readEnvFile } from './env-file.ts';
 
@@ -22,6 +23,8 @@ export type ServerSettings = {
   readonly isDebug: boolean;
   /** `NET_IFACE`: address to listen on and announce to peers. Defaults to the configured host. */
   readonly ownHost: string | undefined;
+  /** `GOSSIP_RAFT_BIND`: address to listen on without announcing it, as needed behind NAT. */
+  readonly bind?: BindAddress | undefined;
   /** `TIME`: whether to record the phase durations of service requests. Defaults to false. */
   readonly hasTimes: boolean;
 };
@@ -30,6 +33,7 @@ const settingNames = [
   'LOG_PATH',
   'DEBUG',
   'NET_IFACE',
+  'GOSSIP_RAFT_BIND',
   'TIME',
   'RPC_PORT',
   'GATEWAY_PORT',
@@ -41,7 +45,9 @@ type Environment = NodeJS.Dict<string>;
 /** Reads the settings for the configuration file at `path`. Throws a StartupError if invalid. */
 export function serverSettings(path: string, environment: Environment): ServerSettings {
   const read = createReader(path, environment);
+  const bind = read('GOSSIP_RAFT_BIND', parseBindAddress, 'HOST or HOST:PORT');
   return {
+    ...(bind === undefined ? {} : { bind }),
     logPath: read('LOG_PATH', text => resolvePath(dirname(path), text), 'a path'),
     isDebug: read('DEBUG', text => parseBoolean(text) ?? false, '1 or 0') ?? false,
     ownHost: read('NET_IFACE', resolveHost, 'an address, or an interface that has one'),

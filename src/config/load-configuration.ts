@@ -5,6 +5,7 @@ import { z } from 'zod';
 import { assertArgument, stringSchema } from '../common/errors/arguments.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
 import { mebibyte } from '../common/types.ts';
+import type { BindAddress } from './bind-address.ts';
 import { type ClusterConfiguration, parseConfiguration } from './cluster-configuration.ts';
 import { applyClientEnvFile, findEnvWarnings, withEnvironment } from './environment.ts';
 import {
@@ -30,6 +31,8 @@ export type LoadedConfiguration = ClusterConfiguration & {
   readonly warnings: readonly string[];
   /** Name of the server that the file belongs to. Set only for per-server XML files. */
   readonly ownServer?: string;
+  /** Set by a server with a bind address, for its embedded gateway and its agent. */
+  readonly localServer?: { readonly id: string; readonly bind: BindAddress } | undefined;
 };
 
 const sizeMaxBytes = mebibyte;

@@ -128,7 +128,8 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
   client.registerGateway(getAdvertisedEndpoint({ ...options, host }, address.port));
   warnAboutHosts({ ...options, host });
   const unwatch = watchConfiguration(configuration.path, {
-    changed: changed => client.setSeedServers(listSeedServers(changed)),
+    changed: changed =>
+      client.setSeedServers(listSeedServers({ ...configuration, nodes: changed.nodes })),
     // The servers report an invalid configuration. The gateway keeps the last valid server list.
     invalid: () => undefined,
   });

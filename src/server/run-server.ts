@@ -4,6 +4,7 @@ import { StartupError } from '../common/errors/startup-error.ts';
 import type { EventLevel } from '../common/events/messages.ts';
 import { assertPosixPlatform } from '../common/platform/supported-platform.ts';
 import { type LogIndex, mebibyte, type NodeId } from '../common/types.ts';
+import { resolveListenAddress } from '../config/bind-address.ts';
 import { type View, view } from '../consensus/index.ts';
 import type { SnapshotStore } from '../host/core/environment.ts';
 import { type CreatedHost, createHost } from '../host/create-host.ts';
@@ -97,7 +98,7 @@ export async function runServer(options: ServerOptions): Promise<RunningServer> 
     },
     load: directory => loadState(directory, text => eventLog.log('warn', text)),
   });
-  const addresses = new ListenAddresses(nodeId as NodeId, eventLog);
+  const addresses = new ListenAddresses(nodeId as NodeId, eventLog, options.settings.bind);
   const closeStorage = (): Promise<void> => storage.close();
   const logWhenUpgraded = await orClose(() => prepare(storage, eventLog), closeStorage);
   const parts = await orClose(
@@ -188,9 +189,10 @@ async function prepare(storage: Storage, eventLog: EventLog): ReturnType<typeof 
   return prepareUpgrade(storage, eventLog);
 }
 
-function findEndpoint({ configuration, nodeId }: ServerOptions): PeerAddress {
+function findEndpoint({ configuration, nodeId, settings }: ServerOptions): PeerAddress {
   const node = configuration.nodes[nodeId];
-  if (node !== undefined) return { ...node, id: nodeId as NodeId };
+  if (node !== undefined)
+    return { ...resolveListenAddress(node, settings.bind), id: nodeId as NodeId };
   const known = Object.keys(configuration.nodes).join(', ');
   throw new StartupError(
     `there is no server "${nodeId}" in ${configuration.path}; it lists ${known}`,

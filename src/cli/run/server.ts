@@ -34,17 +34,18 @@ type ServeOptions = HttpFlags & {
   readonly unlistedAddress?: Endpoint;
 };
 
-/** Returns the server list as announced to peers (`nodes`) and as used to listen (`listening`). */
+/** Returns the server list as announced to peers, and the listen address if it differs. */
 function resolveAddresses(
   { nodes }: LoadedConfiguration,
   id: string,
-  { ownHost: host }: ServerSettings,
+  { ownHost: host, bind }: ServerSettings,
   { unlistedAddress }: ServeOptions,
 ) {
   const all = unlistedAddress === undefined ? nodes : { ...nodes, [id]: unlistedAddress };
   // Announcing a wildcard would make every peer connect to its own machine.
   const own = { id, host: host !== undefined && isWildcard(host) ? undefined : host };
-  return { own, nodes: withOwnHost(all, own), listening: withOwnHost(all, { id, host }) };
+  const wildcard = host !== undefined && isWildcard(host) ? { host } : undefined;
+  return { own, nodes: withOwnHost(all, own), bind: bind ?? wildcard };
 }
 
 /** `gossip-raft server NAME`: runs one server until a signal stops it. */
@@ -56,15 +57,16 @@ export async function serve(options: ServeOptions): Promise<void> {
   const settings = serverSettings(configuration.path, process.env);
   const faults = readFaultOptions(process.env);
   const nodeId = options.name ?? configuration.ownServer ?? throwMissingName(configuration);
-  const { own, nodes, listening } = resolveAddresses(configuration, nodeId, settings, options);
+  const { own, nodes, bind } = resolveAddresses(configuration, nodeId, settings, options);
+  const local = { ...configuration, localServer: bind && { id: nodeId, bind } };
   const dataRoot =
     options.dataDir === undefined ? configuration.dataRoot : resolve(options.dataDir);
   const starting = runServer({
     nodeId,
-    configuration: { ...configuration, nodes: listening },
+    configuration: { ...configuration, nodes },
     dataRoot,
     logFormat: options.logFormat,
-    settings,
+    settings: { ...settings, bind },
     hasTextRecords: options.textRecords === true,
     hasDatabase: options.sqlite === true,
     troubles: faults,
@@ -81,8 +83,7 @@ export async function serve(options: ServeOptions): Promise<void> {
     server.say('warn', `fault injection is enabled: ${describeFaults(faults)}`);
   // The embedded gateway reaches this server over the network, like a standalone gateway.
   let gateway: RunningGateway | undefined;
-  const agent =
-    configuration.workloads && new AgentProcess(nodeId, { ...configuration, nodes, dataRoot });
+  const agent = configuration.workloads && new AgentProcess(nodeId, { ...local, nodes, dataRoot });
   const stop = async (): Promise<void> => {
     // Stop the agent first, while this server can still replicate its final reports.
     await agent?.stop();
@@ -91,7 +92,12 @@ export async function serve(options: ServeOptions): Promise<void> {
   };
   if (options.http !== undefined) {
     const { startGateway } = await import('./start-gateway.ts');
-    const gatewayOptions = { configuration, port: options.http, flags: options, ownServer: nodeId };
+    const gatewayOptions = {
+      configuration: local,
+      port: options.http,
+      flags: options,
+      ownServer: nodeId,
+    };
     gateway = await startGateway({ ...gatewayOptions, log: server.say }).catch(async error => {
       await stop();
       throw error;

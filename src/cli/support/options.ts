@@ -67,6 +67,11 @@ const settingFlags = [
     'address or network interface to listen on and announce; overrides the configured host',
   ],
   [
+    '--bind <address>',
+    'GOSSIP_RAFT_BIND',
+    'HOST[:PORT] to listen on, while peers and clients keep using the configured address',
+  ],
+  [
     '--workloads',
     'GOSSIP_RAFT_WORKLOADS',
     'enable services; allows node, sleep and python3 unless "workloads" is configured',

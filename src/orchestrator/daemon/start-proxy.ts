@@ -16,19 +16,22 @@ type ServiceProxy = {
 /** Starts the node's service proxy, which serves published ports, tunnels and service logs. */
 export async function startProxy(
   node: string,
-  { nodes, workloads }: LoadedConfiguration,
+  { nodes, workloads, localServer }: LoadedConfiguration,
   { client, ...options }: { readonly client: ClusterClient } & Omit<AgentServerOptions, 'host'>,
 ): Promise<ServiceProxy> {
   const addresses = ['127.0.0.1', ...(workloads?.allow.addresses ?? [])].map(canonicalHost);
   // Never bind a server's port, even if it is free: that server may be restarting.
   const serverPorts = new Set(Object.values(nodes).map(({ port }) => port));
+  const bind = localServer?.bind;
+  if (bind?.port !== undefined) serverPorts.add(bind.port);
   const ports = new PublishedPorts(
     ({ host, port }) => addresses.includes(canonicalHost(host)) && !serverPorts.has(port),
   );
   const follower = new RouteFollower(client, node, ports);
   const { host: configuredHost = 'localhost' } = nodes[node] ?? {};
   const host = resolveLocalhost(configuredHost);
-  const server = await AgentServer.start({ ...options, host }).catch((error: Error) => {
+  const bindHost = resolveLocalhost(bind?.host ?? host);
+  const server = await AgentServer.start({ ...options, host, bindHost }).catch((error: Error) => {
     process.stderr.write(`other nodes cannot reach the services of ${node}: ${error.message}\n`);
     return undefined;
   });

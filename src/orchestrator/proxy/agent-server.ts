@@ -14,6 +14,8 @@ import { pipeSockets } from './pipe-sockets.ts';
 
 export type AgentServerOptions = {
   readonly host: string;
+  /** Address to listen on, if it differs from the advertised `host`. */
+  readonly bindHost?: string;
   readonly logs: InstanceLogs;
   /** Returns true if a local instance listens on the address. Tunnels may go nowhere else. */
   readonly isLocalInstance: (address: string) => boolean;
@@ -37,7 +39,12 @@ export class AgentServer {
   }
 
   /** Rejects if the server cannot listen on `host`. */
-  static async start({ host, logs, isLocalInstance }: AgentServerOptions): Promise<AgentServer> {
+  static async start({
+    host,
+    bindHost = host,
+    logs,
+    isLocalInstance,
+  }: AgentServerOptions): Promise<AgentServer> {
     const token = randomBytes(18).toString('base64url');
     const server = createServer((request, response) => {
       if (!isAuthorized(request, token)) response.writeHead(403).end();
@@ -51,7 +58,7 @@ export class AgentServer {
         serveTunnel(withHead(socket, head), address).catch(() => socket.destroy());
       } else socket.end('HTTP/1.1 403 Forbidden\r\n\r\n');
     });
-    await once(server.listen(0, host), 'listening');
+    await once(server.listen(0, bindHost), 'listening');
     const { port } = server.address() as AddressInfo;
     return new AgentServer({ address: encodeAddress({ host, port }), token }, () => server.close());
   }

@@ -49,6 +49,10 @@ const serverOptionsSchema = optionsSchema({
     logPath: stringSchema.optional(),
     isDebug: flag,
     ownHost: stringSchema.optional(),
+    bind: optionsSchema({
+      host: stringSchema,
+      port: z.int().min(1).max(65_535).optional(),
+    }).optional(),
     hasTimes: flag,
   } satisfies Record<keyof ServerSettings, z.ZodType>),
   hasTextRecords: flag,

@@ -1,4 +1,5 @@
 import { type Endpoint, formatAddress, parseAddress } from '../../common/addresses.ts';
+import { type BindAddress, resolveListenAddress } from '../../config/bind-address.ts';
 import type { View } from '../../consensus/index.ts';
 import type { NodeId } from '../../consensus/state/types.ts';
 import type { EventLog } from '../../logging/event-log.ts';
@@ -18,13 +19,15 @@ const oldAddressGraceMs = 30_000;
 export class ListenAddresses {
   readonly #self: NodeId;
   readonly #eventLog: EventLog;
+  readonly #bind: BindAddress | undefined;
   #grpc: GrpcServer | undefined;
   readonly #open = new Set<string>();
   /** The address that a membership change has moved this server to. */
   #targetAddress: string | undefined;
   #closeTimer: NodeJS.Timeout | undefined;
 
-  constructor(self: NodeId, eventLog: EventLog) {
+  constructor(self: NodeId, eventLog: EventLog, bind?: BindAddress) {
+    this.#bind = bind;
     this.#self = self;
     this.#eventLog = eventLog;
   }
@@ -38,9 +41,9 @@ export class ListenAddresses {
   /** Starts listening on a new address if needed. Call it after every membership change. */
   update(view: View): void {
     const moved = movedAddress(view, this.#self);
-    const address = moved === undefined ? undefined : formatAddress(parseAddress(moved));
-    if (this.#grpc === undefined || address === undefined || address === this.#targetAddress)
-      return;
+    if (this.#grpc === undefined || moved === undefined) return;
+    const address = formatAddress(resolveListenAddress(parseAddress(moved), this.#bind));
+    if (address === this.#targetAddress) return;
     this.#targetAddress = address;
     // The server may be moving back to an address that is about to be closed.
     clearTimeout(this.#closeTimer);

@@ -15,7 +15,8 @@ const ephemeralPortHint =
 const hintsByCode: Readonly<Record<string, string>> = {
   EADDRINUSE: 'the port is in use; stop the other program, or change the port in the configuration',
   EACCES: 'permission is denied; choose a port above 1023 in the configuration',
-  EADDRNOTAVAIL: 'this machine has no such address; correct the host in the configuration',
+  EADDRNOTAVAIL:
+    'this machine has no such address; correct the host in the configuration, or set --bind',
   ENOTFOUND: 'the host name is unknown; correct the host in the configuration',
 };
 

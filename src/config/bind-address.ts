@@ -1,0 +1,31 @@
+import {
+  connectableHost,
+  type Endpoint,
+  findAddressError,
+  parseAddress,
+  parseHost,
+} from '../common/addresses.ts';
+
+/** A listen address that differs from the advertised one. The port defaults to the advertised. */
+export type BindAddress = { readonly host: string; readonly port?: number };
+
+/** Parses `HOST` or `HOST:PORT`. Returns undefined if invalid. */
+export function parseBindAddress(text: string): BindAddress | undefined {
+  // The resolver would take a bare port number for an IPv4 address.
+  if (/^\d+$/.test(text)) return undefined;
+  const host = parseHost(text);
+  if (host !== undefined) return { host };
+  return findAddressError(text) === undefined ? parseAddress(text) : undefined;
+}
+
+/** Returns the address on which a server listens. */
+export const resolveListenAddress = (advertised: Endpoint, bind?: BindAddress): Endpoint => ({
+  host: bind?.host ?? advertised.host,
+  port: bind?.port ?? advertised.port,
+});
+
+/** Returns the address for clients on the server's machine. NAT may not route them back to it. */
+export function resolveLocalAddress(advertised: Endpoint, bind: BindAddress): Endpoint {
+  const { host, port } = resolveListenAddress(advertised, bind);
+  return { host: connectableHost(host), port };
+}
