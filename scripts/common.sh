@@ -6,7 +6,7 @@ image=gossip-raft
 
 # The first working container engine. Empty if there is none or RAFT_WITHOUT_CONTAINERS is set.
 engine=
-for name in docker podman; do
+for name in ${RAFT_ENGINE:-docker podman}; do
   if [ -z "${RAFT_WITHOUT_CONTAINERS:-}" ] && "$name" info > /dev/null 2>&1; then
     engine=$name
     break

@@ -3,6 +3,8 @@ services:
   server:
     image: gossip-raft
     container_name: gossip-raft-${RAFT_SERVER}
+    # The image's own user cannot write to the mounted folder. Set RAFT_USER to its owner, UID:GID.
+    user: ${RAFT_USER:-0:0}
     command:
       - server
       - ${RAFT_SERVER}
@@ -25,4 +27,5 @@ services:
       - LOG_PATH
       - DEBUG
       - NET_IFACE
+      - GOSSIP_RAFT_BIND
       - TIME

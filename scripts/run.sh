@@ -41,6 +41,13 @@ echo "{\"dataDirectory\": \".\", \"nodes\": {$nodes}}" > "$run/cluster-configura
 kind=processes
 if [ -n "$engine" ] && "$engine" image inspect "$image" > /dev/null 2>&1; then
   kind="containers ($engine)"
+  # Run as the owner of the data, which is root if an older image wrote it. A container looks the
+  # owner up, because a rootless engine maps user IDs.
+  owner='const stats = [".", ...fs.readdirSync(".")].map(name => fs.lstatSync(name));
+const { uid, gid } = stats.find(stat => stat.uid === 0) ?? stats[0];
+uid + ":" + gid'
+  user=$("$engine" run --rm --network none --user 0:0 --volume "$run:/data" --workdir /data \
+    --entrypoint node "$image" -p "$owner")
 fi
 
 start() { # NAME PORT
@@ -51,7 +58,7 @@ start() { # NAME PORT
     echo $! > "$run/$1.pid"
   else
     "$engine" run --detach --label "$image" --name "$image-$1" --network host --volume "$run:/data" \
-      --env RAFT_UNRELIABLE_RPC --env RAFT_FORCE_MORE_REELECTION \
+      --user "$user" --env RAFT_UNRELIABLE_RPC --env RAFT_FORCE_MORE_REELECTION \
       "$image" server "$1" $flags --config /data/cluster-configuration.json > /dev/null
   fi
 }
@@ -84,7 +91,7 @@ done
 if [ "$kind" = processes ]; then
   members=$(node "$main" reconcile-local --config "$run/cluster-configuration.json")
 else
-  members=$("$engine" run --rm --network host --volume "$run:/data" \
+  members=$("$engine" run --rm --user "$user" --network host --volume "$run:/data" \
     "$image" reconcile-local --config /data/cluster-configuration.json)
 fi
 

@@ -1,0 +1,135 @@
+import { execFileSync } from 'node:child_process';
+import { createHash, randomUUID } from 'node:crypto';
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { isIPv6 } from 'node:net';
+import { join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+
+const configurationFile = 'cluster-configuration.json';
+const settingsFile = 'deployment.json';
+/** Below the ephemeral range, where an outgoing connection could take the port in a restart. */
+const defaultPort = 7051;
+const defaultHttpPort = 8081;
+
+export const formatAddress = (host, port) => `${isIPv6(host) ? `[${host}]` : host}:${port}`;
+
+/** The operator's directory: the configuration, all credentials and the options of earlier runs. */
+export class ClusterDirectory {
+  /** The validated configuration. Undefined until a new cluster is saved. */
+  configuration;
+  #release;
+  #load;
+
+  static async open(release, options) {
+    const loader = join(release.root, 'dist/src/config/load-configuration.js');
+    const { loadConfiguration } = await import(pathToFileURL(loader));
+    return new ClusterDirectory(release, options, loadConfiguration);
+  }
+
+  constructor(release, options, loadConfiguration) {
+    this.path = resolve(options.dir);
+    this.configurationPath = join(this.path, configurationFile);
+    this.isSecured = !options.insecure;
+    this.port = options.port ?? defaultPort;
+    this.settings = this.#mergeSettings(options);
+    this.#release = release;
+    // The operator's environment does not apply on the hosts.
+    this.#load = () => loadConfiguration(this.configurationPath, {});
+    if (existsSync(this.configurationPath)) {
+      this.configuration = this.#load();
+      if (!options.stop) this.#assertOptionsMatch(options);
+    } else if (options.stop) {
+      throw new Error(`there is no deployment in ${this.path}; pass its directory with --dir`);
+    }
+  }
+
+  /** Creates the configuration and credentials of a new cluster, and records the options. */
+  save(targets) {
+    mkdirSync(this.path, { recursive: true, mode: 0o700 });
+    if (this.configuration === undefined) {
+      const nodes = targets.map(({ name, host, port }) => [name, formatAddress(host, port)]);
+      if (this.isSecured) {
+        const args = ['init', '--dir', this.path, ...nodes.map(node => node.join('='))];
+        execFileSync(process.execPath, [this.#release.main, ...args], { stdio: 'pipe' });
+      } else this.#write(configurationFile, { nodes: Object.fromEntries(nodes) });
+      this.configuration = this.#load();
+    }
+    this.#write(settingsFile, this.settings);
+  }
+
+  /** Returns the files of one server by path. They never include the CA key or a token. */
+  readServerFiles(name) {
+    const document = this.#readDocument();
+    const files = { '.env': this.#read('.env') ?? '' };
+    if (this.isSecured) {
+      for (const file of ['ca.pem', `servers/${name}.pem`, `servers/${name}.key`]) {
+        const path = join(this.tlsPath, file);
+        if (!existsSync(path)) {
+          throw new Error(`${path} does not exist; create it with "gossip-raft tls issue"`);
+        }
+        files[`tls/${file}`] = readFileSync(path, 'utf8');
+      }
+      if (files['tls/ca.pem'].includes('PRIVATE KEY')) {
+        throw new Error(`${this.tlsPath}/ca.pem contains a private key; move the key to ca.key`);
+      }
+      document.security.tls = './tls';
+      for (const [part, path] of Object.entries(this.configuration.security.https ?? {})) {
+        document.security.https[part] = `tls/https.${part}`;
+        files[`tls/https.${part}`] = readFileSync(path, 'utf8');
+      }
+    }
+    // Written last, so that a running server finds the credentials that it refers to.
+    return { ...files, [configurationFile]: formatJson(document) };
+  }
+
+  get tlsPath() {
+    return this.configuration.security.tls;
+  }
+
+  /** Hashes the settings that need a restart. Servers reload members and credentials. */
+  hashStartupSettings() {
+    const document = { ...this.#readDocument(), nodes: undefined, security: this.isSecured };
+    const text = JSON.stringify([document, this.#read('.env')]);
+    return createHash('sha256').update(text).digest('hex');
+  }
+
+  #mergeSettings(options) {
+    const saved = JSON.parse(this.#read(settingsFile) ?? '{}');
+    for (const name of ['prefix', 'unprivileged']) {
+      if (saved.id !== undefined && options[name] !== undefined && options[name] !== saved[name]) {
+        throw new Error(`--${name} differs from the first deployment of ${this.path}; omit it`);
+      }
+    }
+    const merged = { id: randomUUID(), httpPort: defaultHttpPort, ...saved, ...options };
+    const { id, httpPort, bind, prefix, unprivileged } = merged;
+    return { id, httpPort, bind, prefix, unprivileged };
+  }
+
+  #assertOptionsMatch({ port }) {
+    const { security, nodes, path } = this.configuration;
+    const hasSecurity = security !== undefined && security.mode !== 'off';
+    if (hasSecurity && !this.isSecured) throw new Error(`${path} is secured; omit --insecure`);
+    if (!hasSecurity && this.isSecured) {
+      throw new Error(`${path} is not secured; run "gossip-raft security init" or pass --insecure`);
+    }
+    if (port !== undefined && port !== Object.values(nodes)[0].port) {
+      throw new Error(`--port applies only to a new cluster; change the ports in ${path}`);
+    }
+  }
+
+  #readDocument() {
+    // Trimming also removes a byte order mark.
+    return JSON.parse(this.#read(configurationFile)?.trim() ?? '{}');
+  }
+
+  #read(file) {
+    const path = join(this.path, file);
+    return existsSync(path) ? readFileSync(path, 'utf8') : undefined;
+  }
+
+  #write(file, value) {
+    writeFileSync(join(this.path, file), formatJson(value));
+  }
+}
+
+const formatJson = value => `${JSON.stringify(value, undefined, 2)}\n`;

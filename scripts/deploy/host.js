@@ -1,0 +1,345 @@
+/*
+ * The deployment steps that run on a server's machine. Each step can be repeated. This file is sent
+ * with every request, so it may import only built-in modules.
+ */
+import { execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import fs from 'node:fs';
+import http from 'node:http';
+import https from 'node:https';
+import { createServer } from 'node:net';
+import { homedir } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
+import { json } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+const account = 'gossip-raft';
+const unit = 'gossip-raft.service';
+const unitPath = `/etc/systemd/system/${unit}`;
+const nodeFlags = ['--enable-source-maps', '--initial-old-space-size=80'];
+/** Leaves time to transfer leadership and for the agent to stop its services. */
+const stopTimeoutMs = 60_000;
+const probeTimeoutMs = 5000;
+const pollMs = 200;
+const logLines = '15';
+
+/** Runs one step. Prints its result as the last line of stdout, or its error on stderr. */
+export async function serve(request) {
+  try {
+    process.umask(0o022);
+    process.env.PATH += ':/usr/sbin:/sbin';
+    const result = await new Installation(request)[request.step](request);
+    process.stdout.write(`\n${JSON.stringify(result ?? {})}\n`);
+  } catch (error) {
+    process.stderr.write(`${error.message}\n`);
+    process.exitCode = 1;
+  }
+}
+
+/** Returns the OS, CPU and C library in npm's terms, such as `linux-x64-glibc`. */
+export function detectPlatform() {
+  const { platform, arch, report } = process;
+  if (platform !== 'linux') return `${platform}-${arch}`;
+  return `linux-${arch}-${report.getReport().header.glibcVersionRuntime ? 'glibc' : 'musl'}`;
+}
+
+/** The files and the process of one server. The public methods are the steps. */
+class Installation {
+  #prefix;
+  #isSystem;
+  #state;
+  #supervisor;
+
+  constructor({ name, deploymentId, prefix, isSystem }) {
+    this.#prefix = prefix ?? (isSystem ? '/opt/gossip-raft' : join(homedir(), '.gossip-raft'));
+    this.#isSystem = isSystem;
+    const saved = readIfPresent(this.#path('installation.json'));
+    if (saved === undefined && fs.existsSync(this.#path('cluster-configuration.json'))) {
+      throw new Error(`${this.#prefix} was not installed by this script; pass another --prefix`);
+    }
+    this.#state = saved === undefined ? { name, deploymentId } : JSON.parse(saved);
+    // Credentials from another CA would disconnect the server from its cluster.
+    if (this.#state.deploymentId !== deploymentId) {
+      throw new Error(`${this.#prefix} belongs to another deployment; pass the --dir of that one`);
+    }
+    if (this.#state.name !== name) {
+      throw new Error(`${this.#prefix} holds ${this.#state.name}, not ${name}; check the hosts`);
+    }
+    const hasSystemd = isSystem && fs.existsSync('/run/systemd/system');
+    this.#supervisor = new (hasSystemd ? SystemdUnit : BackgroundProcess)(this.#prefix);
+  }
+
+  async inspect({ release, nodeVersionMin }) {
+    if (process.versions.node.localeCompare(nodeVersionMin, 'en', { numeric: true }) < 0) {
+      throw new Error(`Node.js ${process.version} is too old; install ${nodeVersionMin} or later`);
+    }
+    if (spawnSync('tar', ['--version']).error) throw new Error('tar is missing; install it');
+    const { launch, name } = this.#state;
+    const hasProcess = launch !== undefined && this.#supervisor.isRunning();
+    const status = hasProcess ? await probeReadiness(launch) : {};
+    // A server that crashes at every start has a process part of the time, but never listens.
+    const isRunning = hasProcess && status.code !== 'ECONNREFUSED';
+    return {
+      ...{ launch, isRunning, platform: detectPlatform() },
+      isLeader: status.leader === name,
+      hasRelease: fs.existsSync(this.#path('releases', release)),
+      hasSystemd: this.#supervisor instanceof SystemdUnit,
+    };
+  }
+
+  install({ release, archive }) {
+    this.#saveState({});
+    if (this.#isSystem && spawnSync('id', [account]).status !== 0) {
+      const flags = ['--system', '--user-group', '--shell', '/bin/false'];
+      run('useradd', [...flags, '--home-dir', this.#path('data'), account]);
+    }
+    const staging = this.#path('releases', 'incoming');
+    fs.rmSync(staging, { recursive: true, force: true });
+    fs.mkdirSync(staging, { recursive: true });
+    run('tar', ['-xzof', '-', '-C', staging], { input: Buffer.from(archive, 'base64') });
+    run('chmod', ['-R', 'a+rX,go-w', staging]);
+    try {
+      const options = { ...this.#lookUpUser(), cwd: staging };
+      run(process.execPath, ['dist/main.js', '--version'], options);
+    } catch (cause) {
+      throw new Error(`the server's account cannot run the release: ${cause.message}`, { cause });
+    }
+    fs.renameSync(staging, this.#path('releases', release));
+  }
+
+  configure({ files, dataDirectory }) {
+    const dataRoot = this.#path(dataDirectory);
+    // The server owns its data directory, and must not be able to change what root runs.
+    if (join(this.#prefix, '/').startsWith(join(dataRoot, '/'))) {
+      throw new Error(`dataDirectory "${dataDirectory}" contains the installation; use "./data"`);
+    }
+    const previous = this.#state.dataRoot ?? dataRoot;
+    if (previous !== dataRoot && fs.existsSync(join(previous, this.#state.name))) {
+      throw new Error(`dataDirectory changed; stop the server and move ${previous} to ${dataRoot}`);
+    }
+    const user = this.#lookUpUser();
+    fs.mkdirSync(dirname(dataRoot), { recursive: true });
+    fs.mkdirSync(dataRoot, { recursive: true, mode: 0o700 });
+    if (user !== undefined) fs.chownSync(dataRoot, user.uid, user.gid);
+    this.#saveState({ dataRoot });
+    for (const [file, text] of Object.entries(files))
+      replaceFile(this.#path(file), text, 0o600, user);
+  }
+
+  async start({ launch }) {
+    const { release, host, bind, httpPort } = launch;
+    await this.#supervisor.stop();
+    // Otherwise another program could answer the health check.
+    await assertCanListen(bind, httpPort);
+    const kept = [release, this.#state.launch?.release];
+    fs.rmSync(this.#path('current'), { force: true });
+    fs.symlinkSync(join('releases', release), this.#path('current'));
+    this.#saveState({ launch });
+    const args = [
+      ...nodeFlags,
+      ...[this.#path('current/dist/main.js'), 'server', this.#state.name],
+      ...['--config', this.#path('cluster-configuration.json'), '--bind', bind],
+      ...['--http', String(httpPort), '--host', bind, '--allowed-hosts', host],
+    ];
+    await this.#supervisor.start(args, this.#lookUpUser());
+    for (const name of fs.readdirSync(this.#path('releases'))) {
+      if (!kept.includes(name)) fs.rmSync(this.#path('releases', name), { recursive: true });
+    }
+  }
+
+  /** Waits until this server is ready and the cluster can survive `survives` failures. */
+  async health({ survives, timeoutMs }) {
+    const deadline = performance.now() + timeoutMs;
+    let problem = 'the server exited';
+    while (this.#supervisor.isRunning()) {
+      const status = await probeReadiness(this.#state.launch);
+      if (status.status === 'ready' && status.survives >= survives) return;
+      if (performance.now() > deadline) {
+        problem = `not healthy after ${timeoutMs / 1000} s: ${status.reason ?? status.detail}`;
+        break;
+      }
+      await sleep(pollMs);
+    }
+    throw new Error(`${problem}. Its last output:\n${this.#supervisor.readLog()}`);
+  }
+
+  stop() {
+    return this.#supervisor.stop();
+  }
+
+  #path(...parts) {
+    return resolve(this.#prefix, ...parts);
+  }
+
+  #lookUpUser() {
+    if (!this.#isSystem) return undefined;
+    return { uid: Number(run('id', ['-u', account])), gid: Number(run('id', ['-g', account])) };
+  }
+
+  #saveState(changes) {
+    Object.assign(this.#state, changes);
+    replaceFile(this.#path('installation.json'), JSON.stringify(this.#state), 0o644);
+  }
+}
+
+class SystemdUnit {
+  #prefix;
+
+  constructor(prefix) {
+    this.#prefix = prefix;
+    if (readIfPresent(unitPath)?.includes(`WorkingDirectory=${prefix}\n`) === false) {
+      throw new Error(`${unitPath} runs another installation; remove it or use another host`);
+    }
+  }
+
+  isRunning() {
+    return spawnSync('systemctl', ['is-active', '--quiet', unit]).status === 0;
+  }
+
+  start(args) {
+    const text = `# Written by deploy_remote.sh. Override settings with: systemctl edit ${unit}
+[Unit]
+Description=Gossip-Raft server
+Wants=network-online.target
+After=network-online.target
+StartLimitIntervalSec=0
+
+[Service]
+User=${account}
+WorkingDirectory=${this.#prefix}
+ExecStart="${process.execPath}" ${args.join(' ')}
+# A server that was removed from the cluster exits with code 0 and stays down.
+Restart=on-failure
+RestartSec=2
+# Only the server gets SIGTERM. It stops its agent and services in order.
+KillMode=mixed
+TimeoutStopSec=${stopTimeoutMs / 1000}
+LimitNOFILE=65536
+NoNewPrivileges=yes
+ProtectSystem=full
+
+[Install]
+WantedBy=multi-user.target
+`;
+    replaceFile(unitPath, text, 0o644);
+    run('systemctl', ['daemon-reload']);
+    run('systemctl', ['enable', '--now', unit]);
+  }
+
+  stop() {
+    if (fs.existsSync(unitPath)) run('systemctl', ['disable', '--now', unit]);
+  }
+
+  readLog() {
+    return run('journalctl', ['--unit', unit, '--lines', logLines, '--output', 'cat']);
+  }
+}
+
+class BackgroundProcess {
+  #prefix;
+  #pidPath;
+  #logPath;
+
+  constructor(prefix) {
+    this.#prefix = prefix;
+    this.#pidPath = join(prefix, 'server.pid');
+    this.#logPath = join(prefix, 'server.out');
+  }
+
+  get #pid() {
+    return Number(readIfPresent(this.#pidPath));
+  }
+
+  /** Compares the command line, because the system may have reused the PID. */
+  isRunning() {
+    const commandLine =
+      process.platform === 'linux'
+        ? readIfPresent(`/proc/${this.#pid}/cmdline`)
+        : spawnSync('ps', ['-ww', '-o', 'args=', '-p', String(this.#pid)]).stdout;
+    return commandLine?.includes(join(this.#prefix, 'current/dist/main.js')) === true;
+  }
+
+  async start(args, user) {
+    const log = fs.openSync(this.#logPath, 'w', 0o600);
+    const child = spawn(process.execPath, args, {
+      ...user,
+      cwd: this.#prefix,
+      env: { PATH: process.env.PATH },
+      detached: true,
+      stdio: ['ignore', log, log],
+    });
+    await once(child, 'spawn');
+    child.unref();
+    replaceFile(this.#pidPath, `${child.pid}\n`, 0o644);
+  }
+
+  async stop() {
+    for (const signal of ['SIGTERM', 'SIGKILL']) {
+      if (!this.isRunning()) return;
+      process.kill(this.#pid, signal);
+      const deadline = performance.now() + stopTimeoutMs;
+      while (this.isRunning() && performance.now() < deadline) await sleep(pollMs);
+    }
+    if (this.isRunning()) throw new Error(`process ${this.#pid} does not exit`);
+  }
+
+  readLog() {
+    return run('tail', ['-n', logLines, this.#logPath]);
+  }
+}
+
+/**
+ * Returns the body of the local `/readyz`, or the error as `detail`. The request has no secret and
+ * stays on this machine, so it accepts any certificate. It tries both protocols because the security
+ * mode can change while the server runs.
+ */
+function probeReadiness({ bind, httpPort: port }) {
+  const host = { '0.0.0.0': '127.0.0.1', '::': '::1' }[bind] ?? bind;
+  const probe = async protocol => {
+    const signal = AbortSignal.timeout(probeTimeoutMs);
+    const options = {
+      host,
+      port,
+      signal,
+      path: '/readyz',
+      agent: false,
+      rejectUnauthorized: false,
+    };
+    const [response] = await once(protocol.get(options), 'response');
+    return json(response);
+  };
+  return probe(https)
+    .catch(() => probe(http))
+    .catch(error => ({ code: error.code, detail: error.message }));
+}
+
+async function assertCanListen(host, port) {
+  const server = createServer().listen(port, host);
+  await once(server, 'listening').catch(cause => {
+    throw new Error(`${cause.message}; check --http-port and --bind`, { cause });
+  });
+  await once(server.close(), 'close');
+}
+
+const run = (program, args, options) =>
+  execFileSync(program, args, { encoding: 'utf8', stdio: 'pipe', ...options }).trim();
+
+function readIfPresent(path) {
+  try {
+    return fs.readFileSync(path, 'utf8');
+  } catch (error) {
+    // Reading from /proc fails with ESRCH if the process has just exited.
+    if (error.code === 'ENOENT' || error.code === 'ESRCH') return undefined;
+    throw error;
+  }
+}
+
+/** Replaces a file atomically, because the server may read it at any time. */
+function replaceFile(path, text, mode, user) {
+  if (readIfPresent(path) === text) return;
+  const temporary = `${path}.tmp`;
+  fs.mkdirSync(dirname(path), { recursive: true });
+  fs.writeFileSync(temporary, text, { mode, flush: true });
+  if (user !== undefined) fs.chownSync(temporary, user.uid, user.gid);
+  fs.renameSync(temporary, path);
+}

@@ -1,0 +1,117 @@
+/*
+ * The order of a deployment. Each run derives its steps from the state of the hosts, so a second
+ * run completes an interrupted one.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { formatAddress } from './cluster-directory.js';
+
+const print = line => process.stdout.write(`${line}\n`);
+
+/** Installs the release, starts stopped servers and restarts outdated ones, one at a time. */
+export async function deploy({ release, cluster, targets, options }) {
+  const servers = await inspectHosts(targets, release, cluster);
+  const steps = planSteps(servers, release, cluster, options);
+  if (cluster.configuration === undefined) print(`Create a cluster in ${cluster.path}`);
+  if (!options.dryRun) cluster.save(targets);
+  await runSteps(steps, options);
+  if (!options.dryRun) printSummary(servers, release, cluster);
+}
+
+export function stopServers(targets, options) {
+  const steps = targets.map(target => ({ target, title: 'stop', run: () => target.call('stop') }));
+  return runSteps(steps, options);
+}
+
+/** Checks every host before any is changed, and reports all problems together. */
+async function inspectHosts(targets, { id, nodeVersionMin }, cluster) {
+  const results = await Promise.allSettled(
+    targets.map(async target => {
+      // Throws if a credential is missing.
+      if (cluster.configuration !== undefined) cluster.readServerFiles(target.name);
+      return { target, ...(await target.call('inspect', { release: id, nodeVersionMin })) };
+    }),
+  );
+  const problems = results.flatMap(({ reason }) => reason?.message ?? []);
+  if (problems.length > 0) throw new Error(`${problems.join('\n')}\nNothing was changed.`);
+  return results.map(({ value }) => value);
+}
+
+function planSteps(servers, release, cluster, options) {
+  const describeLaunch = ({ host, bind, httpPort }) => ({
+    ...{ host, bind, httpPort, release: release.id },
+    settingsHash: cluster.hashStartupSettings(),
+  });
+  const install = ({ target, platform }) => ({
+    target,
+    title: `install ${release.id}`,
+    run: () => {
+      const archive = release.archive(platform).toString('base64');
+      return target.call('install', { release: release.id, archive });
+    },
+  });
+  const configure = ({ target }) => ({
+    target,
+    title: cluster.isSecured ? 'copy the configuration and credentials' : 'copy the configuration',
+    run: () => {
+      const { dataDirectory } = cluster.configuration;
+      const files = cluster.readServerFiles(target.name);
+      return target.call('configure', { files, dataDirectory });
+    },
+  });
+  const start = ({ target, isRunning, hasSystemd }) => ({
+    target,
+    title: `${isRunning ? 'restart' : 'start'} the ${hasSystemd ? 'systemd unit' : 'process'}`,
+    run: () => target.call('start', { launch: describeLaunch(target) }),
+  });
+  // Full fault tolerance means that every voter is back, so the next restart keeps the quorum.
+  const survives = Math.floor((servers.length - 1) / 2);
+  const awaitHealth = ({ target }) => ({
+    target,
+    title: 'wait for health',
+    run: () => target.call('health', { survives, timeoutMs: options.timeout * 1000 }),
+  });
+  // Restarting the leader last causes a single leader change.
+  const outdated = servers
+    .filter(({ isRunning }) => isRunning)
+    .filter(({ target, launch }) => !isDeepStrictEqual(launch, describeLaunch(target)))
+    .sort((a, b) => a.isLeader - b.isLeader);
+  const stopped = servers.filter(({ isRunning }) => !isRunning);
+  return [
+    ...servers.filter(({ hasRelease }) => !hasRelease).map(install),
+    ...servers.map(configure),
+    ...stopped.map(start),
+    ...[...new Set([...stopped, ...servers])].map(awaitHealth),
+    ...outdated.flatMap(server => [start(server), awaitHealth(server)]),
+  ];
+}
+
+async function runSteps(steps, { dryRun }) {
+  for (const [index, { target, title, run }] of steps.entries()) {
+    print(`${target.label}: ${title}`);
+    try {
+      if (!dryRun) await run();
+    } catch (cause) {
+      const progress = `Stopped after ${index} of ${steps.length} steps.`;
+      const advice = 'Fix the cause and run the same command again to finish.';
+      throw new Error(`${cause.message}\n${progress} ${advice}`, { cause });
+    }
+  }
+  if (dryRun) print('Dry run: nothing was changed.');
+}
+
+function printSummary(servers, release, cluster) {
+  print(`\nThe cluster is ready and runs ${release.id}.`);
+  const scheme = cluster.isSecured ? 'https' : 'http';
+  for (const { target, hasSystemd } of servers) {
+    const note = hasSystemd ? '' : '  (no systemd unit: not restarted after a crash or reboot)';
+    print(`${target.name}  ${scheme}://${formatAddress(target.host, target.httpPort)}${note}`);
+  }
+  print(`Configuration: ${cluster.configurationPath}`);
+  if (cluster.isSecured) {
+    print(`CA certificate: ${cluster.tlsPath}/ca.pem\nAdmin token: ${cluster.path}/admin.token`);
+    print(`Back up ${cluster.path} and keep it private. Upgrades need it.`);
+  }
+  if (cluster.configuration.security?.mode !== 'require') {
+    print('Warning: anyone who can reach these servers has full control of the cluster.');
+  }
+}

@@ -1,0 +1,148 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { isIPv6 } from 'node:net';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+
+const hostModule = readFileSync(new URL('./host.js', import.meta.url)).toString('base64');
+/**
+ * Runs on the host, on any version of Node.js that has modules. The request contains a private key,
+ * so it arrives on stdin and a parse error, which would quote it, is never printed.
+ */
+const bootstrap = `(async () => {
+  const chunks = [];
+  for await (const chunk of process.stdin) chunks.push(chunk);
+  const { code, request } = JSON.parse(Buffer.concat(chunks));
+  await (await import("data:text/javascript;base64," + code)).serve(request);
+})().catch(() => {
+  console.error("the request is incomplete, or Node.js " + process.version + " is too old");
+  process.exit(1);
+})`.replaceAll(/\s+/g, ' ');
+
+const sshOptions = ['BatchMode=yes', 'ConnectTimeout=10', 'ServerAliveInterval=5'];
+const sshFailureCode = 255;
+/** Time limit of one step on a host, in addition to its health check. */
+const stepTimeoutMs = 30 * 60_000;
+
+/** One server, and the means to run the steps of host.js on its machine. */
+class Target {
+  #command;
+  #identity;
+
+  constructor({ name, host, port, httpPort, label, command, prefix }, { settings, isSecured }) {
+    const wildcard = isIPv6(host) ? '::' : '0.0.0.0';
+    // An unsecured server must not listen on a public interface by accident.
+    const bind = settings.bind ?? (isSecured ? wildcard : host);
+    Object.assign(this, { name, host, port, httpPort, label, bind });
+    this.#command = command;
+    this.#identity = { name, prefix, deploymentId: settings.id, isSystem: !settings.unprivileged };
+  }
+
+  /** Runs a step and returns its result. An error names the host and the step. */
+  async call(step, fields = {}) {
+    const [program, ...args] = this.#command;
+    const child = spawn(program, args, {
+      env: { ...process.env, GOSSIP_RAFT_TOKEN: undefined },
+      timeout: stepTimeoutMs + (fields.timeoutMs ?? 0),
+    });
+    // The exit code reports a broken connection.
+    child.stdin.on('error', () => undefined);
+    const request = { ...this.#identity, ...fields, step };
+    child.stdin.end(JSON.stringify({ code: hostModule, request }));
+    const [stdout, stderr, [code]] = await Promise.all([
+      text(child.stdout),
+      text(child.stderr),
+      once(child, 'close'),
+    ]);
+    // Login scripts may print lines before the result.
+    if (code === 0) return JSON.parse(stdout.trim().split('\n').at(-1));
+    const problem = code === sshFailureCode ? 'is unreachable over ssh' : 'failed';
+    const cause = child.killed ? 'timed out' : stderr.trim();
+    throw new Error(`${this.label} ${problem} at step "${step}": ${cause}`);
+  }
+}
+
+export function createLocalTargets(count, cluster) {
+  const nodes = cluster.configuration
+    ? Object.entries(cluster.configuration.nodes)
+    : Array.from({ length: count ?? 3 }, (_, index) => [
+        `n${index}`,
+        { host: '127.0.0.1', port: cluster.port + index },
+      ]);
+  if (count !== undefined && count !== nodes.length) {
+    const path = cluster.configurationPath;
+    throw new Error(`the server count in ${path} is ${nodes.length}, not ${count}; edit the file`);
+  }
+  const command = [process.execPath, '-e', bootstrap];
+  return nodes.map(([name, node], index) => {
+    const prefix = join(cluster.path, 'servers', name);
+    // Numbering by name keeps the ports of the other servers when one is removed.
+    const httpPort = cluster.settings.httpPort + Number(/^n(\d+)$/.exec(name)?.[1] ?? index);
+    return new Target({ ...node, name, label: name, httpPort, prefix, command }, cluster);
+  });
+}
+
+/** Matches hosts to configured servers by address, so that their order does not matter. */
+export function parseRemoteTargets(args, cluster, { sshConfig, stop }) {
+  const hosts = args.map(parseHostArgument);
+  const nodes = cluster.configuration
+    ? Object.entries(cluster.configuration.nodes)
+    : hosts.map(({ host }, index) => [`n${index}`, { host, port: cluster.port }]);
+  const { httpPort, prefix, unprivileged } = cluster.settings;
+  const targets = hosts.map(({ destination, host }, index) => {
+    if (
+      hosts.slice(0, index).some(seen => seen.host === host || seen.destination === destination)
+    ) {
+      throw new Error(`${args[index]} repeats an earlier host; each host runs one server`);
+    }
+    const [name, node] = nodes.find(([, listed]) => listed.host === host) ?? [];
+    if (name === undefined) {
+      throw new Error(
+        `${host} is not in ${cluster.configurationPath}; add it or use another --dir`,
+      );
+    }
+    const command = createSshCommand(destination, sshConfig, unprivileged);
+    const label = `${name} (${destination})`;
+    return new Target({ ...node, name, label, httpPort, prefix, command }, cluster);
+  });
+  const missing = nodes.find(([name]) => !targets.some(target => target.name === name));
+  if (missing !== undefined && !stop) {
+    throw new Error(
+      `${missing[0]} at ${missing[1].host} is missing; list every host of the cluster`,
+    );
+  }
+  return targets;
+}
+
+function parseHostArgument(argument) {
+  const [, user = '', sshHost = '', host = sshHost] =
+    /^(\w[\w.-]*@)?([^=]+)(?:=(.+))?$/.exec(argument) ?? [];
+  if ([sshHost, host].every(name => isIPv6(name) || /^\w[\w.-]*$/.test(name))) {
+    return { destination: user + sshHost, host };
+  }
+  throw new Error(
+    `invalid host ${JSON.stringify(argument)}: expected [USER@]HOST[=ADDRESS]; ` +
+      'set ports with --port or --ssh-config',
+  );
+}
+
+const quote = word => `'${word.replaceAll("'", `'\\''`)}'`;
+
+function createSshCommand(destination, sshConfig, isUnprivileged) {
+  const orFail = message => `|| { echo "${message}" >&2; exit 1; }`;
+  const becomeRoot =
+    '[ "$(id -u)" = 0 ] || { sudo="sudo -n"; $sudo true; } ' +
+    orFail('log in as root, allow sudo without a password, or pass --unprivileged');
+  const script = [
+    `node=$(command -v node) ${orFail('node is not on the PATH; install Node.js')}`,
+    'sudo=',
+    ...(isUnprivileged ? [] : [becomeRoot]),
+    `exec $sudo "$node" -e ${quote(bootstrap)}`,
+  ].join('; ');
+  return [
+    ...['ssh', '-T', ...sshOptions.flatMap(option => ['-o', option])],
+    ...(sshConfig === undefined ? [] : ['-F', sshConfig]),
+    ...['--', destination, `sh -c ${quote(script)}`],
+  ];
+}

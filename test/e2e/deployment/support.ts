@@ -1,0 +1,46 @@
+import { execFile } from 'node:child_process';
+import { mkdtempSync, readFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { checkIsolation, testIsolated } from '../../fixtures/namespaces.ts';
+import { testUnless } from '../../fixtures/prerequisites.ts';
+import { fetchWithCa } from '../../fixtures/test-security.ts';
+
+/** Runs a program and returns its output. Rejects with its stderr if it fails. */
+export async function run(program: string, ...args: readonly string[]): Promise<string> {
+  return (await promisify(execFile)(program, args)).stdout.trim();
+}
+
+export const createDirectory = (): string => mkdtempSync(join(tmpdir(), 'gossip-raft-deploy-'));
+
+/** Declares a test that runs a file of this folder in private network, mount and PID namespaces. */
+export async function rerunIsolated(title: string, file: string, programs: readonly string[]) {
+  testUnless(await checkIsolation(programs))(title, async t => {
+    const output = await testIsolated(`test/e2e/deployment/${file}`);
+    t.log(output);
+    t.regex(output, /\d+ tests? passed/);
+  });
+}
+
+/** An HTTPS client with the CA and the admin token that `init` wrote to `directory`. */
+export function createAdminClient(directory: string) {
+  const read = (file: string): string => readFileSync(join(directory, file), 'utf8');
+  const request = (url: string, init: { method?: string; body?: string; headers?: object } = {}) =>
+    fetchWithCa(url, read('tls/ca.pem'), {
+      ...init,
+      headers: { ...(init.headers ?? { authorization: `Bearer ${read('admin.token').trim()}` }) },
+    });
+  return {
+    request,
+    put: async (origin: string, key: string, body: string): Promise<boolean> =>
+      (await request(`${origin}/v1/kv/${key}`, { method: 'PUT', body })).ok,
+    get: async (origin: string, key: string): Promise<string> =>
+      (await request(`${origin}/v1/kv/${key}`)).text(),
+    isHealthy: (origin: string): Promise<boolean> =>
+      request(`${origin}/v1/cluster`).then(
+        async response => ((await response.json()) as { health?: string }).health === 'GREEN',
+        () => false,
+      ),
+  };
+}
