@@ -52,7 +52,9 @@ if (isIsolated) {
     test.serial(`run.sh starts containers on data that user ${owner} owns`, async t => {
       const directory = createDirectory();
       mkdirSync(join(directory, 'n0'), { mode: 0o700 });
-      chownSync(directory, 1234, 1234);
+      // As if user 1234 ran the script, with an engine that runs as root.
+      writeFileSync(join(directory, 'cluster-configuration.json'), '');
+      await run('chown', '-R', '1234:1234', directory);
       chownSync(join(directory, 'n0'), owner, owner);
       const script = (...args: string[]) => run('env', `RAFT_RUN_DIR=${directory}`, 'sh', ...args);
       t.regex(await script('scripts/run.sh', '1'), /run as containers/);
