@@ -122,8 +122,8 @@ export const applyMutants: readonly Mutant[] = [
     'an aborted request also aborts later requests in its entry',
     inFile(
       runtime,
-      'const result = duplicate?.result ?? transactAndRecord(state, draft, item);',
-      "const before = session?.answers.get(item.sequence - 1)?.result;\n  const isLost = itemIndex > 0 && before?.type === 'aborted';\n  const result = duplicate?.result ?? (isLost ? before : transactAndRecord(state, draft, item));",
+      'const result = duplicate?.result ?? transactAndRecord(state, draft, item, access);',
+      "const before = session?.answers.get(item.sequence - 1)?.result;\n  const isLost = itemIndex > 0 && before?.type === 'aborted';\n  const result = duplicate?.result ?? (isLost ? before : transactAndRecord(state, draft, item, access));",
     ),
   ),
   mutant(
@@ -146,8 +146,8 @@ export const applyMutants: readonly Mutant[] = [
     'an idempotency key does not deduplicate writes across gateways',
     inFile(
       runtime,
-      'const record = findIdempotencyRecord(keys, idempotency.key, idempotency.fingerprint, nowMs);',
-      'const record = nowMs < 0 ? findIdempotencyRecord(keys, idempotency.key, idempotency.fingerprint, nowMs) : undefined;',
+      'const record = findIdempotencyRecord(keys, key, fingerprint, nowMs);',
+      'const record = nowMs < 0 ? findIdempotencyRecord(keys, key, fingerprint, nowMs) : undefined;',
     ),
   ),
   mutant(

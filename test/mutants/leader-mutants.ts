@@ -138,8 +138,8 @@ export const leaderMutants: readonly Mutant[] = [
     'a full idempotency table rejects retries of known keys',
     inFile(
       admission,
-      'findIdempotencyRecord(keys, idempotency.key, idempotency.fingerprint, nowMs) === undefined',
-      'findIdempotencyRecord(keys, idempotency.key, idempotency.fingerprint, nowMs) !== keys',
+      'findIdempotencyRecord(keys, key, fingerprint, nowMs) === undefined',
+      'findIdempotencyRecord(keys, key, fingerprint, nowMs) !== keys',
     ),
   ),
   mutant(

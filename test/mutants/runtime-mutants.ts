@@ -64,8 +64,8 @@ export const runtimeMutants: readonly Mutant[] = [
     'requests do not see the writes of earlier requests in the same entry',
     inFile(
       runtime,
-      '  const session = touchSession(state.sessions, id);\n',
-      '  const session = touchSession(state.sessions, id);\n  const { states } = state;\n',
+      '  const session = enterSession(state.sessions, id, owner);\n',
+      '  const session = enterSession(state.sessions, id, owner);\n  const { states } = state;\n',
     ),
     inFile(
       runtime,

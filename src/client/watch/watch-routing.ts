@@ -41,6 +41,14 @@ export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } 
     revision: ({ place }) => place,
     sizeBytes: () => changeOverheadBytes,
   },
+  auth: {
+    widen: () => ({}),
+    topicPrefix: () => '',
+    topics: () => [''],
+    matches: () => true,
+    revision: ({ revision }) => revision,
+    sizeBytes: () => changeOverheadBytes,
+  },
   services: {
     widen: () => ({}),
     topicPrefix: () => '',

@@ -1,9 +1,11 @@
+import { ownerOf } from '../../machines/auth/caller.ts';
 import type { Command } from '../../machines/runtime/command.ts';
 import {
   findIdempotencyRecord,
   isFull,
   windowMs,
 } from '../../machines/runtime/idempotency-keys.ts';
+import { scopeIdempotency } from '../../machines/runtime/idempotency-scope.ts';
 import { requiredLevel } from '../../machines/runtime/transaction.ts';
 import type { HostContext } from './host-context.ts';
 import { logTimeNow } from './log-time.ts';
@@ -64,12 +66,12 @@ function checkIdempotencyCapacity(context: Context, items: Items): AdmissionReje
   const keys = context.applyLoop.state.idempotency;
   const nowMs = logTimeNow(context);
   if (!isFull(keys, nowMs)) return undefined;
-  const indexes = findIndexes(
-    items,
-    ({ idempotency }) =>
-      idempotency !== undefined &&
-      findIdempotencyRecord(keys, idempotency.key, idempotency.fingerprint, nowMs) === undefined,
-  );
+  const indexes = findIndexes(items, ({ idempotency, principal }) => {
+    if (idempotency === undefined) return false;
+    const owner = principal && ownerOf(context.applyLoop.state.states, principal);
+    const { key, fingerprint } = scopeIdempotency(idempotency, owner);
+    return findIdempotencyRecord(keys, key, fingerprint, nowMs) === undefined;
+  });
   if (indexes.length === 0) return undefined;
   const detail = 'the idempotency key store is full, and no key is old enough to be evicted';
   return { reason: 'idempotencyFull', detail, indexes };

@@ -1,5 +1,7 @@
 import type { Codec, FieldCodecs, ValuesOf } from '../../common/codec/codec.ts';
-import type { ApplyPoint, Draft, Slot } from './draft.ts';
+import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import type { ApplyPoint, Draft, Slot, States } from './draft.ts';
+import type { Permission } from './permission.ts';
 
 /*
  * The contract that every state machine implements (keys, leases, journal, jobs and so on).
@@ -15,6 +17,10 @@ export type OperationRule<Input extends FieldCodecs, Output extends FieldCodecs>
   readonly since?: number;
   readonly input: Input;
   readonly output: Output;
+  /** The rights that the caller needs. Checked before proposing, and again during apply. */
+  permission(input: ValuesOf<Input>, states: States): Permission;
+  /** Whether `text` is added to the audit trail, with the caller's name. */
+  readonly isAudited?: boolean;
   /** Applies the operation. Throws `Aborted` to roll back the transaction. */
   apply(draft: Draft, operation: ValuesOf<Input>): ValuesOf<Output>;
   /** Formats the operation as a line of logs.txt. */
@@ -26,6 +32,8 @@ export type ConditionRule<Input extends FieldCodecs> = {
   readonly code: number;
   readonly since?: number;
   readonly input: Input;
+  /** The rights that the caller needs. A condition reveals data, so it counts as a read. */
+  permission(input: ValuesOf<Input>, states: States): Permission;
   holds(draft: Draft, condition: ValuesOf<Input>): boolean;
 };
 
@@ -60,6 +68,8 @@ export class QueryRefused extends Error {
 export type QueryRule<State, Input extends FieldCodecs, Output extends FieldCodecs> = {
   readonly input: Input;
   readonly output: Output;
+  /** The rights that the caller needs. They must cover everything that the query can return. */
+  permission(input: ValuesOf<Input>, states: States): Permission;
   /** Formats the query for logging. Defaults to the query's name. */
   text?(query: ValuesOf<Input>): string;
   /**
@@ -99,6 +109,8 @@ export type ChangeFeedRule<State, Input extends FieldCodecs, Output extends Fiel
   /** The fields of a watcher's filter. */
   readonly input: Input;
   readonly output: Output;
+  /** The rights that a watcher needs. They must cover every change that can match the filter. */
+  permission(filter: ValuesOf<Input>): Permission;
   /** Returns the cursor of the latest change. */
   cursor(state: State): number;
   /**
@@ -214,3 +226,16 @@ export const persistedValue = <Value>(
 export const derived = <State, Value>(
   derive: (state: State) => Value,
 ): DerivedRule<State, Value> => ({ derive });
+
+/** Declares a snapshot section for a sorted map whose keys can be derived from its values. */
+export const persistedMap = <Value extends object>(
+  row: Codec<Value>,
+  getKey: (value: Value) => string,
+): SnapshotRule<PersistentMap<Value>> =>
+  persisted({
+    row,
+    *capture(map: PersistentMap<Value>) {
+      for (const [, value] of map.entries()) yield value;
+    },
+    restore: rows => PersistentMap.fromSorted(rows.map(value => [getKey(value), value] as const)),
+  });

@@ -34,6 +34,7 @@ import {
   terminalStates,
 } from './job.ts';
 import { cancel } from './lifecycle.ts';
+import { needsSubmit } from './permissions.ts';
 import type { QueueConfig } from './settings.ts';
 import { type JobsState, jobsSlot, replaceJob } from './state.ts';
 
@@ -72,6 +73,7 @@ export const add = operation({
   code: 1,
   input: { jobs: list(newJobCodec, { max: jobsPerAddMax }) },
   output: { jobs: list(addResultCodec, { max: jobsPerAddMax }) },
+  permission: ({ jobs }, states) => needsSubmit(jobs, states),
   apply: (draft, { jobs }) => ({ jobs: jobs.map((spec, index) => addOne(draft, spec, index)) }),
   text: ({ jobs }) => `JOBS ADD ${jobs.map(formatJob).join(' ')}`,
 });

@@ -3,9 +3,11 @@ import { count, enumeration, fields, list, optional } from '../../common/codec/c
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation, query } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
 import { isTerminal, type JobRecord, jobId, jobStateCodec, queueName } from './job.ts';
 import type { JobTable } from './job-table.ts';
 import { cancel, makeReady, remove, retryJob } from './lifecycle.ts';
+import { needsJobs } from './permissions.ts';
 import type { JobCursor } from './queue-index.ts';
 import { type JobsState, jobsSlot } from './state.ts';
 
@@ -54,6 +56,7 @@ export const manageJobs = operation({
   code: 4,
   input: { action: adminActionCodec, ids: list(jobId, { max: jobsPerActionMax }) },
   output: { outcomes: list(outcomeCodec, { max: jobsPerActionMax }) },
+  permission: ({ ids }, states) => needsJobs('manage', ids, states),
   apply: (draft, { action, ids }) => ({
     outcomes: ids.map(id => applyAction(draft, action, id)),
   }),
@@ -103,6 +106,7 @@ export const manageMatchingJobs = operation({
   code: 5,
   input: { action: adminActionCodec, ...selector },
   output: { count: count(), next: optional(jobCursorCodec) },
+  permission: ({ queue }) => needs.queue('manage', queue),
   apply: (draft, { action, ...selector }) => {
     const state = draft.get(jobsSlot);
     const { jobs, next } = selectJobs(state, selector, draft.at.wallMs);
@@ -118,6 +122,7 @@ export const manageMatchingJobs = operation({
 export const countMany = query({
   input: { action: adminActionCodec, ...selector },
   output: { count: count(), next: optional(jobCursorCodec) },
+  permission: ({ queue }) => needs.queue('read', queue),
   execute: (state: JobsState, { action, ...selector }, { wallMs }) => {
     const { jobs, next } = selectJobs(state, selector, wallMs);
     return { count: jobs.filter(isEligibleFor(action, state.table)).length, next };

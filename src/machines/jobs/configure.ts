@@ -2,6 +2,7 @@ import { enumeration, fields, list } from '../../common/codec/codecs.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
 import { defaultRules, type JobRules, queueName, type RuleOverrides } from './job.ts';
 import { type QueueSettings, settingsFields } from './settings.ts';
 import { type JobsState, jobsSlot } from './state.ts';
@@ -34,6 +35,7 @@ export const configure = operation({
     unset: list(enumeration(...settingNames), { max: settingNames.length }),
   },
   output: { settings: fields(settingsFields) },
+  permission: ({ queue }) => needs.queue('manage', queue),
   apply: (draft, { queue, settings: updates, unset }) => {
     const state = draft.get(jobsSlot);
     const existing = state.configured.get(queue);

@@ -1,5 +1,6 @@
 import { count } from '../../common/codec/codecs.ts';
 import { machine, noLeases, operation, persistedValue } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
 import { add } from './add.ts';
 import { countMany, manageJobs, manageMatchingJobs } from './admin-operations.ts';
 import { configure } from './configure.ts';
@@ -16,6 +17,7 @@ const limit = operation({
   code: 6,
   input: { bytesMax: count() },
   output: {},
+  permission: needs.server,
   apply: (draft, { bytesMax }) => {
     draft.set(jobsSlot, { ...draft.get(jobsSlot), bytesMax });
     return {};

@@ -2,6 +2,7 @@ import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
 import { byteString, count, fields, list, optional, text } from '../../common/codec/codecs.ts';
 import { mebibyte } from '../../common/types.ts';
 import { changeFeed, type QueryContext, QueryRefused, query } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
 import { jobCursorCodec } from './admin-operations.ts';
 import { getQueueSettings } from './configure.ts';
 import {
@@ -17,6 +18,7 @@ import {
   runCodec,
   workerName,
 } from './job.ts';
+import { needsClaims, needsJobs } from './permissions.ts';
 import { QueueIndex } from './queue-index.ts';
 import { settingsFields } from './settings.ts';
 import type { JobEvent, JobsState } from './state.ts';
@@ -85,6 +87,7 @@ function describeParent(table: JobsState['table'], number: number) {
 export const get = query({
   input: { id: jobId },
   output: { found: optional(detailsCodec) },
+  permission: ({ id }, states) => needsJobs('read', [id], states),
   execute: ({ table }: JobsState, { id }, view) => {
     const job = table.find(id);
     return { found: job && toDetails(table, job, view) };
@@ -104,6 +107,7 @@ export const parents = query({
       }),
     ),
   },
+  permission: ({ id }, states) => needsJobs('read', [id], states),
   execute: ({ table }: JobsState, { id, from }) => {
     const job = table.find(id);
     if (job === undefined) return { found: undefined };
@@ -125,6 +129,7 @@ export const parents = query({
 export const claimed = query({
   input: { claim: workerName },
   output: { jobs: list(detailsCodec) },
+  permission: ({ claim }, states) => needsClaims([{ id: claim, queues: [] }], states),
   execute: ({ table }: JobsState, { claim }, view) => ({
     jobs: table.claimed(claim).map(job => toDetails(table, job, view)),
   }),
@@ -149,6 +154,7 @@ const listInput = {
 export const listJobs = query({
   input: listInput,
   output: { jobs: list(summaryCodec), next: optional(jobCursorCodec) },
+  permission: ({ queue = '' }) => needs.queue('read', queue),
   execute: ({ table }: JobsState, filter, view) => {
     const { queue, state, from, limit } = filter;
     const usesQueueOrder = queue !== undefined && state !== undefined;
@@ -206,6 +212,7 @@ export const queues = query({
     bytes: count(),
     bytesMax: count(),
   },
+  permission: ({ queue = '' }) => needs.any([needs.queue('read', queue), needs.monitor()]),
   execute: (state: JobsState, { queue }) => {
     const { table, bytesMax, configured } = state;
     const names = table.queues().map(([name]) => name);
@@ -244,6 +251,7 @@ const workersMax = 10_000;
 export const workers = query({
   input: {},
   output: { workers: list(fields({ worker: workerName, jobs: count() })) },
+  permission: () => needs.any([needs.queue('read', ''), needs.monitor()]),
   execute: ({ table }: JobsState) => {
     const counts = new Map<string, number>();
     for (const [, numbers] of table.claims()) {
@@ -275,6 +283,7 @@ export const changes = changeFeed({
   /** An omitted filter matches all queues or jobs. */
   input: { queue: optional(queueName), id: optional(jobId) },
   output: eventFields,
+  permission: ({ queue = '' }) => needs.queue('read', queue),
   cursor: ({ events }: JobsState) => events.end - 1,
   after: ({ events }: JobsState, { cursor, maxBytes }, { queue, id }) => {
     if (cursor < events.first - 1) {
@@ -298,6 +307,7 @@ export const changes = changeFeed({
 export const newest = query({
   input: {},
   output: { revision: count() },
+  permission: needs.authenticated,
   execute: ({ events }: JobsState) => ({ revision: events.end - 1 }),
 });
 

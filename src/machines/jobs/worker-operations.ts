@@ -31,6 +31,7 @@ import {
   workerName,
 } from './job.ts';
 import { assignJob, type Claimant, complete, fail, releaseJob, renew } from './lifecycle.ts';
+import { needsClaims, needsJobs } from './permissions.ts';
 import { type JobsState, jobsSlot } from './state.ts';
 
 /** Maximum jobs per claim or settle operation, and maximum claim requests per operation. */
@@ -58,6 +59,7 @@ export const claim = operation({
   code: 2,
   input: { takers: list(claimRequestCodec, { max: jobsPerClaimMax }) },
   output: { tokens: list(count(), { max: jobsPerClaimMax }) },
+  permission: ({ takers }, states) => needsClaims(takers, states),
   apply: (draft, { takers: requests }) => {
     const { table } = draft.get(jobsSlot);
     const tokens: number[] = [];
@@ -142,6 +144,12 @@ export const settle = operation({
   code: 3,
   input: { words: list(settleRequestCodec, { max: jobsPerClaimMax }) },
   output: { outcomes: list(outcomeCodec, { max: jobsPerClaimMax }) },
+  permission: ({ words }, states) =>
+    needsJobs(
+      'work',
+      words.map(({ id }) => id),
+      states,
+    ),
   apply: (draft, { words: requests }) => ({
     outcomes: requests.map(request => settleJob(draft, request)),
   }),
@@ -197,6 +205,7 @@ function getRetryOutcome({ run }: JobRecord, request: SettleRequest): Outcome['t
 export const holds = condition({
   code: 1,
   input: claimRefFields,
+  permission: ({ id }, states) => needsJobs('read', [id], states),
   holds: (draft, { id, token }) => isHeldUnder(draft.get(jobsSlot).table.find(id), token),
 });
 
@@ -205,6 +214,7 @@ export const finish = operation({
   code: 8,
   input: { ...claimRefFields, result },
   output: {},
+  permission: ({ id }, states) => needsJobs('work', [id], states),
   apply: (draft, { id, token, result }) => {
     const job = draft.get(jobsSlot).table.find(id);
     if (job === undefined || !isHeldUnder(job, token)) throw new Aborted('jobNotHeld');
@@ -221,6 +231,12 @@ const claimStatusCodec = enumeration('held', 'cancelled', 'lost');
 export const checkClaims = query({
   input: { jobs: list(fields(claimRefFields), { max: jobsPerClaimMax }) },
   output: { standings: list(claimStatusCodec) },
+  permission: ({ jobs }, states) =>
+    needsJobs(
+      'read',
+      jobs.map(({ id }) => id),
+      states,
+    ),
   execute: ({ table }: JobsState, { jobs }) => ({
     standings: jobs.map(({ id, token }) => getClaimStatus(table.find(id), token)),
   }),

@@ -20,6 +20,7 @@ import {
   persistedValue,
   query,
 } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
 import { type BatchIdHash, BatchTable } from './batch-table.ts';
 import { PositionTable } from './position-table.ts';
 
@@ -59,6 +60,7 @@ const append = operation({
   code: 1,
   input: { batchId, count: count({ min: 1 }), data: bytes() },
   output: { batchId, first: count(), last: count() },
+  permission: needs.writeJournal,
   apply: (draft, { batchId, count }) => {
     const { lastSeq, places: positions, byBatchId } = draft.get(journalSlot);
     const batch = { batchId, first: lastSeq + 1, last: lastSeq + count };
@@ -92,6 +94,7 @@ const batchFields = { first: count(), last: count(), term: count(), index: count
 const batch = query({
   input: { batchId },
   output: { found: optional(fields(batchFields)), rememberedCount: count() },
+  permission: () => needs.any([needs.readJournal(), needs.writeJournal()]),
   execute: ({ byBatchId }: JournalState, { batchId }) => ({
     found: byBatchId.get(batchId),
     rememberedCount: indexedBatchesMax,
@@ -110,6 +113,7 @@ const entries = query({
     /** Sequence number of the oldest retained entry. */
     firstKept: count(),
   },
+  permission: needs.readJournal,
 });
 
 const uint32 = count({ max: 2 ** 32 - 1 });

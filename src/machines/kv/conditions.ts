@@ -3,6 +3,7 @@ import type { Draft } from '../contract/draft.ts';
 import { condition } from '../contract/machine.ts';
 import { countScanned } from './change.ts';
 import { boundCodec } from './item.ts';
+import { needsRangeRead } from './permissions.ts';
 import type { KeyRecord } from './record.ts';
 import { type KeyBounds, toKeyRange } from './reserved.ts';
 import { scanKeys } from './select.ts';
@@ -42,6 +43,7 @@ const numericCondition = (
   condition({
     code,
     input: { ...bounds, is, number: count() },
+    permission: needsRangeRead,
     holds: (draft, { is, number, ...range }) =>
       holdsInRange(draft, range, record => compare(record?.[field] ?? 0, is, number)),
   });
@@ -55,6 +57,7 @@ export const lease = numericCondition('lease', 4);
 export const value = condition({
   code: 5,
   input: { ...bounds, is, value: byteString() },
+  permission: needsRangeRead,
   holds: (draft, { is, value, ...range }) =>
     holdsInRange(draft, range, record =>
       record === undefined ? is === '!=' : compare(record.value, is, value),

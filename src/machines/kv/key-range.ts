@@ -1,6 +1,7 @@
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { ValuesOf } from '../../common/codec/codec.ts';
 import type { range } from './read-range.ts';
+import { firstUserKey } from './reserved.ts';
 
 export type KeyRangeQuery = ValuesOf<typeof range.input>;
 
@@ -21,3 +22,6 @@ export const keyRange = (
   modifiedThrough: 0,
   ...options,
 });
+
+/** Reads the newest revision. The range is empty, so the query needs no grant. */
+export const revisionProbe = keyRange({ end: firstUserKey, limit: 1, countOnly: true });

@@ -3,6 +3,7 @@ import { count, flag, optional } from '../../common/codec/codecs.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { condition, operation } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
 import {
   dropPrivateLeases,
   getLease,
@@ -14,6 +15,7 @@ import {
 } from '../leases/lease-table.ts';
 import { currentRevision, deleteKeys, writeKey } from './change.ts';
 import { nameCodec, revisionCodec } from './item.ts';
+import { withLease } from './permissions.ts';
 import type { KeyRecord } from './record.ts';
 import { lockKey, parseTicket, waiterKey, waitQueueRange } from './reserved.ts';
 import { scanKeys } from './select.ts';
@@ -53,6 +55,7 @@ export const acquire = operation({
     lease: count(),
     ttlMs: remainingTtlCodec,
   },
+  permission: ({ lock, lease }) => withLease(needs.lock('write', lock), lease),
   apply: (draft, { lock, holder, waits, ...leaseRequest }) => {
     draft.require(
       (leaseRequest.ttlMs === undefined) !== (leaseRequest.lease === undefined),
@@ -171,6 +174,7 @@ export const renew = operation({
   code: 8,
   input: { lock: nameCodec, token, ttlMs: ttlCodec },
   output: { revision, token, lease: count(), ttlMs: remainingTtlCodec },
+  permission: ({ lock }) => needs.lock('write', lock),
   apply: (draft, { lock, token, ttlMs }) => {
     const { lease } = requireLockHeld(draft, lock, token);
     // A shared lease keeps its TTL, because other keys may be attached to it.
@@ -184,6 +188,7 @@ export const release = operation({
   code: 9,
   input: { lock: nameCodec, token },
   output: { revision },
+  permission: ({ lock }) => needs.lock('write', lock),
   apply: (draft, { lock, token }) => {
     const record = requireLockHeld(draft, lock, token);
     deleteKeys(draft, [[lockKey(lock), record]]);
@@ -203,6 +208,7 @@ export const leave = operation({
     /** False if the ticket is no longer queued. The waiter may have acquired the lock. */
     hasLeft: flag,
   },
+  permission: ({ lock }) => needs.lock('write', lock),
   apply: (draft, { lock, ticket }) => {
     const key = waiterKey(lock, ticket);
     const waiter = draft.get(keysSlot).keys.get(key);
@@ -220,6 +226,7 @@ export const guard = operation({
   code: 11,
   input: { lock: nameCodec, token },
   output: { revision },
+  permission: ({ lock }) => needs.lock('read', lock),
   apply: (draft, { lock, token }) => {
     requireLockHeld(draft, lock, token);
     return { revision: currentRevision(draft) };
@@ -231,5 +238,6 @@ export const guard = operation({
 export const tokenIs = condition({
   code: 6,
   input: { lock: nameCodec, token },
+  permission: ({ lock }) => needs.lock('read', lock),
   holds: (draft, { lock, token }) => getLock(draft, lock)?.token === token,
 });

@@ -1,7 +1,8 @@
-import type { ByteString } from '../../common/codec/byte-string.ts';
+import { type ByteString, endOfKey } from '../../common/codec/byte-string.ts';
 import { byteString, count, flag, integer, list, optional } from '../../common/codec/codecs.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
 import {
   dropPrivateLeases,
   getLease,
@@ -21,6 +22,7 @@ import {
   typeCodec,
 } from './item.ts';
 import { formatDelete, formatIncrement, formatPut, formatRange } from './operation-text.ts';
+import { needsKey, needsRangeRead, needsRangeWrite, withLease } from './permissions.ts';
 import type { KeyRecord } from './record.ts';
 import { isReserved, type KeyRange, toKeyRange } from './reserved.ts';
 import { countKeys, type KeyEntry, takeKeys } from './select.ts';
@@ -53,6 +55,8 @@ export const put = operation({
     wantsPrevious: flag,
   },
   output: { ...revisionFields, item: itemCodec, previous: optional(itemCodec) },
+  permission: ({ key, lease, wantsPrevious }) =>
+    withLease(needsRangeWrite({ start: key, end: endOfKey(key) }, wantsPrevious), lease),
   apply: (draft, { key, value, type, ttlMs, lease, wantsPrevious }) => {
     requireUserKey(draft, key);
     const before = draft.get(keysSlot).keys.get(key);
@@ -92,6 +96,7 @@ export const remove = operation({
   code: 2,
   input: { start: boundCodec, end: boundCodec, wantsPrevious: flag },
   output: { ...revisionFields, deleted: count(), previous: list(itemCodec) },
+  permission: input => needsRangeWrite(input, input.wantsPrevious),
   apply: (draft, { wantsPrevious, ...bounds }) => {
     const range = toKeyRange(bounds);
     requireUserKey(draft, range.start);
@@ -127,6 +132,7 @@ export const range = operation({
   code: 3,
   input: { start: boundCodec, end: boundCodec, limit: count({ max: itemsMax }), withValues: flag },
   output: { ...revisionFields, count: count(), items: list(itemCodec) },
+  permission: needsRangeRead,
   apply: (draft, { limit, withValues, ...bounds }) => {
     const state = draft.get(keysSlot);
     const keyRange = toKeyRange(bounds);
@@ -149,6 +155,7 @@ export const add = operation({
   code: 4,
   input: { key: keyCodec, by: integer },
   output: { ...revisionFields, item: itemCodec },
+  permission: ({ key }) => needs.all([needsKey('write', key), needsKey('read', key)]),
   apply: (draft, { key, by }) => {
     requireUserKey(draft, key);
     const before = draft.get(keysSlot).keys.get(key);
@@ -171,6 +178,8 @@ export const compact = operation({
   code: 5,
   input: { revision: revisionCodec },
   output: historyBoundsFields,
+  permission: needs.admin,
+  isAudited: true,
   apply: (draft, { revision }) => {
     const state = draft.get(keysSlot);
     if (revision > newestRevision(state)) throw new Aborted('futureRevision');
@@ -192,6 +201,7 @@ export const limit = operation({
   code: 6,
   input: { setsMax: count({ min: 1 }), bytesMax: count({ min: 1 }), ageMs: count() },
   output: historyBoundsFields,
+  permission: needs.server,
   apply: (draft, limits) => {
     draft.set(keysSlot, enforceHistoryLimits({ ...draft.get(keysSlot), limits }));
     return getHistoryBounds(draft);

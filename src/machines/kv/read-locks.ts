@@ -2,7 +2,9 @@ import { type ByteString, decodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { byteString, count, fields, list, optional, text } from '../../common/codec/codecs.ts';
 import { type QueryContext, query } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
 import { remainingTtlCodec } from '../leases/lease-table.ts';
+import { needsLeaseStatus } from '../leases/permissions.ts';
 import { boundCodec, nameCodec, nameMaxBytes, revisionCodec } from './item.ts';
 import { attachedCount, iterateLeaseKeys } from './lease-index.ts';
 import { getRemainingTtl } from './read-range.ts';
@@ -55,6 +57,7 @@ const describeLock = (
 export const lock = query({
   input: { lock: nameCodec, limit },
   output: { found: optional(heldLock), waiters: list(waiter) },
+  permission: ({ lock }) => needs.lock('read', lock),
   execute: (state: KeysState, { lock: name, limit }, view) => {
     const record = state.keys.get(lockKey(name));
     const waiters: ValueOf<typeof waiter>[] = [];
@@ -71,6 +74,7 @@ export const lock = query({
 export const locks = query({
   input: { start: text({ max: nameMaxBytes }), limit },
   output: { locks: list(heldLock), next: optional(nameCodec), count: count() },
+  permission: () => needs.lock('read', ''),
   execute: (state: KeysState, { start, limit }, view) => {
     const total = state.keys.count(allLocks.start, allLocks.end);
     const found: ValueOf<typeof heldLock>[] = [];
@@ -93,6 +97,7 @@ export const attached = query({
     /** Total number of attached keys, locks and lock waiters. */
     count: count(),
   },
+  permission: ({ lease }) => needs.all([needsLeaseStatus(), needs.lease('read', lease)]),
   execute: ({ attached }: KeysState, { lease, start, limit }) => {
     const total = attachedCount(attached, lease);
     const page: ByteString[] = [];

@@ -5,6 +5,7 @@ import { type QueryContext, QueryRefused, query } from '../contract/machine.ts';
 import { boundCodec, type Item, itemCodec, revisionCodec, toItem } from './item.ts';
 import { storedKeyCodec } from './migrated-key.ts';
 import { formatRange } from './operation-text.ts';
+import { needsRangeRead } from './permissions.ts';
 import type { KeyRecord } from './record.ts';
 import { type KeyRange, toKeyRange } from './reserved.ts';
 import { countKeys, type KeyEntry, scanKeys, scanLatestReversed } from './select.ts';
@@ -55,6 +56,7 @@ export const range = query({
     revision: revisionCodec,
     oldest: revisionCodec,
   },
+  permission: needsRangeRead,
   text: formatRange,
   execute: (state: KeysState, request, view) => {
     const newest = newestRevision(state);

@@ -60,3 +60,7 @@ export const waiterKey = (name: string, ticket: number): ByteString =>
   `${waitQueuePrefix(name)}${hex(ticket, ticketDigits)}` as ByteString;
 export const waitQueueRange = (name: string): KeyRange => prefixRange(waitQueuePrefix(name));
 export const parseTicket = (key: string): number => Number.parseInt(key.slice(-ticketDigits), 16);
+
+/** Returns the name of the lock that a waiter's key belongs to. */
+export const waiterLockName = (key: ByteString): string =>
+  toBuffer(key).subarray(waitQueuePrefix('').length, -ticketDigits).toString('utf8');

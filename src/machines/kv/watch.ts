@@ -3,6 +3,7 @@ import { changeFeed, type QueryContext, QueryRefused } from '../contract/machine
 import { type Change, getChangeRange, versionAt } from './history.ts';
 import { boundCodec, type Item, itemCodec, revisionCodec, toItem } from './item.ts';
 import { storedKeyCodec } from './migrated-key.ts';
+import { needsRangeRead } from './permissions.ts';
 import { getRemainingTtl } from './read-range.ts';
 import { isRecord, type KeyRecord } from './record.ts';
 import { isWithin, type KeyRange, toKeyRange } from './reserved.ts';
@@ -33,6 +34,7 @@ export const changes = changeFeed({
     item: optional(itemCodec),
     previous: optional(itemCodec),
   },
+  permission: needsRangeRead,
   cursor: newestRevision,
   after: (state: KeysState, { cursor, maxBytes }, filter, view) => {
     requireRetained(state, cursor);

@@ -10,6 +10,7 @@ import {
   persisted,
   query,
 } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
 import {
   checkpointLeases,
   checkpointLevel,
@@ -24,6 +25,7 @@ import {
   remainingTtlCodec,
   ttlCodec,
 } from './lease-table.ts';
+import { needsLeaseStatus, needsLeases } from './permissions.ts';
 
 /** Maximum number of leases in one revoke, expire or keep-alive request. */
 export const leasesPerOperationMax = 1000;
@@ -37,6 +39,7 @@ const grant = operation({
   code: 1,
   input: { ttlMs: ttlCodec },
   output: { lease: count(), ttlMs: ttlCodec },
+  permission: () => needs.someKeyOrLock('write'),
   apply: (draft, { ttlMs }) => ({
     lease: grantLease(draft, { ttlMs, isPrivate: false }),
     ttlMs,
@@ -49,6 +52,7 @@ const revoke = operation({
   code: 2,
   input: { leases: leaseIds },
   output: { ended: count() },
+  permission: needsLeases,
   apply: (draft, { leases }) => ({ ended: endLeases(draft, leases) }),
   text: ({ leases }) => `REVOKE ${leases.join(' ')}`,
 });
@@ -63,6 +67,7 @@ const expire = operation({
     leases: list(fields({ lease: count(), renewals: count() }), { max: leasesPerOperationMax }),
   },
   output: { ended: count() },
+  permission: needs.server,
   apply: (draft, { leases }) => {
     const expired = leases.filter(
       ({ lease, renewals }) => getLease(draft, lease)?.renewals === renewals,
@@ -83,6 +88,7 @@ const checkpoint = operation({
   since: checkpointLevel,
   input: { keptAlive: leaseIds },
   output: {},
+  permission: needs.server,
   apply: (draft, { keptAlive }) => {
     checkpointLeases(draft, keptAlive);
     return {};
@@ -93,6 +99,7 @@ const checkpoint = operation({
 const alive = condition({
   code: 1,
   input: { lease: count() },
+  permission: needsLeaseStatus,
   holds: (draft, { lease }) => getLease(draft, lease) !== undefined,
 });
 
@@ -118,6 +125,7 @@ const describeLease = (
 const listLeases = query({
   input: { start: count(), limit: count({ min: 1, max: pageMaxLeases }) },
   output: { leases: list(leaseInfoCodec), next: optional(count()), count: count() },
+  permission: () => needs.keyPrefix('read', ''),
   execute: ({ granted }: LeasesState, { start, limit }, view) => {
     const leases: ValueOf<typeof leaseInfoCodec>[] = [];
     for (const [key, lease] of granted.entries(leaseKey(start))) {
@@ -133,6 +141,7 @@ const listLeases = query({
 const get = query({
   input: { lease: count() },
   output: { found: optional(leaseInfoCodec) },
+  permission: needsLeaseStatus,
   execute: ({ granted }: LeasesState, { lease }, view) => {
     const existing = granted.get(leaseKey(lease));
     const found =
@@ -152,6 +161,7 @@ const keepAlive = query({
       max: leasesPerOperationMax,
     }),
   },
+  permission: needsLeases,
 });
 
 /** The lease state machine. Keys and locks can be attached to a lease and are deleted with it. */

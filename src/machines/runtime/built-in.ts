@@ -3,6 +3,7 @@
  * names must not change. To add a machine, export it here.
  */
 
+export { auth } from '../auth/machine.ts';
 export { jobs } from '../jobs/machine.ts';
 export { journal } from '../journal/machine.ts';
 export { keys } from '../kv/machine.ts';

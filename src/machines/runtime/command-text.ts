@@ -1,4 +1,5 @@
 import { quoteToken } from '../../common/tokenize.ts';
+import { isAuthOperation } from '../auth/state.ts';
 import type { Command } from './command.ts';
 import { formatOperation, type Transaction } from './transaction.ts';
 
@@ -24,7 +25,11 @@ export function formatCommand(command: Command): readonly string[] {
 }
 
 export function formatTransaction(transaction: Transaction): string {
-  const { compare, success } = transaction;
+  const { compare, success, failure } = transaction;
+  // The JSON form would include token hashes and invitations.
+  if (success.some(isAuthOperation) || failure.some(isAuthOperation)) {
+    return [...success, ...failure].filter(isAuthOperation).map(formatOperation).join(' ');
+  }
   const [operation] = success;
   const isPlain = compare.length === 0 && success.length === 1 && operation !== undefined;
   return isPlain

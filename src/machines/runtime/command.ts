@@ -2,6 +2,8 @@ import { ByteReader, MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { ByteWriter } from '../../common/codec/byte-writer.ts';
 import { type Codec, decode, encode } from '../../common/codec/codec.ts';
 import { count, fields, list, oneOf, optional, text } from '../../common/codec/codecs.ts';
+import type { Principal } from '../auth/principal.ts';
+import { isAttributed, readAttribution } from './attribution.ts';
 import type { Operation } from './registry.ts';
 import {
   operationCodec,
@@ -27,12 +29,14 @@ export type TransactRequest = {
 export type CommandItem = TransactRequest & {
   /** The transaction's sequence number within its session. A retry reuses the number. */
   readonly sequence: number;
+  /** The verified caller, from `attributeCommand`. Absent in a cluster without security. */
+  readonly principal?: Principal | undefined;
 };
 
 /** The payload of a log entry. */
 export type Command =
   /** Starts a session. Its id is the index of the log entry that holds this command. */
-  | { readonly type: 'openSession'; readonly nonce: string }
+  | { readonly type: 'openSession'; readonly nonce: string; readonly owner?: string | undefined }
   /** Advances log time so that timers fire, and runs the leader's own operations. */
   | {
       readonly type: 'tick';
@@ -48,6 +52,8 @@ export type Command =
   | {
       readonly type: 'transact';
       readonly session: number;
+      /** The verified sender, from `attributeCommand`. It must own the session. */
+      readonly owner?: string | undefined;
       /** The client no longer needs the results for sequence numbers below this one. */
       readonly ackedBelow: number;
       readonly items: readonly CommandItem[];
@@ -93,10 +99,27 @@ const commandCodec = oneOf<Command>('type', {
   },
 });
 
+/** Omits `owner` and `principal`: only `attributeCommand` encodes them. */
 export const encodeCommand = (command: Command): Buffer => encode(commandCodec, command);
 
 /** Throws `MalformedBytes`, or its subclass `UnknownKind` for a command from a newer version. */
-export const decodeCommand = (bytes: Uint8Array): Command => decode(commandCodec, bytes);
+export function decodeCommand(bytes: Uint8Array): Command {
+  if (!isAttributed(bytes)) return decode(commandCodec, bytes);
+  const { owner, principals, command: inner } = readAttribution(bytes);
+  const command = decode(commandCodec, inner);
+  if (command.type === 'openSession') return { ...command, owner };
+  if (command.type !== 'transact' || command.items.length !== principals.length) {
+    throw new MalformedBytes('an attributed command must have one principal for each transaction');
+  }
+  const items = command.items.map(({ sequence, idempotency, transaction }, index) => ({
+    sequence,
+    idempotency,
+    transaction,
+    principal: principals[index],
+  }));
+  const { type, session, ackedBelow } = command;
+  return { type, session, owner, ackedBelow, items };
+}
 
 /** Index of the first undecodable transaction of a command; undefined if none is at fault. */
 export function findUndecodableItem(bytes: Uint8Array): number | undefined {

@@ -32,6 +32,7 @@ const ignoredCommands = new Set([
   'TICK',
   'LEVEL',
   'QUOTA',
+  'AUTH',
   'MALFORMED',
   'REPEATED',
   'REFUSED',

@@ -3,6 +3,7 @@ import { type Codec, decode, encode, type FieldCodecs } from '../../common/codec
 import { fields } from '../../common/codec/codecs.ts';
 import type { States } from '../contract/draft.ts';
 import type { ChangeFeedRule, Machine, QueryContext, QueryRule } from '../contract/machine.ts';
+import type { Permission } from '../contract/permission.ts';
 import {
   machines,
   type QueryFields,
@@ -58,6 +59,12 @@ export const decodeQueryResult = <Name extends QueryName>(
   name: Name,
   bytes: Uint8Array,
 ): QueryResult<Name> => decode(getRule(name).outputCodec, bytes) as QueryResult<Name>;
+
+export const queryPermission = <Name extends QueryName>(
+  states: States,
+  name: Name,
+  query: QueryFields<Name>,
+): Permission => getRule(name).permission(query as Record<string, unknown>, states);
 
 /** Formats a query for logging. */
 export function formatQuery<Name extends QueryName>(name: Name, query: QueryFields<Name>): string {
@@ -124,6 +131,11 @@ export const decodeChange = <Name extends WatchName>(
   name: Name,
   bytes: Uint8Array,
 ): WatchChange<Name> => decode(getWatchable(name).changeCodec, bytes) as WatchChange<Name>;
+
+export const watchPermission = <Name extends WatchName>(
+  name: Name,
+  filter: WatchFilter<Name>,
+): Permission => getWatchable(name).rule.permission(filter as Record<string, unknown>);
 
 /** Returns the cursor of a machine's latest change. */
 export const getWatchCursor = (states: States, name: WatchName): number => {

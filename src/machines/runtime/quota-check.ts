@@ -1,4 +1,5 @@
 import { quotaAbortReason } from '../../common/errors/quota-error.ts';
+import { isAuthOperation } from '../auth/state.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { jobsSlot } from '../jobs/state.ts';
 import { compactTo, keysSlot, newestRevision } from '../kv/state.ts';
@@ -84,6 +85,8 @@ function reclaimHistory(draft: Draft, availableBytes: number): void {
 
 /** The multiple of the quota up to which an operation may grow the state. */
 function limitFactor(draft: Draft, operation: Operation): number {
+  // A full cluster must still revoke and rotate credentials. The auth tables have fixed limits.
+  if (isAuthOperation(operation)) return unlimited;
   switch (operation.op) {
     case 'jobs.finish':
       return hasLargeOutput(operation) ? jobOutputFactor : unlimited;

@@ -1,7 +1,8 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
-import { decode, encode } from '../../common/codec/codec.ts';
 import { firstCommandLevel, mebibyte } from '../../common/types.ts';
-import { type ApplyPoint, Draft, type States } from '../contract/draft.ts';
+import { formatDenial } from '../auth/principal.ts';
+import { Aborted, type ApplyPoint, Draft, type States } from '../contract/draft.ts';
+import { type AccessHooks, leaderHooks, recheckAccess, unattributedHooks } from './access-hooks.ts';
 import { type Command, type CommandItem, decodeCommand, type Idempotency } from './command.ts';
 import {
   addIdempotencyRecord,
@@ -13,6 +14,7 @@ import {
   isFull,
   windowMs,
 } from './idempotency-keys.ts';
+import { decodeOwnedResult, encodeOwnedResult, scopeIdempotency } from './idempotency-scope.ts';
 import { isLegacyCommand } from './legacy/old-command.ts';
 import { applyLegacyEntry, createLegacyState, type LegacyState } from './legacy/old-state.ts';
 import { upgradeLegacyState } from './legacy/upgrade.ts';
@@ -20,11 +22,12 @@ import { advanceClock, initialClock, type LogClock } from './log-clock.ts';
 import { quotaShareBytes } from './memory-usage.ts';
 import { createQuotaCheck } from './quota-check.ts';
 import { machines } from './registry.ts';
-import { type Result, transactionResultCodec } from './result.ts';
+import type { Result } from './result.ts';
 import {
   type CachedResult,
   cacheResult,
   createSessions,
+  enterSession,
   evictResults,
   findCachedResult,
   openSession,
@@ -32,7 +35,6 @@ import {
   type Session,
   type SessionLimits,
   type Sessions,
-  touchSession,
 } from './sessions.ts';
 import { supportedLevel, type Transaction, transact } from './transaction.ts';
 
@@ -136,7 +138,7 @@ export function applyEntry(state: ReplicatedState, entry: AppliedEntry): readonl
   advanceTime(state, entry);
   switch (command.type) {
     case 'openSession':
-      openSession(state.sessions, entry.index);
+      openSession(state.sessions, entry.index).owner = command.owner;
       return [];
     case 'tick':
       tick(state, entry, command);
@@ -275,16 +277,16 @@ function tick(
   if (operations.length === 0) return;
   const transaction = { compare: [], success: operations, failure: [] };
   const draft = createDraft(state, toApplyPoint(state, entry, 0), transaction);
-  const { type } = transact(draft, transaction);
+  const { type } = transact(draft, transaction, leaderHooks);
   if (type === 'done') commitDraft(state, draft);
 }
 
 function transactAll(
   state: ReplicatedState,
   entry: AppliedEntry,
-  { session: id, ackedBelow, items }: Extract<Command, { type: 'transact' }>,
+  { session: id, owner, ackedBelow, items }: Extract<Command, { type: 'transact' }>,
 ): readonly AppliedItem[] {
-  const session = touchSession(state.sessions, id);
+  const session = enterSession(state.sessions, id, owner);
   const applied = items.map((item, itemIndex) => {
     const { result, hadEffect } = transactOnce(state, entry, { session, item, itemIndex });
     return { session: id, sequence: item.sequence, result, hadEffect };
@@ -308,9 +310,24 @@ function transactOnce(
 ): Pick<AppliedItem, 'result' | 'hadEffect'> {
   const earlier = findCachedResult(session, item.sequence);
   if (earlier !== undefined) return { result: earlier, hadEffect: false };
-  const duplicate = checkIdempotency(state, item.idempotency);
+  const access =
+    item.principal === undefined
+      ? unattributedHooks
+      : recheckAccess(
+          { states: state.states, wallMs: state.clock.wallMs },
+          item.principal,
+          item.transaction,
+        );
+  if ('code' in access) {
+    const { reason } = new Aborted(formatDenial(access));
+    const denied = { type: 'aborted', place: undefined, reason } as const;
+    // Without the cached denial, a delayed duplicate could take effect after a new grant.
+    cacheResult(state.sessions, session, item.sequence, { result: denied, valueBytes: 0 });
+    return { result: denied, hadEffect: false };
+  }
+  const duplicate = checkIdempotency(state, item.idempotency, access.owner);
   const draft = createDraft(state, toApplyPoint(state, entry, itemIndex), item.transaction);
-  const result = duplicate?.result ?? transactAndRecord(state, draft, item);
+  const result = duplicate?.result ?? transactAndRecord(state, draft, item, access);
   // A result decoded from an idempotency record is a full copy, so count its whole size.
   const valueBytes = duplicate === undefined ? draft.resultBytes : duplicate.resultBytes;
   const cached: CachedResult = { result, valueBytes };
@@ -322,9 +339,11 @@ function transactOnce(
 function checkIdempotency(
   { idempotency: keys, clock: { nowMs } }: ReplicatedState,
   idempotency: Idempotency | undefined,
+  owner: string | undefined,
 ): { readonly result: Result; readonly resultBytes: number } | undefined {
   if (idempotency === undefined) return undefined;
-  const record = findIdempotencyRecord(keys, idempotency.key, idempotency.fingerprint, nowMs);
+  const { key, fingerprint } = scopeIdempotency(idempotency, owner);
+  const record = findIdempotencyRecord(keys, key, fingerprint, nowMs);
   if (record === undefined) {
     evictIdempotencyRecords(keys, nowMs);
     return isFull(keys, nowMs)
@@ -334,7 +353,8 @@ function checkIdempotency(
   if (!record.isSame) return { result: { type: 'keyReused' }, resultBytes: 0 };
   const { term, index, answer: encodedResult } = record;
   const replay = { term, index, isReplay: true, windowMs: windowMs(keys, nowMs) };
-  const result = decode(transactionResultCodec, encodedResult);
+  const result = decodeOwnedResult(encodedResult, owner);
+  if (result === undefined) return { result: { type: 'keyReused' }, resultBytes: 0 };
   return { result: { type: 'remembered', result, ...replay }, resultBytes: encodedResult.length };
 }
 
@@ -349,14 +369,15 @@ function transactAndRecord(
     transaction,
     idempotency,
   }: { readonly transaction: Transaction; idempotency: Idempotency | undefined },
+  access: AccessHooks,
 ): Result {
-  const result = transact(draft, transaction);
+  const result = transact(draft, transaction, access);
   if (result.type === 'aborted') return result;
   commitDraft(state, draft);
   if (idempotency === undefined) return result;
   const { term, index, nowMs } = draft.at;
-  const encodedResult = encode(transactionResultCodec, result);
-  addIdempotencyRecord(state.idempotency, idempotency, {
+  const encodedResult = encodeOwnedResult(result, access.owner);
+  addIdempotencyRecord(state.idempotency, scopeIdempotency(idempotency, access.owner), {
     term,
     index,
     atMs: nowMs,

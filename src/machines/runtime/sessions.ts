@@ -1,5 +1,6 @@
 import { count, fields, list } from '../../common/codec/codecs.ts';
 import { copyMap } from '../../common/collections/copy-map.ts';
+import { ownerCodec } from '../auth/state.ts';
 import { persisted, type SnapshotRule } from '../contract/machine.ts';
 import { type Result, resultCodec } from './result.ts';
 import { resultBytes } from './result-memory.ts';
@@ -17,6 +18,8 @@ export type SessionLimits = {
 export type CachedResult = { readonly result: Result; readonly valueBytes: number };
 
 export type Session = {
+  /** The only sender that may use the session. Undefined if it was opened without credentials. */
+  owner: string | undefined;
   /** Cached results by sequence number, in log order. */
   answers: Map<number, CachedResult>;
   /** Results for sequence numbers below this one have been dropped. */
@@ -48,7 +51,12 @@ export const createSessions = (limits: SessionLimits): Sessions => ({
 });
 
 export function openSession(sessions: Sessions, id: number, floor = 0): Session {
-  const session = { answers: new Map<number, CachedResult>(), floor, valueBytes: 0 };
+  const session = {
+    owner: undefined,
+    answers: new Map<number, CachedResult>(),
+    floor,
+    valueBytes: 0,
+  };
   sessions.byId.set(id, session);
   sessions.newest = session;
   if (sessions.byId.size <= sessions.limits.sessionsMax) return session;
@@ -61,7 +69,7 @@ export function openSession(sessions: Sessions, id: number, floor = 0): Session 
 }
 
 /** Returns a session and marks it most recently used. Returns undefined if it was evicted. */
-export function touchSession(sessions: Sessions, id: number): Session | undefined {
+function touchSession(sessions: Sessions, id: number): Session | undefined {
   const session = sessions.byId.get(id);
   // Fast path: the session is usually the most recently used one already.
   if (session === undefined || session === sessions.newest) return session;
@@ -69,6 +77,21 @@ export function touchSession(sessions: Sessions, id: number): Session | undefine
   sessions.byId.set(id, session);
   sessions.newest = session;
   return session;
+}
+
+/**
+ * Like `touchSession`, but returns undefined for another owner's session. A session from before the
+ * cluster was secured is adopted by its first verified sender.
+ */
+export function enterSession(
+  sessions: Sessions,
+  id: number,
+  owner: string | undefined,
+): Session | undefined {
+  const session = touchSession(sessions, id);
+  if (session === undefined || owner === undefined) return session;
+  session.owner ??= owner;
+  return session.owner === owner ? session : undefined;
 }
 
 /** Returns the cached result or `sessionExpired`, or undefined if the command is new. */
@@ -176,3 +199,22 @@ export const sessionsSection = (limits: SessionLimits): SnapshotRule<Sessions> =
       return sessions;
     },
   });
+
+export type SessionOwners = readonly { readonly id: number; readonly owner: string }[];
+
+/** A separate section, which is empty below feature level 5, so older members can read snapshots. */
+export const sessionOwnersSection: SnapshotRule<SessionOwners> = persisted({
+  row: fields({ id: count(), owner: ownerCodec }),
+  capture: owners => owners,
+  restore: rows => rows,
+});
+
+export const listSessionOwners = ({ byId }: Sessions): SessionOwners =>
+  [...byId].flatMap(([id, { owner }]) => (owner === undefined ? [] : { id, owner }));
+
+export function restoreSessionOwners({ byId }: Sessions, owners: SessionOwners): void {
+  for (const { id, owner } of owners) {
+    const session = byId.get(id);
+    if (session !== undefined) session.owner = owner;
+  }
+}

@@ -2,6 +2,8 @@ import { assert } from '../../common/assert.ts';
 import { ByteReader, MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { ByteWriter } from '../../common/codec/byte-writer.ts';
 import { count, fields, optional, UnknownVariant } from '../../common/codec/codecs.ts';
+import { withoutInvitations } from '../auth/machine.ts';
+import { authState } from '../auth/state.ts';
 import { type DerivedRule, persisted, type SnapshotRule } from '../contract/machine.ts';
 import { keys } from '../kv/machine.ts';
 import { idempotencySection } from './idempotency-keys.ts';
@@ -14,7 +16,13 @@ import {
   type StateLimits,
   stateLimits,
 } from './replicated-state.ts';
-import { sessionsSection } from './sessions.ts';
+import {
+  listSessionOwners,
+  restoreSessionOwners,
+  type SessionOwners,
+  sessionOwnersSection,
+  sessionsSection,
+} from './sessions.ts';
 
 /*
  * Serializes the replicated state as binary records for snapshots and backups. Each record holds
@@ -67,13 +75,15 @@ const runtimeSections = ({ sessions }: StateLimits): Sections => [
   ['sessions', sessionsSection(sessions) as SnapshotRule<unknown>],
   ['uses', idempotencySection as SnapshotRule<unknown>],
   ['quota', quotaSection as SnapshotRule<unknown>],
+  ['sessionOwners', sessionOwnersSection as SnapshotRule<unknown>],
 ];
 
 function runtimeValues(state: ReplicatedState): Readonly<Record<string, unknown>> {
   const { appliedIndex, level, clock, token, sessions, idempotency } = state;
   const { maxBytes: idempotencyMaxBytes, forgottenAtMs, uses } = idempotency;
   const header = { appliedIndex, level, ...clock, token, idempotencyMaxBytes, forgottenAtMs };
-  return { head: header, sessions, uses, quota: state.quotaBytes };
+  const sessionOwners = listSessionOwners(sessions);
+  return { head: header, sessions, uses, quota: state.quotaBytes, sessionOwners };
 }
 
 const machineSections = machines.map(({ code, slot, since, parts }) => ({
@@ -112,6 +122,12 @@ export function captureState(state: ReplicatedState): Iterable<Uint8Array> {
   return (function* records(): Generator<Uint8Array> {
     for (const part of captured) yield* encodeSection(part);
   })();
+}
+
+/** Like `captureState`, but omits the invitations. */
+export function captureBackup(state: ReplicatedState): Iterable<Uint8Array> {
+  const auth = withoutInvitations(authState(state.states));
+  return captureState({ ...state, states: { ...state.states, auth } });
 }
 
 function* encodeSection({
@@ -198,12 +214,15 @@ export class StateBuilder {
       sessions,
       uses,
       quota,
+      sessionOwners,
     } = this.#restoreMachine(runtimeCode) as {
       readonly head: Head;
+      readonly sessionOwners: SessionOwners;
       readonly quota: number | undefined;
       readonly sessions: ReplicatedState['sessions'];
       readonly uses: ReplicatedState['idempotency']['uses'];
     };
+    restoreSessionOwners(sessions, sessionOwners);
     const empty = createReplicatedState(this.#limits);
     const { appliedIndex, level, nowMs, term, wallMs, token } = header;
     const { idempotencyMaxBytes: maxBytes, forgottenAtMs } = header;

@@ -10,9 +10,10 @@ import {
   text,
   type Variant,
 } from '../../common/codec/codecs.ts';
-import { Aborted, type Draft, reasonMaxBytes } from '../contract/draft.ts';
+import { Aborted, type Draft, reasonMaxBytes, type States } from '../contract/draft.ts';
 import type { ConditionRule, OperationRule } from '../contract/machine.ts';
 import { quotaLevel } from '../contract/memory-estimate.ts';
+import { needs, type Permission } from '../contract/permission.ts';
 import { type Condition, machines, type Operation, type OperationResult } from './registry.ts';
 
 /** Maximum total number of operations and conditions in one transaction. */
@@ -144,12 +145,39 @@ export const supportedLevel = Math.max(
 export const formatOperation = (operation: Operation): string =>
   getRule(operationRules, operation.op).text(operation);
 
+export const isAudited = ({ op }: Operation): boolean =>
+  getRule(operationRules, op).isAudited ?? false;
+
+export const operationPermission = (states: States, operation: Operation): Permission =>
+  getRule(operationRules, operation.op).permission(operation, states);
+
+/** Covers both branches, because the branch that will run is unknown before apply. */
+export function transactionPermission(
+  states: States,
+  { compare, success, failure }: Transaction,
+): Permission {
+  const required: Permission[] = [];
+  for (const condition of compare) {
+    required.push(getRule(conditionRules, condition.on).permission(condition, states));
+  }
+  for (const operation of success) required.push(operationPermission(states, operation));
+  for (const operation of failure) required.push(operationPermission(states, operation));
+  return needs.all(required);
+}
+
+/** Callbacks around each operation of a transaction. They may throw `Aborted`. */
+export type OperationHooks = {
+  before(draft: Draft, operation: Operation, index: number): void;
+  after(draft: Draft, operation: Operation, result: OperationResult): void;
+};
+
 /**
  * Runs a transaction in a fresh draft. The caller must commit the draft if the result is `done`.
  */
 export function transact(
   draft: Draft,
   { compare, success, failure }: Transaction,
+  hooks?: OperationHooks,
 ): TransactionResult {
   // Index of the current operation. Undefined while the conditions are evaluated.
   let operationIndex: number | undefined;
@@ -157,7 +185,10 @@ export function transact(
     draft.succeeded = compare.length === 0 || compare.every(condition => holds(draft, condition));
     const answers = (draft.succeeded ? success : failure).map((operation, index) => {
       operationIndex = index;
-      return applyOperation(draft, operation);
+      hooks?.before(draft, operation, index);
+      const result = applyOperation(draft, operation);
+      hooks?.after(draft, operation, result);
+      return result;
     });
     draft.checkQuota();
     return { type: 'done', succeeded: draft.succeeded, answers };

@@ -1,8 +1,9 @@
 import { count, fields, flag, list, optional } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { quoteToken } from '../../common/tokenize.ts';
-import type { Draft, Slot } from '../contract/draft.ts';
+import type { Draft, Slot, States } from '../contract/draft.ts';
 import { machine, noLeases, noTimers, operation, persisted, query } from '../contract/machine.ts';
+import { type Action, needs, type Permission } from '../contract/permission.ts';
 import { addJob } from '../jobs/add.ts';
 import { isTerminal } from '../jobs/job.ts';
 import { jobsSlot } from '../jobs/state.ts';
@@ -27,10 +28,20 @@ const schedulesMax = 10_000;
 /** Maximum number of missed occurrences of one schedule that fire together. */
 export const occurrencesPerFireMax = 100;
 
+/** A grant on a schedule's queue. An unknown schedule requires a grant on any queue. */
+const needsSchedule = (action: Action<'queues'>, id: string, states: States): Permission =>
+  needs.queue(action, (states[schedulesSlot.name] as SchedulesState).schedules.get(id)?.queue);
+
 const put = operation({
   code: 1,
   input: { id: scheduleId, ...scheduleFields },
   output: { isNew: flag },
+  permission: ({ id, queue }, states) =>
+    needs.all([
+      needs.queue('submit', queue),
+      needs.queue('manage', queue),
+      needsSchedule('manage', id, states),
+    ]),
   apply: (draft, input) => {
     const { id, timing, queue, type, group, payload, priority } = input;
     const { ttlMs, rules, missed, overlap } = input;
@@ -60,6 +71,7 @@ const remove = operation({
   code: 2,
   input: { id: scheduleId },
   output: { wasThere: flag },
+  permission: ({ id }, states) => needsSchedule('manage', id, states),
   apply: (draft, { id }) => {
     const { schedules } = draft.get(schedulesSlot);
     draft.set(schedulesSlot, { schedules: schedules.without(id) });
@@ -77,6 +89,7 @@ const fire = operation({
     throughMs: count(),
   },
   output: { jobs: count() },
+  permission: needs.server,
   apply: (draft, { id, slotsMs, throughMs }) => {
     const { schedules } = draft.get(schedulesSlot);
     const existing = schedules.get(id);
@@ -126,6 +139,7 @@ const pageMax = 1000;
 const listSchedules = query({
   input: { start: optional(scheduleId), limit: count({ min: 1, max: pageMax }) },
   output: { schedules: list(scheduleRecordCodec), next: optional(scheduleId), count: count() },
+  permission: () => needs.queue('read', ''),
   execute: ({ schedules }: SchedulesState, { start, limit }) => {
     const found: ScheduleRecord[] = [];
     for (const [id, scheduled] of schedules.entries(start)) {
@@ -139,6 +153,7 @@ const listSchedules = query({
 const get = query({
   input: { id: scheduleId },
   output: { found: optional(scheduleRecordCodec) },
+  permission: ({ id }, states) => needsSchedule('read', id, states),
   execute: ({ schedules }: SchedulesState, { id }) => ({ found: schedules.get(id) }),
 });
 

@@ -11,6 +11,7 @@ import {
 import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
 import type { Fleet } from './fleet.ts';
 import { isTerminating, messageMaxBytes } from './instance.ts';
 import { resetFailures } from './lifecycle.ts';
@@ -135,6 +136,8 @@ export const deploy = operation({
   code: 1,
   input: deploymentSpecFields,
   output: { isChanged: flag, placed: placementsCodec },
+  permission: needs.deployServices,
+  isAudited: true,
   apply: (draft, input) => ({
     isChanged: changeFleet(draft, fleet => applyDeployment(fleet, input)),
     placed: listPlacements(draft, input.name),
@@ -148,6 +151,8 @@ export const remove = operation({
   code: 2,
   input: { name: serviceName, by: requester },
   output: { wasThere: flag },
+  permission: needs.deployServices,
+  isAudited: true,
   apply: (draft, { name }) => {
     const wasThere = draft.get(servicesSlot).deployments.has(name);
     if (wasThere) changeFleet(draft, fleet => fleet.setDeployment(name, undefined));
@@ -198,6 +203,8 @@ const scale = operation({
     by: requester,
   },
   output: { placed: placementsCodec },
+  permission: needs.deployServices,
+  isAudited: true,
   apply: (draft, input) => {
     const { replicas } = input;
     changeUnits(draft, input, (_, { unit, version }) => ({
@@ -215,6 +222,8 @@ const restart = operation({
   code: 4,
   input: { name: serviceName, service: optional(serviceName), by: requester },
   output: {},
+  permission: needs.deployServices,
+  isAudited: true,
   apply: (draft, input) => {
     changeUnits(draft, input, (fleet, { unit }) => ({ unit, version: fleet.nextToken() }));
     return {};
@@ -228,6 +237,8 @@ const rollBack = operation({
   code: 5,
   input: { name: serviceName, by: requester },
   output: { placed: placementsCodec },
+  permission: needs.deployServices,
+  isAudited: true,
   apply: (draft, { name, by: requestedBy }) => {
     changeFleet(draft, fleet => {
       const { before } = requireDeployment(fleet, name);

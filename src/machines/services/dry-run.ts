@@ -1,6 +1,7 @@
 import { flag, list } from '../../common/codec/codecs.ts';
 import { Aborted } from '../contract/draft.ts';
 import { type QueryContext, QueryRefused, query } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
 import { applyDeployment, deploymentSpecFields } from './deploy.ts';
 import { Fleet } from './fleet.ts';
 import { type Instance, type InstanceState, instanceCodec, isTerminating } from './instance.ts';
@@ -22,6 +23,7 @@ export const plan = query({
     /** False if the simulation reached its work limit before the rollout finished. */
     isWhole: flag,
   },
+  permission: needs.deployServices,
   execute: (state: ServicesState, spec, { nowMs, wallMs }: QueryContext) => {
     let token = Number.MAX_SAFE_INTEGER / 2;
     const fleet = new Fleet(state, { nowMs, wallMs, term: 0 }, () => {

@@ -1,13 +1,14 @@
 import { count } from '../../common/codec/codecs.ts';
-import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import type { PersistentMap } from '../../common/collections/persistent-map.ts';
 import {
   changeFeed,
   derived,
   machine,
   noLeases,
-  persisted,
+  persistedMap,
   persistedValue,
 } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
 import { deploymentOperations } from './deploy.ts';
 import { type Instance, instanceCodec } from './instance.ts';
 import { servicesMemoryBytes } from './memory.ts';
@@ -30,28 +31,11 @@ import {
   servicesSlot,
 } from './state.ts';
 
-const iterateValues = <Value extends object>(map: PersistentMap<Value>): Iterable<Value> => ({
-  *[Symbol.iterator]() {
-    for (const [, value] of map.entries()) yield value;
-  },
-});
-
 function lastDecisionNumber(decisions: PersistentMap<Decision>): number {
   let last = 0;
-  for (const { number } of iterateValues(decisions)) last = number;
+  for (const [, { number }] of decisions.entries()) last = number;
   return last;
 }
-
-/** Declares a snapshot section for a sorted map whose keys can be derived from its values. */
-const persistedMap = <Value extends object>(
-  row: Parameters<typeof persisted<PersistentMap<Value>, Value>>[0]['row'],
-  getKey: (value: Value) => string,
-) =>
-  persisted<PersistentMap<Value>, Value>({
-    row,
-    capture: iterateValues,
-    restore: rows => PersistentMap.fromSorted(rows.map(value => [getKey(value), value] as const)),
-  });
 
 /** The orchestrator's state machine: deployments, instances, nodes and placement decisions. */
 export const services = machine(servicesSlot, {
@@ -83,6 +67,7 @@ export const services = machine(servicesSlot, {
   changes: changeFeed({
     input: {},
     output: { changes: count() },
+    permission: needs.readServices,
     cursor: ({ changes }: ServicesState) => changes,
     after: ({ changes }: ServicesState, { cursor }) => ({
       changes: changes > cursor ? [{ changes }] : [],

@@ -10,6 +10,7 @@ import {
 import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
 import { requester } from './deploy.ts';
 import { type Fleet, formatRejections } from './fleet.ts';
 import { addresses, type Instance, mayBeRunning, messageMaxBytes } from './instance.ts';
@@ -52,6 +53,8 @@ const move = operation({
     by: requester,
   },
   output: {},
+  permission: needs.deployServices,
+  isAudited: true,
   apply: (draft, { deployment, instance: id, to, by: requestedBy }) => {
     changeFleet(draft, fleet => {
       const instance = fleet.instance(id);
@@ -79,6 +82,8 @@ const markNode = operation({
   code: 7,
   input: { node: nodeName, as: enumeration('open', 'cordoned', 'draining'), by: requester },
   output: {},
+  permission: needs.adminOrServer,
+  isAudited: true,
   apply: (draft, { node: name, as }) => {
     changeFleet(draft, fleet => {
       const node = fleet.node(name);
@@ -118,6 +123,7 @@ const renew = operation({
     isFirst: flag,
   },
   output: {},
+  permission: needs.server,
   apply: (draft, { nodes, leader, isFirst }) => {
     changeFleet(draft, fleet => {
       fleet.setLeader(leader);
@@ -190,6 +196,7 @@ const report = operation({
     message: byteString({ max: messageMaxBytes }),
   },
   output: { isCurrent: flag },
+  permission: needs.server,
   apply: (draft, input) => {
     const existing = draft.get(servicesSlot).instances.get(input.instance);
     // A delayed report may arrive after the instance has exited.
@@ -218,6 +225,7 @@ const registerAgent = operation({
   code: 11,
   input: { node: nodeName },
   output: { epoch: count() },
+  permission: needs.server,
   apply: (draft, { node: name }) => {
     const epoch = draft.nextToken();
     changeFleet(draft, fleet => {
@@ -236,6 +244,7 @@ const deregisterAgent = operation({
   code: 12,
   input: { node: nodeName, epoch: count() },
   output: { isCurrent: flag },
+  permission: needs.server,
   apply: (draft, { node: name, epoch }) =>
     changeFleet(draft, fleet => {
       const node = fleet.node(name);
@@ -260,6 +269,8 @@ const configure = operation({
   code: 10,
   input: { change: policyChangeCodec, by: requester },
   output: { policy: policyCodec },
+  permission: needs.admin,
+  isAudited: true,
   apply: (draft, { change }) =>
     changeFleet(draft, fleet => {
       const { weights, balancing, ...timeouts } = change;

@@ -2,6 +2,7 @@ import type { ValueOf } from '../../common/codec/codec.ts';
 import { count, fields, list } from '../../common/codec/codecs.ts';
 import { Aborted } from '../contract/draft.ts';
 import { query } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
 import type { Fleet } from './fleet.ts';
 import { type Instance, localAddressCodec } from './instance.ts';
 import { agentEndpointCodec, publishedPortsMax } from './node.ts';
@@ -48,6 +49,7 @@ export const routes = query({
     doors: list(fields({ node: nodeName, door: agentEndpointCodec })),
     changes: count(),
   },
+  permission: needs.readServices,
   execute: ({ deployments, instances, nodes, changes }: ServicesState) => {
     const healthy = Array.from(instances.entries(), ([, instance]) => instance).filter(
       ({ state }) => state === 'healthy',

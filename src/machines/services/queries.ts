@@ -1,6 +1,7 @@
 import type { ValueOf } from '../../common/codec/codec.ts';
 import { byteString, count, fields, flag, list, optional } from '../../common/codec/codecs.ts';
 import { query } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
 import { plan } from './dry-run.ts';
 import { instanceCodec, mayBeRunning } from './instance.ts';
 import { nodeCodec, nodeStatusCodec } from './node.ts';
@@ -14,6 +15,7 @@ const pageMax = 1000;
 const listDeployments = query({
   input: { start: optional(serviceName), limit: count({ min: 1, max: pageMax }) },
   output: { deployments: list(deploymentCodec), next: optional(serviceName) },
+  permission: needs.readServices,
   execute: ({ deployments }: ServicesState, { start, limit }) => {
     const found = [];
     for (const [name, deployment] of deployments.entries(start)) {
@@ -27,6 +29,7 @@ const listDeployments = query({
 const get = query({
   input: { name: serviceName },
   output: { found: optional(deploymentCodec), instances: list(instanceCodec) },
+  permission: needs.readServices,
   execute: ({ deployments, instances }: ServicesState, { name }) => ({
     found: deployments.get(name),
     instances: listValues(instances).filter(({ deployment }) => deployment === name),
@@ -37,6 +40,7 @@ const get = query({
 const listInstances = query({
   input: { node: optional(nodeName) },
   output: { instances: list(instanceCodec) },
+  permission: needs.readServices,
   execute: ({ instances }: ServicesState, { node }) => ({
     instances: listValues(instances).filter(entry => node === undefined || entry.node === node),
   }),
@@ -45,6 +49,7 @@ const listInstances = query({
 const nodes = query({
   input: {},
   output: { nodes: list(nodeCodec), policy: policyCodec },
+  permission: () => needs.any([needs.readServices(), needs.monitor()]),
   execute: ({ nodes: existing, policy }: ServicesState) => ({
     nodes: listValues(existing),
     policy,
@@ -59,6 +64,7 @@ const decisions = query({
     limit: count({ min: 1, max: pageMax }),
   },
   output: { decisions: list(decisionCodec) },
+  permission: needs.readServices,
   execute: ({ decisions: existing }: ServicesState, { deployment, instance, limit }) => ({
     decisions: listValues(existing)
       .filter(entry => deployment === undefined || entry.deployment === deployment)
@@ -109,13 +115,18 @@ const assignments = query({
     leaseMs: count(),
     changes: count(),
   },
+  permission: needs.server,
 });
 
 /**
  * Makes the leader collect load reports from a majority and commit them, so that the next placement
  * uses fresh data. The host responds once they are in the log.
  */
-const refreshLoads = query({ input: {}, output: {} });
+const refreshLoads = query({
+  input: {},
+  output: {},
+  permission: needs.deployServices,
+});
 
 const listValues = <Value extends object>(map: {
   entries(): Iterable<readonly [string, Value]>;

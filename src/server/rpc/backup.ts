@@ -10,7 +10,7 @@ import {
 import { notApplied } from '../../host/core/rejection.ts';
 import { rejectIfUpgrading } from '../../host/core/upgrading.ts';
 import { type KeysState, keysSlot } from '../../machines/kv/state.ts';
-import { captureState, countKeysInRecord } from '../../machines/runtime/snapshot-records.ts';
+import { captureBackup, countKeysInRecord } from '../../machines/runtime/snapshot-records.ts';
 import type { BackupRange__Output as BackupRange } from '../../transport/generated/gossipraft/BackupRange.ts';
 import type { BackupReply } from '../../transport/generated/gossipraft/BackupReply.ts';
 import type { BackupRequest__Output as BackupRequest } from '../../transport/generated/gossipraft/BackupRequest.ts';
@@ -77,7 +77,7 @@ async function sendFullBackup(context: ServerContext, call: Call): Promise<void>
   const { lastSeq } = getJournal(state);
   const firstSeq = firstRetainedSeq({ archive });
   const keys = (state.states[keysSlot.name] as KeysState).keys.size;
-  const records = captureState(state);
+  const records = captureBackup(state);
   const release = archive.hold(firstSeq);
   try {
     const { clusterId } = context.cluster();

@@ -1,5 +1,6 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { truncateUtf8 } from '../../common/codec/byte-string.ts';
+import { isAttributed } from '../../machines/runtime/attribution.ts';
 import {
   type Command,
   decodeCommand,
@@ -36,6 +37,9 @@ export function readTransactions(commands: readonly Uint8Array[]): readonly Tran
   }
   let itemCount = 0;
   const transactions = commands.map((bytes, commandIndex) => {
+    if (isAttributed(bytes)) {
+      throw new MalformedMessage(`command ${commandIndex} names its callers; only the leader may`);
+    }
     const command = decodeOrThrow(bytes, commandIndex, itemCount);
     // Only servers may propose the other command types.
     if (command.type !== 'transact') {

@@ -1,4 +1,5 @@
 import { scanJson } from '../../common/codec/scan-json.ts';
+import { isAuthOperation } from '../../machines/auth/state.ts';
 import {
   isContentType,
   jsonDepthMax,
@@ -22,11 +23,20 @@ import {
  * entry is appended, so the rules can change without a new feature level. Names are checked only
  * where they are created, which keeps objects stored under invalid names removable.
  */
-export function validateTransaction({ success, failure }: Transaction): Violation {
+export function validateTransaction(transaction: Transaction): Violation {
+  const { success, failure } = transaction;
   return (
+    validateAuthIsolation(transaction) ??
     validateEach('success', success, validateOperation) ??
     validateEach('failure', failure, validateOperation)
   );
+}
+
+/** The text mirror omits the JSON form of these transactions, so they must hold nothing else. */
+function validateAuthIsolation({ compare, success, failure }: Transaction): Violation {
+  if (!success.some(isAuthOperation) && !failure.some(isAuthOperation)) return undefined;
+  if (compare.length + failure.length === 0 && success.every(isAuthOperation)) return undefined;
+  return 'auth operations cannot be combined with conditions, a failure branch or other operations';
 }
 
 function validateOperation(operation: Operation): Violation {

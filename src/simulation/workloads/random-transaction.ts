@@ -1,3 +1,4 @@
+import { authSlot } from '../../machines/auth/state.ts';
 import { type Condition, machines, type Operation } from '../../machines/runtime/registry.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
 import { servicesSlot } from '../../machines/services/state.ts';
@@ -6,12 +7,14 @@ import type { GeneratorContext } from '../models/model.ts';
 import { models } from '../models/models.ts';
 
 /**
- * Picks a model supported at `level`. Services are excluded because they have their own workload.
+ * Picks a model supported at `level`. Services are excluded because they have their own workload,
+ * and auth because simulated clients have no credentials.
  */
 function randomModel(random: Random, level: number) {
   const supported = models.filter(
     model =>
       model.name !== servicesSlot.name &&
+      model.name !== authSlot.name &&
       machines.some(({ name, since }) => name === model.name && since <= level),
   );
   return random.pick(supported as [(typeof models)[number], ...typeof models]);

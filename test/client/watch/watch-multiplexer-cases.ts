@@ -43,7 +43,7 @@ class Harness {
     this.#log.open();
     this.multiplexer = new WatchMultiplexer(
       spec => {
-        const stream = { spec, through: spec.after } as Stream;
+        const stream = { spec, through: spec.after } as unknown as Stream;
         this.streams.add(stream);
         return {
           close: () => this.streams.delete(stream),

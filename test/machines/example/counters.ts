@@ -9,6 +9,7 @@ import {
   persisted,
   query,
 } from '../../../src/machines/contract/machine.ts';
+import { needs } from '../../../src/machines/contract/permission.ts';
 
 /** A stored counter. Records are immutable; an update replaces the record. */
 export type Counter = {
@@ -82,6 +83,7 @@ const add = operation({
   code: 1,
   input: { name, by: integer },
   output: { value: count() },
+  permission: ({ name }) => needs.keyPrefix('write', `counters/${name}`),
   apply: (draft, { name, by }) => {
     const value = readValue(draft, name) + by;
     draft.require(value >= 0 && Number.isSafeInteger(value), 'notACount');
@@ -94,12 +96,14 @@ const add = operation({
 const atLeast = condition({
   code: 1,
   input: { name, value: count() },
+  permission: ({ name }) => needs.keyPrefix('read', `counters/${name}`),
   holds: (draft, { name, value }) => readValue(draft, name) >= value,
 });
 
 const get = query({
   input: { name },
   output: { value: optional(count()) },
+  permission: ({ name }) => needs.keyPrefix('read', `counters/${name}`),
   execute: ({ table }: CountersState, { name }) => ({ value: table.get(name)?.value }),
 });
 
@@ -118,8 +122,8 @@ function expireCounters(draft: Draft, limit: number): number {
 
 /** Named counters that expire one minute after their last update. */
 export const counters = machine(countersSlot, {
-  code: 7,
-  since: 5,
+  code: 8,
+  since: 6,
   operations: { add },
   conditions: { atLeast },
   queries: { get },

@@ -1,0 +1,44 @@
+import { truncateUtf8 } from '../../common/codec/byte-string.ts';
+import { text } from '../../common/codec/codecs.ts';
+import { quoteToken } from '../../common/tokenize.ts';
+import type { Draft } from '../contract/draft.ts';
+import { operation } from '../contract/machine.ts';
+import { needsServer } from './permissions.ts';
+import { type AuditRecord, type AuthState, authLimits, authSlot, updateAuth } from './state.ts';
+
+/** Encodes a record number as a string that sorts in numeric order. */
+export const auditKey = (number: number): string => number.toString(16).padStart(14, '0');
+
+/** Appends an audit record, and drops the oldest one beyond the limit. */
+export function appendAuditRecord(draft: Draft, author: string, action: string): void {
+  const state = draft.get(authSlot);
+  const number = state.revision + 1;
+  let audit = state.audit.with(auditKey(number), {
+    number,
+    atMs: draft.at.wallMs,
+    author: truncateUtf8(author, authLimits.authorBytes),
+    action: truncateUtf8(action, authLimits.actionBytes),
+  });
+  const [oldest] = audit.entries();
+  if (oldest && audit.size > authLimits.auditRecords) audit = audit.without(oldest[0]);
+  updateAuth(draft, { audit, revision: number });
+}
+
+/** Returns the retained records whose number is greater than `after`, oldest first. */
+export const listAuditRecords = ({ audit }: AuthState, after: number): AuditRecord[] =>
+  Array.from(audit.entries(auditKey(after + 1)), ([, entry]) => entry);
+
+const untruncated = text({ max: 64 * 1024 });
+
+/** Records an admin action that is not an operation, such as a backup or a membership change. */
+export const record = operation({
+  code: 16,
+  input: { author: untruncated, action: untruncated },
+  output: {},
+  permission: needsServer,
+  apply: (draft, { author, action }) => {
+    appendAuditRecord(draft, author, action);
+    return {};
+  },
+  text: ({ author, action }) => `AUTH RECORD ${quoteToken(action)} BY ${quoteToken(author)}`,
+});

@@ -1,0 +1,72 @@
+import { count } from '../../common/codec/codecs.ts';
+import { quoteToken } from '../../common/tokenize.ts';
+import type { Draft } from '../contract/draft.ts';
+import { operation } from '../contract/machine.ts';
+import { requireAtMost } from './invariants.ts';
+import { needsAdminOrServer } from './permissions.ts';
+import {
+  authLimits,
+  authSlot,
+  type CertificateRecord,
+  certificateFields,
+  isSerialRevoked,
+  listValues,
+  updateAuth,
+} from './state.ts';
+
+/** Records a member's certificate, so that it can be revoked while the member is unreachable. */
+export const registerCertificate = operation({
+  code: 11,
+  input: certificateFields,
+  output: {},
+  permission: needsAdminOrServer,
+  isAudited: true,
+  apply: (draft, { serial, name, expiresAtMs }) => {
+    if (isSerialRevoked(draft.states, serial)) return {};
+    saveCertificate(draft, { serial, name, expiresAtMs, isRevoked: false });
+    return {};
+  },
+  text: ({ serial, name }) => `AUTH REGISTER_CERTIFICATE ${quoteToken(serial)} ${quoteToken(name)}`,
+});
+
+export const revokeCertificate = operation({
+  code: 12,
+  input: certificateFields,
+  output: {},
+  permission: needsAdminOrServer,
+  isAudited: true,
+  apply: (draft, { serial, name, expiresAtMs }) => {
+    saveCertificate(draft, { serial, name, expiresAtMs, isRevoked: true });
+    return {};
+  },
+  text: ({ serial, name }) => `AUTH REVOKE_CERTIFICATE ${quoteToken(serial)} ${quoteToken(name)}`,
+});
+
+/** Revokes all certificates that are registered for a member. */
+export const revokeMember = operation({
+  code: 13,
+  input: { name: certificateFields.name },
+  output: { count: count() },
+  permission: needsAdminOrServer,
+  isAudited: true,
+  apply: (draft, { name }) => {
+    const registered = listValues(draft.get(authSlot).certificates).filter(
+      certificate => certificate.name === name && !certificate.isRevoked,
+    );
+    for (const certificate of registered)
+      saveCertificate(draft, { ...certificate, isRevoked: true });
+    return { count: registered.length };
+  },
+  text: ({ name }) => `AUTH REVOKE_MEMBER ${quoteToken(name)}`,
+});
+
+/** Expired certificates are dropped only from a full table, in case the leader's clock is wrong. */
+function saveCertificate(draft: Draft, certificate: CertificateRecord): void {
+  let certificates = draft.get(authSlot).certificates.with(certificate.serial, certificate);
+  if (certificates.size > authLimits.certificates) {
+    const expired = listValues(certificates).filter(other => other.expiresAtMs < draft.at.wallMs);
+    certificates = certificates.withoutAll(expired.map(({ serial }) => serial));
+  }
+  requireAtMost(draft, certificates.size, authLimits.certificates, 'unexpired certificates');
+  updateAuth(draft, { certificates });
+}

@@ -1,0 +1,83 @@
+import type { Codec } from '../../common/codec/codec.ts';
+import { enumeration, fields, text } from '../../common/codec/codecs.ts';
+import { type Action, actionsByResource, type Resource } from '../contract/permission.ts';
+
+/** The right to perform one action on a resource. */
+export type Grant = {
+  readonly resource: Resource;
+  readonly action: Action;
+  /** Limits the grant to the keys, locks or queues whose name starts with it. Empty means all. */
+  readonly prefix: string;
+};
+
+export const prefixMaxBytes = 256;
+
+export const grantCodec: Codec<Grant> = fields({
+  resource: enumeration('keys', 'locks', 'journal', 'queues', 'services', 'cluster'),
+  action: enumeration('read', 'write', 'submit', 'work', 'manage', 'deploy', 'monitor', 'admin'),
+  prefix: text({ max: prefixMaxBytes }),
+});
+
+export const takesPrefix = (resource: string): boolean =>
+  resource === 'keys' || resource === 'locks' || resource === 'queues';
+
+/** Formats a grant as `RESOURCE:ACTION[:PREFIX]`. */
+export const formatGrant = ({ resource, action, prefix }: Grant): string =>
+  prefix === '' ? `${resource}:${action}` : `${resource}:${action}:${prefix}`;
+
+/** Parses `RESOURCE:ACTION[:PREFIX]`. Returns an error message if the grant is invalid. */
+export function parseGrant(source: string): Grant | string {
+  const [resource = '', action = '', ...rest] = source.split(':');
+  const grant = { resource, action, prefix: rest.join(':') };
+  // An unset shell variable after the colon must not grant everything.
+  const problem =
+    rest.length > 0 && grant.prefix === ''
+      ? 'the prefix is empty; omit the last colon to cover every name'
+      : findGrantProblem(grant);
+  if (problem === undefined) return grant as Grant;
+  return `invalid grant ${JSON.stringify(source)}: ${problem}`;
+}
+
+export function findGrantProblem({
+  resource,
+  action,
+  prefix,
+}: Readonly<Record<keyof Grant, string>>): string | undefined {
+  if (!Object.hasOwn(actionsByResource, resource)) {
+    return `expected one of the resources ${Object.keys(actionsByResource).join(', ')}`;
+  }
+  const actions: readonly string[] = actionsByResource[resource as Resource];
+  if (!actions.includes(action)) return `the actions on ${resource} are ${actions.join(', ')}`;
+  if (prefix !== '' && !takesPrefix(resource)) return `a grant on ${resource} takes no prefix`;
+  if (prefix.startsWith('\0')) return 'names that start with byte 0 are reserved';
+  if (!prefix.isWellFormed()) return 'the prefix contains an unpaired surrogate';
+  if (Buffer.byteLength(prefix) <= prefixMaxBytes) return undefined;
+  return `the prefix is longer than ${prefixMaxBytes} bytes`;
+}
+
+export const authNameRule =
+  '1 to 64 letters, digits or the characters . _ @ -, starting with a letter or digit';
+
+/** Whether the string is a valid name for a user or role. */
+export const isAuthName = (name: string): boolean => /^[A-Za-z0-9][\w.@-]{0,63}$/.test(name);
+
+/** Returns grants without a prefix. */
+export const grantAll = <Of extends Resource>(resource: Of, ...actions: Action<Of>[]): Grant[] =>
+  actions.map(action => ({ resource, action, prefix: '' }));
+
+const reader = (['keys', 'locks', 'journal', 'queues', 'services'] as const).flatMap(resource =>
+  grantAll(resource, 'read'),
+);
+const writer = [
+  ...reader,
+  ...(['keys', 'locks', 'journal'] as const).flatMap(resource => grantAll(resource, 'write')),
+  ...grantAll('queues', 'submit', 'work', 'manage'),
+];
+
+/** The roles that always exist. Changing one requires a new feature level. */
+export const builtInRoles: ReadonlyMap<string, readonly Grant[]> = new Map([
+  ['admin', grantAll('cluster', 'admin')],
+  ['monitor', grantAll('cluster', 'monitor')],
+  ['reader', reader],
+  ['writer', writer],
+]);

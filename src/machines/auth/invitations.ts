@@ -1,0 +1,62 @@
+import { count, flag } from '../../common/codec/codecs.ts';
+import { quoteToken } from '../../common/tokenize.ts';
+import { operation, type TimerRule } from '../contract/machine.ts';
+import { requireAtMost } from './invariants.ts';
+import { needsAdmin, needsAdminOrServer } from './permissions.ts';
+import {
+  type AuthState,
+  authLimits,
+  authSlot,
+  invitationFields,
+  listValues,
+  updateAuth,
+} from './state.ts';
+
+/** Stores a new server's encrypted credentials. Replaces an earlier invitation for that name. */
+export const invite = operation({
+  code: 14,
+  input: { ...invitationFields, ttlMs: count({ min: 1, max: authLimits.invitationTtlMs }) },
+  output: { expiresAtMs: count() },
+  permission: needsAdmin,
+  isAudited: true,
+  apply: (draft, { name, proofHash, sealed, ttlMs }) => {
+    const expiresAtMs = draft.at.wallMs + ttlMs;
+    const invitation = { name, proofHash, sealed, expiresAtMs };
+    const invitations = draft.get(authSlot).invitations.with(name, invitation);
+    requireAtMost(draft, invitations.size, authLimits.invitations, 'open invitations');
+    updateAuth(draft, { invitations });
+    return { expiresAtMs };
+  },
+  text: ({ name, ttlMs }) => `AUTH INVITE ${quoteToken(name)} TTL ${ttlMs}`,
+});
+
+export const removeInvitation = operation({
+  code: 15,
+  input: { name: invitationFields.name },
+  output: { existed: flag },
+  permission: needsAdminOrServer,
+  isAudited: true,
+  apply: (draft, { name }) => {
+    const { invitations } = draft.get(authSlot);
+    updateAuth(draft, { invitations: invitations.without(name) });
+    return { existed: invitations.has(name) };
+  },
+  text: ({ name }) => `AUTH REMOVE_INVITATION ${quoteToken(name)}`,
+});
+
+/** Deletes invitations when they expire by the leader's wall clock. */
+export const invitationExpiry: TimerRule<AuthState> = {
+  nextMs: ({ invitations }, { nowMs, wallMs }) => {
+    if (invitations.size === 0) return undefined;
+    const firstMs = Math.min(...listValues(invitations).map(({ expiresAtMs }) => expiresAtMs));
+    return nowMs + firstMs - wallMs;
+  },
+  fire: (draft, limit) => {
+    const { invitations } = draft.get(authSlot);
+    const expired = listValues(invitations)
+      .filter(({ expiresAtMs }) => expiresAtMs <= draft.at.wallMs)
+      .slice(0, limit);
+    updateAuth(draft, { invitations: invitations.withoutAll(expired.map(({ name }) => name)) });
+    return expired.length;
+  },
+};

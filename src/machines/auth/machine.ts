@@ -1,0 +1,97 @@
+import { count, flag } from '../../common/codec/codecs.ts';
+import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import { changeFeed, derived, machine, persisted, persistedMap } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
+import { leaseKey } from '../leases/lease-table.ts';
+import { auditKey, record } from './audit.ts';
+import { registerCertificate, revokeCertificate, revokeMember } from './certificates.ts';
+import { invitationExpiry, invite, removeInvitation } from './invitations.ts';
+import { authMemoryBytes } from './memory.ts';
+import { authQueries } from './queries.ts';
+import { changeRole, putRole, removeRole } from './roles.ts';
+import {
+  type AuthState,
+  auditRecordCodec,
+  authLevel,
+  authSlot,
+  certificateCodec,
+  invitationCodec,
+  leaseOwnerCodec,
+  listValues,
+  roleCodec,
+  tokenCodec,
+  updateAuth,
+  userCodec,
+} from './state.ts';
+import { bootstrap, createToken, recover, revokeToken } from './tokens.ts';
+import { addUser, changeUser, removeUser } from './users.ts';
+
+/** The access control state machine: users, roles, tokens, certificates and the audit trail. */
+export const auth = machine(authSlot, {
+  code: 7,
+  since: authLevel,
+  operations: {
+    addUser,
+    changeUser,
+    removeUser,
+    putRole,
+    changeRole,
+    removeRole,
+    createToken,
+    revokeToken,
+    bootstrap,
+    recover,
+    registerCertificate,
+    revokeCertificate,
+    revokeMember,
+    invite,
+    removeInvitation,
+    record,
+  },
+  conditions: {},
+  queries: authQueries,
+  due: invitationExpiry,
+  leaseEnded: (draft, lease) => {
+    const { leaseOwners } = draft.get(authSlot);
+    if (leaseOwners.size === 0) return;
+    updateAuth(draft, { leaseOwners: leaseOwners.without(leaseKey(lease)) });
+  },
+  parts: {
+    users: persistedMap(userCodec, ({ name }) => name),
+    roles: persistedMap(roleCodec, ({ name }) => name),
+    tokens: persistedMap(tokenCodec, ({ id }) => id),
+    certificates: persistedMap(certificateCodec, ({ serial }) => serial),
+    invitations: persistedMap(invitationCodec, ({ name }) => name),
+    leaseOwners: persistedMap(leaseOwnerCodec, ({ lease }) => leaseKey(lease)),
+    audit: persistedMap(auditRecordCodec, ({ number }) => auditKey(number)),
+    revision: derived(({ audit }: AuthState) => listValues(audit).at(-1)?.number ?? 0),
+    isBootstrapped: persisted({
+      row: flag,
+      capture: (isBootstrapped: boolean) => (isBootstrapped ? [true] : []),
+      restore: rows => rows.includes(true),
+    }),
+  },
+  /** The feed carries only the revision. Watchers then query the state they need. */
+  changes: changeFeed({
+    input: {},
+    output: { revision: count() },
+    permission: needs.authenticated,
+    cursor: ({ revision }: AuthState) => revision,
+    after: ({ revision }: AuthState, { cursor }) => ({
+      changes: revision > cursor ? [{ revision }] : [],
+      through: revision,
+    }),
+  }),
+  afterRestore: withoutInvitations,
+  memoryBytes: authMemoryBytes,
+  metrics: ({ users, roles, tokens }) => ({
+    users: users.size,
+    roles: roles.size,
+    tokens: tokens.size,
+  }),
+});
+
+/** Invitations hold encrypted private keys, so backups and restored clusters omit them. */
+export function withoutInvitations(state: AuthState): AuthState {
+  return { ...state, invitations: PersistentMap.empty() };
+}

@@ -1,0 +1,10 @@
+import { needs, type Permission } from '../contract/permission.ts';
+
+/*
+ * These require credentials in every security mode. Otherwise anyone could create an admin that
+ * is still valid after the cluster has been secured.
+ */
+
+export const needsAdmin = (): Permission => needs.identified(needs.admin());
+export const needsServer = (): Permission => needs.identified(needs.server());
+export const needsAdminOrServer = (): Permission => needs.identified(needs.adminOrServer());

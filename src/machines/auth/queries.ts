@@ -1,0 +1,136 @@
+import { count, fields, flag, list, optional } from '../../common/codec/codecs.ts';
+import { query } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
+import { listAuditRecords } from './audit.ts';
+import { isSameHash } from './caller.ts';
+import { builtInRoles, grantCodec } from './grant.ts';
+import { needsAdmin } from './permissions.ts';
+import {
+  type AuthState,
+  auditRecordCodec,
+  authLimits,
+  certificateFields,
+  grantsCodec,
+  hashCodec,
+  invitationFields,
+  listGrants,
+  listValues,
+  nameCodec,
+  roleNamesCodec,
+  tokenFields,
+  userFields,
+} from './state.ts';
+
+const users = query({
+  input: {},
+  output: { users: list(fields(userFields)) },
+  permission: needsAdmin,
+  execute: (state: AuthState) => ({
+    users: listValues(state.users).map(({ number: _number, ...user }) => user),
+  }),
+});
+
+/** Lists the built-in roles, then the custom ones. */
+const roles = query({
+  input: {},
+  output: { roles: list(fields({ name: nameCodec, grants: grantsCodec, isBuiltIn: flag })) },
+  permission: needsAdmin,
+  execute: (state: AuthState) => ({
+    roles: [
+      ...Array.from(builtInRoles, ([name, grants]) => ({ name, grants, isBuiltIn: true })),
+      ...listValues(state.roles).map(role => ({ ...role, isBuiltIn: false })),
+    ],
+  }),
+});
+
+/** Lists the tokens of one user or of all, including expired and revoked ones. */
+const tokens = query({
+  input: { user: optional(nameCodec) },
+  output: { tokens: list(fields(tokenFields)) },
+  permission: needsAdmin,
+  execute: (state: AuthState, { user }) => ({
+    tokens: listValues(state.tokens)
+      .filter(token => user === undefined || token.user === user)
+      .map(({ hash: _hash, ...token }) => token),
+  }),
+});
+
+/** Describes the user and the rights of a token. */
+const whoami = query({
+  input: { id: tokenFields.id },
+  output: {
+    found: optional(
+      fields({
+        user: nameCodec,
+        roles: roleNamesCodec,
+        grants: list(grantCodec),
+        expiresAtMs: optional(count()),
+      }),
+    ),
+  },
+  permission: ({ id }) => needs.identified(needs.ownToken(id)),
+  execute: (state: AuthState, { id }) => {
+    const { user: name = '', expiresAtMs, revokedAtMs } = state.tokens.get(id) ?? {};
+    const user = state.users.get(name);
+    if (user === undefined || revokedAtMs !== undefined) return { found: undefined };
+    const grants = listGrants(state, user);
+    return { found: { user: name, roles: user.roles, grants, expiresAtMs } };
+  },
+});
+
+/** Lists the audit records whose number is greater than `after`, oldest first. */
+const audit = query({
+  input: { after: count(), limit: count({ min: 1, max: authLimits.auditRecords }) },
+  output: { records: list(auditRecordCodec) },
+  permission: needsAdmin,
+  execute: (state: AuthState, { after, limit }) => ({
+    records: listAuditRecords(state, after).slice(0, limit),
+  }),
+});
+
+const revokedSerials = query({
+  input: {},
+  output: { serials: list(certificateFields.serial) },
+  permission: needs.authenticated,
+  execute: ({ certificates }: AuthState) => ({
+    serials: listValues(certificates).flatMap(({ serial, isRevoked }) => (isRevoked ? serial : [])),
+  }),
+});
+
+const invitations = query({
+  input: {},
+  output: { invitations: list(fields({ name: invitationFields.name, expiresAtMs: count() })) },
+  permission: needsAdmin,
+  execute: (state: AuthState) => ({
+    invitations: listValues(state.invitations).map(({ name, expiresAtMs }) => ({
+      name,
+      expiresAtMs,
+    })),
+  }),
+});
+
+/** Returns an invitation to a joining server, whose only credential is the proof. */
+const invitation = query({
+  input: { proofHash: hashCodec },
+  output: {
+    found: optional(fields({ name: invitationFields.name, sealed: invitationFields.sealed })),
+  },
+  permission: needs.public,
+  execute: (state: AuthState, { proofHash }, { wallMs }) => {
+    const match = listValues(state.invitations).find(
+      candidate => isSameHash(candidate.proofHash, proofHash) && wallMs < candidate.expiresAtMs,
+    );
+    return { found: match && { name: match.name, sealed: match.sealed } };
+  },
+});
+
+export const authQueries = {
+  users,
+  roles,
+  tokens,
+  whoami,
+  audit,
+  revokedSerials,
+  invitations,
+  invitation,
+};

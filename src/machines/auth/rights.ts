@@ -1,0 +1,58 @@
+import { type ByteString, encodeUtf8, endOfPrefix } from '../../common/codec/byte-string.ts';
+import type { Action, Resource } from '../contract/permission.ts';
+import { type KeyRange, lockKey, toKeyRange } from '../kv/reserved.ts';
+import type { Grant } from './grant.ts';
+
+/** Using a lock, queue or service involves reading it, so every grant on one includes `read`. */
+const impliesRead: ReadonlySet<Resource> = new Set(['locks', 'queues', 'services'] as const);
+
+/** A set of grants, prepared for repeated checks. */
+export class Rights {
+  readonly isAdmin: boolean;
+  readonly #grants: readonly Grant[];
+  /** Sorted by start. */
+  readonly #ranges: Readonly<Record<Action<'keys'>, readonly KeyRange[]>>;
+
+  constructor(grants: readonly Grant[]) {
+    this.isAdmin = grants.some(({ action }) => action === 'admin');
+    this.#grants = grants;
+    this.#ranges = { read: toRanges(grants, 'read'), write: toRanges(grants, 'write') };
+  }
+
+  /** Whether a grant covers `name`, or at least one name if it is undefined. */
+  allows(resource: Resource, action: Action, name: string | undefined): boolean {
+    if (this.isAdmin) return true;
+    const isImplied = action === 'read' && impliesRead.has(resource);
+    return this.#grants.some(
+      grant =>
+        grant.resource === resource &&
+        (isImplied || grant.action === action) &&
+        (name === undefined || name.startsWith(grant.prefix)),
+    );
+  }
+
+  /** Whether the grants together cover every possible key of the range. */
+  covers(action: Action<'keys'>, { start, end }: KeyRange): boolean {
+    if (this.isAdmin) return true;
+    let uncovered = start;
+    for (const range of this.#ranges[action]) {
+      if (range.start > uncovered) return false;
+      if (range.end === undefined) return true;
+      if (range.end <= uncovered) continue;
+      if (end !== undefined && end <= range.end) return true;
+      uncovered = range.end;
+    }
+    return false;
+  }
+}
+
+function toRanges(grants: readonly Grant[], wanted: Action<'keys'>): readonly KeyRange[] {
+  const prefixes = grants.flatMap(({ resource, action, prefix }): ByteString[] => {
+    if (resource === 'keys' && action === wanted) return [encodeUtf8(prefix)];
+    // Clients wait for a lock by watching its reserved key.
+    return resource === 'locks' && wanted === 'read' ? [lockKey(prefix)] : [];
+  });
+  return prefixes
+    .map(start => toKeyRange({ start, end: endOfPrefix(start) }))
+    .sort((a, b) => (a.start < b.start ? -1 : 1));
+}

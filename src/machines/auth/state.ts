@@ -1,0 +1,150 @@
+import type { ValueOf } from '../../common/codec/codec.ts';
+import {
+  byteString,
+  count,
+  fields,
+  flag,
+  list,
+  optional,
+  text,
+} from '../../common/codec/codecs.ts';
+import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import type { Draft, Slot, States } from '../contract/draft.ts';
+import { builtInRoles, type Grant, grantCodec } from './grant.ts';
+import { identityNameCodec, tokenIdCodec } from './principal.ts';
+
+/** The feature level that introduces users, roles and tokens. */
+export const authLevel = 5;
+
+const dayMs = 24 * 60 * 60 * 1000;
+
+/** Changing one of these limits requires a new feature level. */
+export const authLimits = {
+  users: 1000,
+  roles: 256,
+  rolesPerUser: 16,
+  grantsPerRole: 64,
+  tokens: 10_000,
+  certificates: 10_000,
+  invitations: 16,
+  auditRecords: 1000,
+  labelBytes: 100,
+  authorBytes: 200,
+  actionBytes: 500,
+  sealedBytes: 64 * 1024,
+  tokenTtlMs: 100 * 365 * dayMs,
+  invitationTtlMs: 7 * dayMs,
+} as const;
+
+export const nameCodec = text({ min: 1, max: 64 });
+/** A SHA-256 hash in hexadecimal. */
+export const hashCodec = text({ min: 1, max: 64 });
+export const roleNamesCodec = list(nameCodec, { max: authLimits.rolesPerUser });
+export const grantsCodec = list(grantCodec, { max: authLimits.grantsPerRole });
+
+export const userFields = { name: nameCodec, roles: roleNamesCodec, createdAtMs: count() };
+export const userCodec = fields({
+  ...userFields,
+  /** Never reused, so a new user of the same name inherits no lease, session or cached result. */
+  number: count(),
+});
+export type User = ValueOf<typeof userCodec>;
+
+export const roleCodec = fields({ name: nameCodec, grants: grantsCodec });
+export type Role = ValueOf<typeof roleCodec>;
+
+/** The fields of a token that queries may return. All times are wall-clock times. */
+export const tokenFields = {
+  id: tokenIdCodec,
+  user: nameCodec,
+  label: text({ max: authLimits.labelBytes }),
+  createdAtMs: count(),
+  expiresAtMs: optional(count()),
+  revokedAtMs: optional(count()),
+};
+export const tokenCodec = fields({ ...tokenFields, hash: hashCodec });
+export type TokenRecord = ValueOf<typeof tokenCodec>;
+
+export const certificateFields = {
+  /** Lower-case hexadecimal. */
+  serial: text({ min: 1, max: 64 }),
+  name: identityNameCodec,
+  expiresAtMs: count(),
+};
+export const certificateCodec = fields({ ...certificateFields, isRevoked: flag });
+export type CertificateRecord = ValueOf<typeof certificateCodec>;
+
+export const invitationFields = {
+  name: identityNameCodec,
+  proofHash: hashCodec,
+  /** The new server's credentials, encrypted with a key that the cluster never sees. */
+  sealed: byteString({ max: authLimits.sealedBytes }),
+};
+export const invitationCodec = fields({ ...invitationFields, expiresAtMs: count() });
+export type InvitationRecord = ValueOf<typeof invitationCodec>;
+
+export const auditRecordCodec = fields({
+  number: count(),
+  atMs: count(),
+  author: text({ max: authLimits.authorBytes }),
+  action: text({ max: authLimits.actionBytes }),
+});
+export type AuditRecord = ValueOf<typeof auditRecordCodec>;
+
+/** Identifies the owner of a lease, session or idempotency key. */
+export const ownerCodec = text({ min: 1, max: 300 });
+export const leaseOwnerCodec = fields({ lease: count(), owner: ownerCodec });
+
+export type AuthState = {
+  readonly users: PersistentMap<User>;
+  /** Custom roles. */
+  readonly roles: PersistentMap<Role>;
+  /** By ID. Expired and revoked tokens stay until the table is full, so errors name the cause. */
+  readonly tokens: PersistentMap<TokenRecord>;
+  /** The members' certificates and the revoked ones, by serial number. */
+  readonly certificates: PersistentMap<CertificateRecord>;
+  readonly invitations: PersistentMap<InvitationRecord>;
+  /** By `leaseKey`. Private leases and leases granted without credentials have no owner. */
+  readonly leaseOwners: PersistentMap<ValueOf<typeof leaseOwnerCodec>>;
+  /** The most recent admin actions, by `auditKey`. */
+  readonly audit: PersistentMap<AuditRecord>;
+  /** The number of the latest audit record. Every change of rights increases it. */
+  readonly revision: number;
+  /** Whether the admin token from the configuration has been installed. */
+  readonly isBootstrapped: boolean;
+};
+
+export const authSlot: Slot<AuthState, 'auth'> = {
+  name: 'auth',
+  create: () => ({
+    users: PersistentMap.empty(),
+    roles: PersistentMap.empty(),
+    tokens: PersistentMap.empty(),
+    certificates: PersistentMap.empty(),
+    invitations: PersistentMap.empty(),
+    leaseOwners: PersistentMap.empty(),
+    audit: PersistentMap.empty(),
+    revision: 0,
+    isBootstrapped: false,
+  }),
+};
+
+export const authState = (states: States): AuthState => states[authSlot.name] as AuthState;
+
+export const updateAuth = (draft: Draft, changes: Partial<AuthState>): void =>
+  draft.set(authSlot, { ...draft.get(authSlot), ...changes });
+
+export const isAuthOperation = ({ op }: { readonly op: string }): boolean => op.startsWith('auth.');
+
+export const isSerialRevoked = (states: States, serial: string): boolean =>
+  authState(states).certificates.get(serial)?.isRevoked ?? false;
+
+export const isTokenValid = ({ revokedAtMs, expiresAtMs }: TokenRecord, wallMs: number): boolean =>
+  revokedAtMs === undefined && (expiresAtMs === undefined || wallMs < expiresAtMs);
+
+/** Returns the grants of all of a user's roles. */
+export const listGrants = ({ roles }: AuthState, user: User): readonly Grant[] =>
+  user.roles.flatMap(name => builtInRoles.get(name) ?? roles.get(name)?.grants ?? []);
+
+export const listValues = <Value extends object>(map: PersistentMap<Value>): Value[] =>
+  Array.from(map.entries(), ([, value]) => value);

@@ -1,0 +1,113 @@
+import { count, optional } from '../../common/codec/codecs.ts';
+import { quoteToken } from '../../common/tokenize.ts';
+import { Aborted, type Draft } from '../contract/draft.ts';
+import { operation } from '../contract/machine.ts';
+import { requireAtMost, requireUser, updateRights } from './invariants.ts';
+import { needsAdmin, needsServer } from './permissions.ts';
+import { tokenIdCodec } from './principal.ts';
+import {
+  authLimits,
+  authSlot,
+  hashCodec,
+  isTokenValid,
+  listValues,
+  nameCodec,
+  type TokenRecord,
+  tokenFields,
+  updateAuth,
+} from './state.ts';
+
+/** The client generates the token and sends only its ID and hash. */
+const digest = { id: tokenIdCodec, hash: hashCodec };
+
+export const createToken = operation({
+  code: 7,
+  input: {
+    ...digest,
+    user: nameCodec,
+    label: tokenFields.label,
+    /** Omit it for a token that never expires. */
+    ttlMs: optional(count({ min: 1, max: authLimits.tokenTtlMs })),
+  },
+  output: { expiresAtMs: optional(count()) },
+  permission: needsAdmin,
+  isAudited: true,
+  apply: (draft, { id, hash, user, label, ttlMs }) => {
+    requireUser(draft, user);
+    const expiresAtMs = ttlMs === undefined ? undefined : draft.at.wallMs + ttlMs;
+    addToken(draft, { id, hash, user, label, expiresAtMs });
+    requireAtMost(draft, draft.get(authSlot).tokens.size, authLimits.tokens, 'valid tokens');
+    return { expiresAtMs };
+  },
+  text: ({ id, user, ttlMs }) =>
+    `AUTH CREATE_TOKEN ${quoteToken(id)} ${quoteToken(user)}${ttlMs === undefined ? '' : ` TTL ${ttlMs}`}`,
+});
+
+export const revokeToken = operation({
+  code: 8,
+  input: { id: tokenIdCodec },
+  output: {},
+  permission: needsAdmin,
+  isAudited: true,
+  apply: (draft, { id }) => {
+    const { tokens } = draft.get(authSlot);
+    const token = tokens.get(id);
+    if (token === undefined) throw new Aborted(`tokenNotFound there is no token ${id}`);
+    const { revokedAtMs = draft.at.wallMs } = token;
+    updateRights(draft, { tokens: tokens.with(id, { ...token, revokedAtMs }) });
+    return {};
+  },
+  text: ({ id }) => `AUTH REVOKE_TOKEN ${quoteToken(id)}`,
+});
+
+/** Installs the configuration's admin token. It works once, so a restart cannot revive the token. */
+export const bootstrap = operation({
+  code: 9,
+  input: digest,
+  output: {},
+  permission: needsServer,
+  isAudited: true,
+  apply: (draft, { id, hash }) => {
+    const { isBootstrapped, tokens } = draft.get(authSlot);
+    draft.require(!isBootstrapped, 'bootstrapped the first admin token was already installed');
+    if (!tokens.has(id)) addAdminToken(draft, { id, hash, label: 'bootstrap' });
+    updateAuth(draft, { isBootstrapped: true });
+    return {};
+  },
+  text: ({ id }) => `AUTH BOOTSTRAP ${quoteToken(id)}`,
+});
+
+/** Adds a token for the user `admin`. It ignores the limits, because only an admin can free space. */
+export const recover = operation({
+  code: 10,
+  input: digest,
+  output: {},
+  permission: needsServer,
+  isAudited: true,
+  apply: (draft, { id, hash }) => {
+    addAdminToken(draft, { id, hash, label: 'recovery' });
+    return {};
+  },
+  text: ({ id }) => `AUTH RECOVER ${quoteToken(id)}`,
+});
+
+/** Also creates the user `admin`, or resets its roles to `admin`. */
+function addAdminToken(draft: Draft, token: Pick<TokenRecord, 'id' | 'hash' | 'label'>): void {
+  const { users } = draft.get(authSlot);
+  const name = 'admin';
+  const { createdAtMs = draft.at.wallMs, number = draft.nextToken() } = users.get(name) ?? {};
+  updateAuth(draft, { users: users.with(name, { name, roles: ['admin'], createdAtMs, number }) });
+  addToken(draft, { ...token, user: name, expiresAtMs: undefined });
+}
+
+function addToken(draft: Draft, token: Omit<TokenRecord, 'createdAtMs' | 'revokedAtMs'>): void {
+  const { wallMs } = draft.at;
+  let { tokens } = draft.get(authSlot);
+  draft.require(!tokens.has(token.id), `tokenExists token ${token.id} already exists`);
+  if (tokens.size >= authLimits.tokens) {
+    const invalid = listValues(tokens).filter(other => !isTokenValid(other, wallMs));
+    tokens = tokens.withoutAll(invalid.map(({ id }) => id));
+  }
+  const created = { ...token, createdAtMs: wallMs, revokedAtMs: undefined };
+  updateAuth(draft, { tokens: tokens.with(token.id, created) });
+}

@@ -1,0 +1,91 @@
+import type { ByteString } from '../../common/codec/byte-string.ts';
+
+/** The resources that a role can grant access to, and the actions on each. */
+export const actionsByResource = {
+  keys: ['read', 'write'],
+  locks: ['read', 'write'],
+  journal: ['read', 'write'],
+  queues: ['read', 'submit', 'work', 'manage'],
+  services: ['read', 'deploy'],
+  cluster: ['monitor', 'admin'],
+} as const;
+
+export type Resource = keyof typeof actionsByResource;
+export type Action<Of extends Resource = Resource> = (typeof actionsByResource)[Of][number];
+
+/**
+ * The rights that a request requires; build one with `needs`. Permissions of operations and
+ * conditions are checked during apply, so changing one requires a new feature level.
+ */
+export type Permission =
+  | { readonly type: 'public' | 'authenticated' | 'server' }
+  | {
+      readonly type: 'grant';
+      readonly resource: Resource;
+      readonly action: Action;
+      /** The name that the grant must cover: '' for every name, undefined for at least one. */
+      readonly name: string | undefined;
+    }
+  | {
+      readonly type: 'range';
+      readonly action: Action<'keys'>;
+      readonly start: ByteString;
+      readonly end: ByteString;
+    }
+  | { readonly type: 'lease'; readonly action: Action<'keys'>; readonly lease: number }
+  | { readonly type: 'ownToken'; readonly id: string }
+  | { readonly type: 'identified'; readonly permission: Permission }
+  | { readonly type: 'all' | 'any'; readonly permissions: readonly Permission[] };
+
+const grant = <Of extends Resource>(
+  resource: Of,
+  action: Action<Of>,
+  name: string | undefined,
+): Permission => ({ type: 'grant', resource, action, name });
+const all = (permissions: readonly Permission[]): Permission => ({ type: 'all', permissions });
+const any = (permissions: readonly Permission[]): Permission => ({ type: 'any', permissions });
+const admin = (): Permission => grant('cluster', 'admin', '');
+const server = (): Permission => ({ type: 'server' });
+
+/** Builders for permissions. An admin has every permission except `server`. */
+export const needs = {
+  all,
+  any,
+  admin,
+  /** A server's certificate. */
+  server,
+  adminOrServer: (): Permission => any([admin(), server()]),
+  public: (): Permission => ({ type: 'public' }),
+  /** Any valid token or certificate. */
+  authenticated: (): Permission => ({ type: 'authenticated' }),
+  /** Also excludes callers without credentials in the modes that otherwise admit them. */
+  identified: (permission: Permission): Permission => ({ type: 'identified', permission }),
+  ownToken: (id: string): Permission => ({ type: 'ownToken', id }),
+  monitor: (): Permission => grant('cluster', 'monitor', ''),
+  readJournal: (): Permission => grant('journal', 'read', ''),
+  writeJournal: (): Permission => grant('journal', 'write', ''),
+  readServices: (): Permission => grant('services', 'read', ''),
+  deployServices: (): Permission => grant('services', 'deploy', ''),
+  /** Grants that together cover `[start, end)`. An empty bound is open. */
+  range: (action: Action<'keys'>, start: ByteString, end: ByteString): Permission => ({
+    type: 'range',
+    action,
+    start,
+    end,
+  }),
+  /** A grant on every key that starts with `prefix`. */
+  keyPrefix: (action: Action<'keys'>, prefix: string): Permission => grant('keys', action, prefix),
+  /** A grant on one lock, or on every lock if `name` is empty. */
+  lock: (action: Action<'locks'>, name: string): Permission => grant('locks', action, name),
+  /** A grant on one queue; on every queue if `name` is empty; on any queue if it is undefined. */
+  queue: (action: Action<'queues'>, name: string | undefined): Permission =>
+    grant('queues', action, name),
+  /** A grant on at least one key or lock. */
+  someKeyOrLock: (action: Action<'keys'>): Permission =>
+    any([grant('keys', action, undefined), grant('locks', action, undefined)]),
+  /**
+   * Ownership of a lease. A grant on everything attached to the lease suffices to read it, and to
+   * write one that has no owner.
+   */
+  lease: (action: Action<'keys'>, lease: number): Permission => ({ type: 'lease', action, lease }),
+};

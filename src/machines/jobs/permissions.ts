@@ -1,0 +1,47 @@
+import type { States } from '../contract/draft.ts';
+import { type Action, needs, type Permission } from '../contract/permission.ts';
+import { type JobsState, jobsSlot } from './state.ts';
+
+const getTable = (states: States) => (states[jobsSlot.name] as JobsState).table;
+
+/** A grant on each of the queues. An empty list requires a grant on any queue. */
+export function needsQueues(
+  action: Action<'queues'>,
+  queues: readonly (string | undefined)[],
+): Permission {
+  if (queues.length <= 1) return needs.queue(action, queues[0]);
+  return needs.all([...new Set(queues)].map(queue => needs.queue(action, queue)));
+}
+
+/** A grant on the queue of each job. An unknown job requires a grant on any queue. */
+export function needsJobs(
+  action: Action<'queues'>,
+  ids: readonly string[],
+  states: States,
+): Permission {
+  const queues = ids.map(id => getTable(states).find(id)?.queue);
+  return needsQueues(action, queues);
+}
+
+/** A child receives the results of its parents, so their queues count like its own. */
+export function needsSubmit(
+  jobs: readonly {
+    readonly queue: string;
+    readonly after: { readonly ids: readonly string[] } | undefined;
+  }[],
+  states: States,
+): Permission {
+  const queues = jobs.map(({ queue }) => queue);
+  const parents = jobs.flatMap(({ after }) => after?.ids ?? []);
+  return needs.all([needsQueues('submit', queues), needsJobs('submit', parents, states)]);
+}
+
+/** Clients choose claim IDs, and a repeated ID returns the jobs that were claimed under it. */
+export function needsClaims(
+  requests: readonly { readonly id: string; readonly queues: readonly string[] }[],
+  states: States,
+): Permission {
+  const claimed = requests.flatMap(({ id }) => getTable(states).claimed(id));
+  const requested = requests.flatMap(({ queues }) => queues);
+  return needsQueues('work', [...requested, ...claimed.map(({ queue }) => queue)]);
+}

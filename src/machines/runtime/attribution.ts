@@ -1,0 +1,51 @@
+import { decode, encode, requireWellFormed } from '../../common/codec/codec.ts';
+import { bytes, count, fields, list, optional } from '../../common/codec/codecs.ts';
+import { type Principal, principalCodec } from '../auth/principal.ts';
+import { ownerCodec } from '../auth/state.ts';
+
+/** The identities that the leader verified for a client's command. */
+export type Attribution = {
+  /** The owner of the connection that sent the command; undefined if it is anonymous. */
+  readonly owner: string | undefined;
+  /** One for each transaction, because a gateway batches the writes of many users. */
+  readonly principals: readonly Principal[];
+};
+
+/** Shares its number space with the codes in command.ts. */
+const envelopeCode = 6;
+
+const envelopeCodec = fields({
+  code: count(),
+  owner: optional(ownerCodec),
+  distinct: list(principalCodec),
+  /** For each transaction, an index into `distinct`. */
+  indexes: list(count()),
+  command: bytes(),
+});
+
+export const isAttributed = (payload: Uint8Array): boolean => payload[0] === envelopeCode;
+
+/** Wraps an encoded `transact` or `openSession` command. Requires feature level 5. */
+export function attributeCommand(command: Uint8Array, { owner, principals }: Attribution): Buffer {
+  const distinct: Principal[] = [];
+  const indexByKey = new Map<string, number>();
+  const indexes = principals.map(principal => {
+    const key = principal.kind === 'token' ? `#${principal.id}` : JSON.stringify(principal);
+    const index = indexByKey.get(key) ?? distinct.push(principal) - 1;
+    indexByKey.set(key, index);
+    return index;
+  });
+  return encode(envelopeCodec, { code: envelopeCode, owner, distinct, indexes, command });
+}
+
+/** Splits a wrapped command. Throws `MalformedBytes`. */
+export function readAttribution(
+  payload: Uint8Array,
+): Attribution & { readonly command: Uint8Array } {
+  const { owner, distinct, indexes, command } = decode(envelopeCodec, payload);
+  const principals = indexes.map(index => {
+    requireWellFormed(index < distinct.length, 'principal index out of range');
+    return distinct[index] as Principal;
+  });
+  return { owner, principals, command };
+}

@@ -1,0 +1,69 @@
+import { type AuthContext, describePrincipal, ownerOf, resolveCaller } from '../auth/caller.ts';
+import { checkPermission, missingToken } from '../auth/check-permission.ts';
+import type { Denial, Principal } from '../auth/principal.ts';
+import type { Permission } from '../contract/permission.ts';
+import { needsClaims } from '../jobs/permissions.ts';
+import type { ClaimRequest } from '../jobs/worker-operations.ts';
+import { queryPermission, watchPermission } from './query.ts';
+import type { QueryFields, QueryName, WatchFilter, WatchName } from './registry.ts';
+import type { ReplicatedState } from './replicated-state.ts';
+import { type Transaction, transactionPermission } from './transaction.ts';
+
+/**
+ * Returns undefined if the principal has the permission, and otherwise the denial. An undefined
+ * principal is a caller without credentials in a cluster that requires them.
+ */
+export function authorize(
+  at: AuthContext,
+  principal: Principal | undefined,
+  permission: Permission,
+): Denial | undefined {
+  if (principal === undefined) return permission.type === 'public' ? undefined : missingToken;
+  const caller = resolveCaller(at, principal);
+  return 'code' in caller ? caller : checkPermission(at.states, caller, permission);
+}
+
+/** Checks the conditions and both branches of a transaction. */
+export const authorizeTransaction = (
+  at: AuthContext,
+  principal: Principal | undefined,
+  transaction: Transaction,
+): Denial | undefined => authorize(at, principal, transactionPermission(at.states, transaction));
+
+/** Checks a query. Pass the state that will serve it: a job ID can move to another queue. */
+export const authorizeQuery = <Name extends QueryName>(
+  at: AuthContext,
+  principal: Principal | undefined,
+  name: Name,
+  input: QueryFields<Name>,
+): Denial | undefined => authorize(at, principal, queryPermission(at.states, name, input));
+
+export const authorizeWatch = <Name extends WatchName>(
+  at: AuthContext,
+  principal: Principal | undefined,
+  name: Name,
+  filter: WatchFilter<Name>,
+): Denial | undefined => authorize(at, principal, watchPermission(name, filter));
+
+/** Checks a worker's claim request, including the jobs already claimed under its ID. */
+export const authorizeClaim = (
+  at: AuthContext,
+  principal: Principal | undefined,
+  request: Pick<ClaimRequest, 'id' | 'queues'>,
+): Denial | undefined => authorize(at, principal, needsClaims([request], at.states));
+
+/** Checks that an already verified principal may write to a session and receive its results. */
+export function authorizeSession(
+  { states, sessions, appliedIndex }: ReplicatedState,
+  principal: Principal | undefined,
+  id: number,
+): Denial | undefined {
+  if (principal === undefined) return missingToken;
+  if (principal.kind === 'anonymous') return undefined;
+  const owner = sessions.byId.get(id)?.owner;
+  // Session IDs are log indexes, so a caller could subscribe to one before its owner opens it.
+  const isAllowed = owner === undefined ? id <= appliedIndex : owner === ownerOf(states, principal);
+  if (isAllowed) return undefined;
+  const detail = `${describePrincipal(states, principal)} lacks ownership of session ${id}`;
+  return { code: 'permissionDenied', detail };
+}

@@ -1,0 +1,33 @@
+import { ByteReader } from '../../common/codec/byte-reader.ts';
+import { encode } from '../../common/codec/codec.ts';
+import type { Idempotency } from './command.ts';
+import { transactionResultCodec } from './result.ts';
+import type { TransactionResult } from './transaction.ts';
+
+/** Gives each owner its own idempotency keys. */
+export const scopeIdempotency = (
+  idempotency: Idempotency,
+  owner: string | undefined,
+): Idempotency =>
+  owner === undefined
+    ? idempotency
+    : { key: `\0${owner}\0${idempotency.key}`, fingerprint: idempotency.fingerprint };
+
+/**
+ * Encodes a result, followed by its owner. The table stores only a non-cryptographic hash of the
+ * key, so scoping alone would let a crafted collision replay another user's result.
+ */
+export function encodeOwnedResult(result: TransactionResult, owner: string | undefined): Buffer {
+  const encoded = encode(transactionResultCodec, result);
+  return owner === undefined ? encoded : Buffer.concat([encoded, Buffer.from(owner)]);
+}
+
+/** Returns undefined if the result belongs to another owner. */
+export function decodeOwnedResult(
+  bytes: Uint8Array,
+  owner: string | undefined,
+): TransactionResult | undefined {
+  const reader = new ByteReader(bytes);
+  const result = transactionResultCodec.read(reader);
+  return reader.raw(reader.remainingBytes).toString() === (owner ?? '') ? result : undefined;
+}
