@@ -27,7 +27,7 @@ type Line = { readonly name: string; readonly message: string };
 function parseLine(line: string): Line | undefined {
   if (!line.startsWith('{')) return textLine.exec(line)?.groups as Line | undefined;
   try {
-    const { name, message } = JSON.parse(line);
+    const { server: name, message } = JSON.parse(line);
     return typeof name === 'string' && typeof message === 'string' ? { name, message } : undefined;
   } catch {
     return undefined;

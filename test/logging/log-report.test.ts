@@ -1,0 +1,10 @@
+import test from 'ava';
+import { buildLogReport } from '../../src/logging/log-report.ts';
+
+test('loganalyze gives the same report for JSON and text logs', t => {
+  const time = '2026-01-01T00:00:00.000Z';
+  const message = 'election won: leader of term 3';
+  const report = buildLogReport(JSON.stringify({ time, level: 'info', server: 'n0', message }));
+  t.regex(report ?? '', /led +n0 .*3/);
+  t.is(report, buildLogReport(`${time} info n0  ${message}`));
+});
