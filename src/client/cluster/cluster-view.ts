@@ -54,7 +54,7 @@ export async function fetchClusterView(
   const descriptions = responses.flatMap(response => (response === undefined ? [] : [response]));
   const view = mergeViews(client.servers, descriptions);
   if (view.leader !== undefined || legacy.length === 0) return view;
-  const names = legacy.sort().join(', ');
+  const names = legacy.sort((a, b) => a.localeCompare(b)).join(', ');
   const reason = `the cluster is being upgraded: waiting for ${names}, still running version 0.1`;
   return { ...view, reason, hasUpgradeOutage: true };
 }
