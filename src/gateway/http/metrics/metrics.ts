@@ -87,18 +87,7 @@ export class GatewayMetrics {
       'kind',
     ]);
     this.#syncs = this.#counter('server_log_syncs_total', 'Log batches synced to disk', ['server']);
-    this.#injectedFaults = {
-      each: this.#counter(
-        'server_troubled_messages_total',
-        'Messages dropped or delayed by fault injection',
-        ['server', 'how'],
-      ),
-      all: this.#counter(
-        'troubled_messages_total',
-        'Messages dropped or delayed by fault injection on all servers',
-        ['how'],
-      ),
-    };
+    this.#injectedFaults = this.#createFaultCounters();
     this.#machineStats = gauge(
       'server_machine',
       "State machine statistics at the server's applied index",
@@ -115,6 +104,21 @@ export class GatewayMetrics {
       ),
     };
     this.#registerLocal(sources);
+  }
+
+  #createFaultCounters(): Record<'each' | 'all', Counter> {
+    return {
+      each: this.#counter(
+        'server_troubled_messages_total',
+        'Messages dropped or delayed by fault injection',
+        ['server', 'how'],
+      ),
+      all: this.#counter(
+        'troubled_messages_total',
+        'Messages dropped or delayed by fault injection on all servers',
+        ['how'],
+      ),
+    };
   }
 
   /** Creates a counter that mirrors a server's count: each scrape resets and increments it. */
