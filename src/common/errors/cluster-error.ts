@@ -31,7 +31,7 @@ export const clusterErrors = {
     status: 429,
     outcome: 'rejected',
     title: 'Idempotency-Key storage is full',
-    hint: 'Try again in a minute or later, or raise limits.idempotencyMaxBytes of the servers.',
+    hint: 'Retry after at least a minute, or raise limits.idempotencyMaxBytes on the servers.',
   },
   tooMuch: {
     status: 400,

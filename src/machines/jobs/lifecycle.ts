@@ -188,6 +188,7 @@ export type Failure = {
   readonly delayMs?: number | undefined;
 };
 
+/** Ends a failed attempt and schedules the job retry. The job is dead after its last attempt. */
 export function fail(draft: Draft, job: JobRecord, failure: Failure): void {
   const { end, error, isFinal = false, delayMs = backoffMs(job) } = failure;
   const run = endAttempt(draft, job, end, error);
