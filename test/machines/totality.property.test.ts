@@ -2,7 +2,9 @@ import assert from 'node:assert/strict';
 import test from 'ava';
 import { type Codec, decode, encode } from '../../src/common/codec/codec.ts';
 import type { Entry } from '../../src/consensus/state/types.ts';
+import { isAuthOperation } from '../../src/machines/auth/state.ts';
 import { QueryRefused } from '../../src/machines/contract/machine.ts';
+import { authorizeTransaction } from '../../src/machines/runtime/authorize.ts';
 import { type Command, encodeCommand } from '../../src/machines/runtime/command.ts';
 import { formatCommand } from '../../src/machines/runtime/command-text.ts';
 import { collectMachineMetrics } from '../../src/machines/runtime/metrics.ts';
@@ -181,6 +183,13 @@ function runSeed(seed: number, applied: Set<string>): void {
     const transaction = { compare, success: [operation], failure: [operation] };
     assert.notEqual(validateTransaction(transaction), '');
     apply(log, reference, transactCommand({ session: 1, sequence }, transaction));
+    // Clients need credentials for these, but the leader does not.
+    if (isAuthOperation(operation)) log.tick([operation]);
+    authorizeTransaction(
+      { states: log.state.states, wallMs: 0 },
+      { kind: 'server', name: 'n0' },
+      transaction,
+    );
     applied.add(operation.op);
     const { name, query } = model.question(random, existing);
     checkQuery(log, name as QueryName, query);
@@ -190,7 +199,7 @@ function runSeed(seed: number, applied: Set<string>): void {
 
 test('every operation applies, and every result, response, event and snapshot encodes', t => {
   const applied = new Set<string>();
-  forEachSeed(24, seed => runSeed(seed, applied));
+  forEachSeed(4 * models.length, seed => runSeed(seed, applied));
   t.deepEqual(
     operations.map(({ name }) => name).filter(name => !applied.has(name)),
     [],

@@ -1,4 +1,5 @@
 import { applyMutants } from './apply-mutants.ts';
+import { authMutants } from './auth-mutants.ts';
 import { backupMutants } from './backup-mutants.ts';
 import { clockMutants } from './clock-mutants.ts';
 import { gatewayMutants } from './gateway-mutants.ts';
@@ -376,6 +377,7 @@ export const mutants: readonly Mutant[] = [
   ...memberMutants,
   ...historyMutants,
   ...quotaMutants,
+  ...authMutants,
   ...recoveryMutants,
   ...applyMutants,
   ...serviceMutants,

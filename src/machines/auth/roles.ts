@@ -75,7 +75,9 @@ export const formatChanges = (
   add: readonly string[],
   remove: readonly string[],
 ): string =>
-  [name, ...add.map(item => `+${item}`), ...remove.map(item => `-${item}`)].map(quoteToken).join(' ');
+  [name, ...add.map(item => `+${item}`), ...remove.map(item => `-${item}`)]
+    .map(quoteToken)
+    .join(' ');
 
 export function requireCustomRole(draft: Draft, name: string): Role {
   requireNotBuiltIn(draft, name);

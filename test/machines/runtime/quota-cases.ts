@@ -7,7 +7,7 @@ import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import type { Result } from '../../../src/machines/runtime/result.ts';
 import { supportedLevel } from '../../../src/machines/runtime/transaction.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
-import { models } from '../../../src/simulation/models/models.ts';
+import { models as allModels } from '../../../src/simulation/models/models.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { deleteKey, incrementKey, putKey, transactCommand, txn } from '../../fixtures/commands.ts';
 import { ServicesHarness } from '../../fixtures/services-harness.ts';
@@ -26,6 +26,9 @@ import {
 } from '../../fixtures/state-fillers.ts';
 import { DifferentialLog } from '../differential-log.ts';
 import { acquire, append, LogHarness, serializeState } from './log-harness.ts';
+
+/** Auth operations need credentials; test/machines/auth covers their accounting. */
+const models = allModels.filter(({ name }) => name !== 'auth');
 
 const isRejected = (result: Result | undefined): boolean =>
   result?.type === 'aborted' && parseQuotaError(result.reason) !== undefined;

@@ -1,4 +1,7 @@
 import { findFailingCase } from '../../fixtures/cases.ts';
+import { administrationCases } from '../../machines/auth/administration-cases.ts';
+import { enforcementCases } from '../../machines/auth/enforcement-cases.ts';
+import { permissionCases } from '../../machines/auth/permission-cases.ts';
 import { jobsCases } from '../../machines/jobs/jobs-cases.ts';
 import { checkJobs } from '../../machines/jobs/jobs-check.ts';
 import { checkCompaction } from '../../machines/kv/compaction-check.ts';
@@ -32,6 +35,13 @@ import type { Checker } from '../checker.ts';
 /** Checkers for the state machines and their runtime. */
 export const checkers: readonly Checker[] = [
   { name: 'legacy logs and snapshots', focus: 'legacy', run: () => findFailingCase(legacyCases) },
+  { name: 'auth permission', focus: 'machines', run: () => findFailingCase(permissionCases) },
+  { name: 'auth enforcement', focus: 'machines', run: () => findFailingCase(enforcementCases) },
+  {
+    name: 'auth administration',
+    focus: 'machines',
+    run: () => findFailingCase(administrationCases),
+  },
   { name: 'memory quota', focus: 'machines', run: () => findFailingCase(quotaCases) },
   { name: 'log clock', focus: 'machines', run: () => checkLogTime(300) },
   { name: 'entries from newer versions', focus: 'machines', run: checkUnreadable },

@@ -1,0 +1,8 @@
+import test from 'ava';
+import { administrationCases } from './administration-cases.ts';
+import { enforcementCases } from './enforcement-cases.ts';
+import { permissionCases } from './permission-cases.ts';
+
+for (const { title, run } of [...permissionCases, ...enforcementCases, ...administrationCases]) {
+  test(title, t => t.notThrowsAsync(async () => run()));
+}

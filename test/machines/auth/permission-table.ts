@@ -1,0 +1,131 @@
+import { newJob } from '../../fixtures/state-fillers.ts';
+
+export type PermissionRow = {
+  /** The names of the rules, separated by spaces. */
+  readonly names: string;
+  /** The built-in roles and other callers that are allowed. All others must be denied. */
+  readonly callers: string;
+  /** A minimal set of grants that allows the request. */
+  readonly grants: readonly string[];
+  /** Overrides `defaultInput`. */
+  readonly input: object;
+};
+
+const row = (names: string, callers: string, grants: string[] = [], input = {}): PermissionRow => ({
+  names,
+  callers,
+  grants,
+  input,
+});
+
+/** The fields that permissions depend on. The job, schedule and claim `x` are in the queue `app/q`. */
+export const defaultInput = {
+  key: 'app/k',
+  start: 'app/',
+  end: 'app0',
+  lock: 'app/l',
+  queue: 'app/q',
+  id: 'x',
+  ids: ['x'],
+  claim: 'x',
+  leases: [0],
+  words: [{ id: 'x' }],
+  takers: [{ id: 'new', queues: ['app/q'] }],
+  jobs: [{ ...newJob('new', { queue: 'app/q' }), id: 'x' }],
+};
+
+// `anonymous` has no token in a mode that admits it; `none` has no token under `require`.
+const admins = 'anonymous admin';
+const writers = `${admins} writer`;
+const readers = `${writers} reader`;
+const monitors = `${readers} monitor server`;
+const everyone = `${monitors} gateway roleless`;
+const servers = 'anonymous server';
+const readWrite = ['keys:read:app/', 'keys:write:app/'];
+const allQueues = { queue: undefined };
+
+export const permissionTable = {
+  operations: [
+    row('auth.addUser auth.changeUser auth.removeUser auth.createToken', 'admin', [
+      'cluster:admin',
+    ]),
+    row('auth.putRole auth.changeRole auth.removeRole auth.revokeToken auth.invite', 'admin'),
+    row('auth.registerCertificate auth.revokeCertificate auth.revokeMember', 'admin server'),
+    row('auth.removeInvitation', 'admin server'),
+    row('auth.bootstrap auth.recover auth.record', 'server'),
+    row('keys.put keys.delete', writers, ['keys:write:app/']),
+    row('keys.put keys.delete', writers, readWrite, { wantsPrevious: true }),
+    row('keys.add', writers, readWrite),
+    row('keys.range', readers, ['keys:read:app/']),
+    row('keys.acquire keys.renew keys.release keys.leave', writers, ['locks:write:app/']),
+    row('keys.guard', readers, ['locks:read:app/']),
+    row('leases.grant leases.revoke', writers),
+    row('journal.append', writers, ['journal:write']),
+    row('jobs.add', writers, ['queues:submit:app/']),
+    row('jobs.claim jobs.settle jobs.finish', writers, ['queues:work:app/']),
+    row('jobs.claim', writers, ['queues:work:app/', 'queues:work:b/'], {
+      takers: [{ id: 'x', queues: ['b/q'] }],
+    }),
+    row('jobs.add', writers, ['queues:submit:app/', 'queues:submit:b/'], {
+      jobs: [{ queue: 'b/q', after: { ids: ['x'] } }],
+    }),
+    row('jobs.add', writers, ['queues:submit:app/', 'queues:submit:b/'], {
+      jobs: [{ queue: 'b/q' }, { queue: 'app/q' }],
+    }),
+    row('jobs.steer jobs.steerMany jobs.configure schedules.remove', writers, [
+      'queues:manage:app/',
+    ]),
+    row('jobs.add jobs.steer jobs.finish', writers, [], { jobs: [], ids: [], id: 'unknown' }),
+    row('schedules.put', writers, ['queues:manage:app/', 'queues:manage:b/', 'queues:submit:b/'], {
+      queue: 'b/q',
+    }),
+    row('services.deploy services.remove services.scale', admins, ['services:deploy']),
+    row('services.restart services.rollBack services.move', admins, ['services:deploy']),
+    row('keys.compact services.configure', admins, ['cluster:admin']),
+    row('services.mark', `${admins} server`, ['cluster:admin']),
+    row('keys.limit jobs.limit leases.expire leases.checkpoint schedules.fire', servers),
+    row('services.renew services.report services.begin services.leave', servers),
+  ],
+  conditions: [
+    row('keys.version keys.createRevision keys.modRevision', readers, ['keys:read:app/']),
+    row('keys.lease keys.value', readers, ['keys:read:app/']),
+    row('keys.token', readers, ['locks:read:app/']),
+    row('leases.alive', readers),
+    row('jobs.holds', readers, ['queues:read:app/']),
+  ],
+  queries: [
+    row('auth.users auth.roles auth.tokens auth.audit auth.invitations', 'admin', [
+      'cluster:admin',
+    ]),
+    row('auth.whoami', 'admin monitor', [], { id: 'monitor' }),
+    row('auth.invitation', `${everyone} none`),
+    row('auth.revokedSerials jobs.newest', everyone),
+    row('keys.range', readers, ['keys:read:app/']),
+    row('keys.lock', readers, ['locks:read:app/']),
+    row('keys.locks', readers, ['locks:read']),
+    row('keys.attached leases.get', readers, [], { lease: 0 }),
+    row('leases.list', readers, ['keys:read']),
+    row('leases.keepAlive', writers),
+    row('journal.entries', readers, ['journal:read']),
+    row('journal.batch', readers),
+    row('jobs.get jobs.parents jobs.held jobs.list jobs.countMany', readers, ['queues:read:app/']),
+    row('schedules.get', readers, ['queues:read:app/']),
+    row('jobs.list schedules.list', readers, ['queues:read'], allQueues),
+    row('jobs.claimed', writers, ['queues:work:app/']),
+    row('jobs.queues', monitors, ['queues:read:app/']),
+    row('jobs.queues jobs.workers', monitors, ['queues:read'], allQueues),
+    row('services.list services.get services.instances', `${readers} server`, ['services:read']),
+    row('services.decisions services.routes', `${readers} server`, ['services:read']),
+    row('services.nodes', monitors, ['services:read']),
+    row('services.plan services.ballot', admins, ['services:deploy']),
+    row('services.duties', servers),
+  ],
+  watches: [
+    row('auth', everyone),
+    row('keys', readers, ['keys:read:app/']),
+    row('keys', readers, ['locks:read:app/'], { start: '\0lock\0app/l', end: '\0lock\0app/l\0' }),
+    row('jobs', readers, ['queues:read:app/']),
+    row('jobs', readers, ['queues:read'], allQueues),
+    row('services', `${readers} server`, ['services:read']),
+  ],
+};
