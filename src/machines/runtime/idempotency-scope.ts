@@ -1,4 +1,5 @@
 import { ByteReader } from '../../common/codec/byte-reader.ts';
+import { decodeUtf8Bytes } from '../../common/codec/byte-string.ts';
 import { encode } from '../../common/codec/codec.ts';
 import type { Idempotency } from './command.ts';
 import { transactionResultCodec } from './result.ts';
@@ -29,5 +30,5 @@ export function decodeOwnedResult(
 ): TransactionResult | undefined {
   const reader = new ByteReader(bytes);
   const result = transactionResultCodec.read(reader);
-  return reader.raw(reader.remainingBytes).toString() === (owner ?? '') ? result : undefined;
+  return decodeUtf8Bytes(reader.raw(reader.remainingBytes)) === (owner ?? '') ? result : undefined;
 }
