@@ -1,94 +1,30 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { ClusterError } from '../common/errors/cluster-error.ts';
+import { ClusterError, isAccessError } from '../common/errors/cluster-error.ts';
 import { type MemberChange, type NodeId, timerMaxMs } from '../common/types.ts';
 import { findMember } from '../consensus/state/quorum.ts';
-import type { Config, GossipEntry, Member } from '../consensus/state/types.ts';
+import type { Config, Member } from '../consensus/state/types.ts';
 import type { Idempotency } from '../machines/runtime/command.ts';
 import type { QueryFields, QueryName, WatchName } from '../machines/runtime/registry.ts';
 import type { Transaction } from '../machines/runtime/transaction.ts';
-import type { Caller__Output as Caller } from '../transport/generated/gossipraft/Caller.ts';
-import type { Counters__Output as Counters } from '../transport/generated/gossipraft/Counters.ts';
-import type { Description__Output as Description } from '../transport/generated/gossipraft/Description.ts';
+import type { CredentialStore } from '../security/credential-store.ts';
 import type { Door } from '../transport/generated/gossipraft/Door.ts';
-import type { Figure__Output as Figure } from '../transport/generated/gossipraft/Figure.ts';
-import type { Foreigner__Output as Foreigner } from '../transport/generated/gossipraft/Foreigner.ts';
-import type { QueueActivity__Output as QueueActivity } from '../transport/generated/gossipraft/QueueActivity.ts';
-import { readConfig, readGossipEntry } from '../transport/wire/gossip.ts';
+import type { ForwardedToken, PermissionName } from '../transport/wire/access.ts';
 import { getMalformedReason } from '../transport/wire/validate.ts';
 import { clientChecks } from './arguments/client-arguments.ts';
-import { LeaderFinder } from './connection/leader-finder.ts';
-import { ServerCalls, unreachableError } from './connection/server-calls.ts';
+import { type ClusterClientOptions, type ClusterLink, ClusterLinks } from './cluster-links.ts';
+import { unreachableError } from './connection/server-calls.ts';
 import type { ServerAddress, ServerConnection } from './connection/server-connection.ts';
-import { ServerDirectory } from './connection/server-directory.ts';
+import { parseDescription, type ServerDescription } from './connection/server-description.ts';
 import { type WorkListener, WorkStream } from './connection/work-stream.ts';
 import type { JournalPage } from './read/journal-page.ts';
 import { type Read, type ReadOptions, sendQuery } from './read/query.ts';
 import { type JournalRange, readJournal, readJournalAt } from './read/read-journal.ts';
 import { ClusterWatch, type WatchOptions } from './watch/cluster-watch.ts';
 import { changeMembers } from './write/change-members.ts';
-import { CommandPipeline } from './write/command-pipeline.ts';
+import type { CommandPipeline } from './write/command-pipeline.ts';
 import { type TransactResponse, toTransactResponse } from './write/transact-response.ts';
 
-export type ClusterClientOptions = {
-  /** Must match `clusterName` in the configuration of the servers. */
-  readonly clusterName: string;
-  /** Seed servers, at least one. The client discovers the other members from them. */
-  readonly servers: readonly ServerAddress[];
-  /**
-   * Backpressure limit in bytes for unacknowledged writes. Further writes fail with `overloaded`.
-   * `connect()` uses `limits.uncommittedMaxBytes`.
-   */
-  readonly pendingMaxBytes: number;
-  /**
-   * Milliseconds without progress on pending writes before the client looks for a new leader.
-   * `connect()` uses `timing.electionMs`.
-   */
-  readonly stallMs: number;
-  /**
-   * Opens the write session immediately. If false, as with `connect()`, the first write opens it,
-   * so a read-only client appends nothing to the log.
-   */
-  readonly connectsAtOnce: boolean;
-};
-
-/** One server's own view of the cluster. */
-export type ServerDescription = {
-  readonly server: string;
-  readonly leader: string | undefined;
-  /** Undefined while the server belongs to no cluster. */
-  readonly config: Config | undefined;
-  /** The server's gossip map, starting with its own fact. */
-  readonly facts: readonly GossipEntry[];
-  readonly connectedPeers: readonly string[];
-  readonly startedAtWallMs: number;
-  readonly counters: Counters | undefined;
-  readonly leaseRemainingMs: number;
-  /** Servers of other clusters that this server has recently been in contact with. */
-  readonly foreigners: readonly Foreigner[];
-  /** Pending membership changes from the server's configuration file, with reasons. */
-  readonly openChanges: readonly string[];
-  /** The server lost log entries and does not vote until it has recovered them. */
-  readonly isRecovering: boolean;
-  /** Descriptions of the server's corrupt or missing files. */
-  readonly damagedFiles: readonly string[];
-  /** The server has no disk space for new writes. */
-  readonly isDiskFull: boolean;
-  /** The server's software version; empty before 0.2. */
-  readonly version: string;
-  /** The cluster's feature level in this server's applied state. */
-  readonly commandLevel: number;
-  /** Metrics of the server's state machines. */
-  readonly figures: readonly Figure[];
-  /** Clients that currently write through this server. A long list is truncated. */
-  readonly callers: readonly Caller[];
-  /** Job activity per queue since the server started. Empty unless `wantsQueues` was set. */
-  readonly queues: readonly QueueActivity[];
-  readonly staleJobTokens: number;
-  /** Number of queues left out of `queues` because of the reporting limit. */
-  readonly omittedQueues?: number;
-  /** Why the server rejects reads and writes until an upgrade completes. */
-  readonly upgradeOutage?: string | undefined;
-};
+export type { ClusterClientOptions, ServerDescription };
 
 export type TransactOptions = {
   /** Time limit in milliseconds, including retries. Required. */
@@ -98,6 +34,12 @@ export type TransactOptions = {
    * default, only this client's own automatic retries are deduplicated.
    */
   readonly idempotency?: Idempotency | undefined;
+};
+
+type ClientView = {
+  readonly shared: ClusterClient;
+  readonly token: ForwardedToken;
+  readonly isChecked: boolean;
 };
 
 const transferPollMs = 5;
@@ -111,40 +53,69 @@ const capTimeout = (timeoutMs: number): number => Math.min(timeoutMs, timerMaxMs
  * requests reject with a ClusterError, whose `outcome` says whether a write may have committed.
  */
 export class ClusterClient {
-  /** The constructor options, which can create an equivalent client in another thread. */
-  readonly options: ClusterClientOptions;
-  readonly #directory: ServerDirectory;
-  readonly #finder: LeaderFinder;
-  readonly #calls: ServerCalls;
-  readonly #pipeline: CommandPipeline;
+  readonly #options: ClusterClientOptions;
+  readonly #links: ClusterLinks;
+  readonly #link: ClusterLink;
+  readonly #token: ForwardedToken;
   readonly #checks: typeof clientChecks | undefined;
 
-  /** `shared` is internal: see `uncheckedClient`. */
-  constructor(options: ClusterClientOptions, shared?: ClusterClient) {
-    this.options = options;
-    if (shared !== undefined) {
-      this.#directory = shared.#directory;
-      this.#finder = shared.#finder;
-      this.#calls = shared.#calls;
-      this.#pipeline = shared.#pipeline;
-      return;
-    }
-    this.#checks = clientChecks;
-    this.#checks.create(options);
-    const { clusterName, servers, connectsAtOnce, ...limits } = options;
-    this.#directory = new ServerDirectory(clusterName, servers);
-    this.#finder = new LeaderFinder(this.#directory);
-    const dependencies = { directory: this.#directory, finder: this.#finder };
-    this.#pipeline = new CommandPipeline({ ...dependencies, ...limits });
-    this.#calls = new ServerCalls(this.#directory, this.#finder, () => this.#pipeline.leader);
-    this.#directory.start();
-    if (connectsAtOnce) this.#pipeline.start();
+  /** `view` is internal: see `uncheckedClient` and `withToken`. */
+  constructor(options: ClusterClientOptions, view?: ClientView) {
+    const { shared, token, isChecked = true } = view ?? {};
+    if (shared === undefined) clientChecks.create(options);
+    this.#checks = isChecked ? clientChecks : undefined;
+    this.#options = options;
+    this.#links = shared === undefined ? new ClusterLinks(options) : shared.#links;
+    this.#link = this.#links.select(token);
+    this.#token = token;
+  }
+
+  /** Options that create an equivalent client in another thread. They include the token. */
+  get options(): ClusterClientOptions {
+    const { security } = this.#options;
+    if (this.#token === undefined || security === undefined) return this.#options;
+    const token = this.#token || undefined;
+    return { ...this.#options, security: { ...security, token, identity: undefined } };
+  }
+
+  /**
+   * Returns a view that acts for the holder of `token`, or for an anonymous caller if it is
+   * undefined, and never with this client's own rights. Views are cheap, share connections and
+   * batches, and need no closing. Throws `unauthenticated` for a malformed token or without TLS.
+   */
+  withToken(token: string | undefined): ClusterClient {
+    const isChecked = this.#checks !== undefined;
+    return new ClusterClient(this.#options, { shared: this, token: token ?? '', isChecked });
+  }
+
+  /** The token of a view. It is empty in an anonymous view, and undefined if this is no view. */
+  get token(): ForwardedToken {
+    return this.#token;
+  }
+
+  /** The current security mode and certificates. Undefined without `options.security`. */
+  get credentials(): CredentialStore | undefined {
+    return this.#link.directory.credentials?.store;
+  }
+
+  /** Whether requests are made as a user, whose grants may cover only some keys or queues. */
+  get hasUser(): boolean {
+    const { token, identity } = this.#options.security ?? {};
+    return Boolean(this.#token ?? token ?? identity?.kind === 'user');
+  }
+
+  /** Resolves if the caller has the permission, and rejects with a ClusterError otherwise. */
+  async authorize(permission: PermissionName, timeoutMs: number): Promise<void> {
+    this.#checks?.authorize(permission, timeoutMs);
+    await this.#link.calls.callAny(timeoutMs, (connection, attemptMs) =>
+      connection.authorize(permission, attemptMs, this.#token),
+    );
   }
 
   /** Connects to the leader and advertises the address of the gateway that uses this client. */
   registerGateway(gateway: Door): void {
     this.#checks?.registerGateway(gateway);
-    this.#pipeline.start(gateway);
+    this.#link.pipeline.start(gateway);
   }
 
   /** @deprecated Use `registerGateway`. */
@@ -154,13 +125,13 @@ export class ClusterClient {
 
   /** The known cluster members, or the seed servers until a server has responded. */
   get servers(): readonly ServerAddress[] {
-    return this.#directory.addresses;
+    return this.#link.directory.addresses;
   }
 
   /** Replaces the seed servers, for example after the configuration file has changed. */
   setSeedServers(servers: readonly ServerAddress[]): void {
     this.#checks?.setSeedServers(servers);
-    this.#directory.setSeeds(servers);
+    this.#links.setSeeds(servers);
   }
 
   /** @deprecated Use `setSeedServers`. */
@@ -170,26 +141,29 @@ export class ClusterClient {
 
   /** The leader that this client sends writes to; undefined while it is not connected to one. */
   get leader(): string | undefined {
-    return this.#pipeline.leader;
+    return this.#links.leader;
   }
 
   /** Total size of the writes that are not acknowledged yet. */
   get pendingBytes(): number {
-    return this.#pipeline.pendingBytes;
+    return this.#links.all.reduce((sum, { pipeline }) => sum + pipeline.pendingBytes, 0);
   }
 
   /** Number of commands sent, and of the batched messages that carried them. */
   get sent(): CommandPipeline['sent'] {
-    return this.#pipeline.sent;
+    return this.#links.all
+      .map(({ pipeline }) => pipeline.sent)
+      .reduce((a, b) => ({ commands: a.commands + b.commands, messages: a.messages + b.messages }));
   }
 
   /** Resolves when the transaction is committed and applied. Rejects with a ClusterError. */
   async transact(transaction: Transaction, options: TransactOptions): Promise<TransactResponse> {
     this.#checks?.transact(transaction, options);
     const { timeoutMs, idempotency } = options;
-    const response = await this.#pipeline.submit(
+    const response = await this.#link.pipeline.submit(
       { transaction, idempotency },
       capTimeout(timeoutMs),
+      this.#token,
     );
     return toTransactResponse(response);
   }
@@ -202,14 +176,20 @@ export class ClusterClient {
     timeoutMs: number,
   ): Promise<Read<Name>> {
     this.#checks?.query(name, query, options, timeoutMs);
-    return await sendQuery(this.#calls, name, query, options, capTimeout(timeoutMs));
+    const forwarded = this.#token === undefined ? options : { token: this.#token, ...options };
+    return await sendQuery(this.#link.calls, name, query, forwarded, capTimeout(timeoutMs));
   }
 
   /** Reads a linearizable page of journal entries, without gaps. */
   async readEntries(range: JournalRange, timeoutMs: number): Promise<JournalPage> {
     this.#checks?.readEntries(range, timeoutMs);
     const servers = this.servers.map(({ id }) => id);
-    return await readJournal(this.#calls, servers, range, capTimeout(timeoutMs));
+    return await readJournal(
+      this.#link.calls,
+      servers,
+      { ...range, token: this.#token },
+      capTimeout(timeoutMs),
+    );
   }
 
   /** Reads a page of journal entries from one server, whose data may be stale. */
@@ -219,19 +199,32 @@ export class ClusterClient {
     timeoutMs: number,
   ): Promise<JournalPage> {
     this.#checks?.readEntriesAt(server, range, timeoutMs);
-    return await readJournalAt(this.#calls, server, range, capTimeout(timeoutMs));
+    return await readJournalAt(
+      this.#link.calls,
+      server,
+      { ...range, token: this.#token },
+      capTimeout(timeoutMs),
+    );
   }
 
   /** Watches a state machine. Each change is delivered once and in order, even across failover. */
-  watch<Name extends WatchName>(watch: Omit<WatchOptions<Name>, 'directory'>): ClusterWatch<Name> {
+  watch<Name extends WatchName>(
+    watch: Omit<WatchOptions<Name>, 'directory' | 'token'>,
+  ): ClusterWatch<Name> {
     this.#checks?.watch(watch);
-    return new ClusterWatch({ ...watch, directory: this.#directory });
+    const { onEnd = error => process.emitWarning(error) } = watch;
+    return new ClusterWatch({
+      ...watch,
+      onEnd,
+      token: this.#token,
+      directory: this.#link.directory,
+    });
   }
 
   /** Opens a stream for claiming jobs, which reconnects when the leader changes. */
   openWork(listener: WorkListener): WorkStream {
     this.#checks?.openWork(listener);
-    const dependencies = { directory: this.#directory, finder: this.#finder, leader: this.leader };
+    const dependencies = { ...this.#link, leader: this.leader, token: this.#token };
     return new WorkStream(dependencies, listener);
   }
 
@@ -243,9 +236,9 @@ export class ClusterClient {
     let previous = '';
     const transfer = (connection: ServerConnection, attemptMs: number) => {
       previous = connection.id;
-      return connection.transferLeadership(to, attemptMs);
+      return connection.transferLeadership(to, attemptMs, this.#token);
     };
-    await this.#calls.callLeader(timeoutMs, transfer, { isChange: true });
+    await this.#link.calls.callLeader(timeoutMs, transfer, { isChange: true });
     while (Date.now() < deadline) {
       const leader = this.leader ?? previous;
       if (leader !== previous) return leader;
@@ -272,7 +265,7 @@ export class ClusterClient {
   /** Adds, moves, removes or replaces members. Resolves once a majority has the change. */
   async changeMembers(changes: readonly MemberChange[], timeoutMs: number): Promise<void> {
     this.#checks?.changeMembers(changes, timeoutMs);
-    return await changeMembers(this.#calls, changes, timeoutMs);
+    return await changeMembers(this.#link.calls, changes, timeoutMs, this.#token);
   }
 
   /** The newest configuration that any server knows. */
@@ -282,10 +275,11 @@ export class ClusterClient {
       this.servers.map(({ id }) => this.describe(id, timeoutMs)),
     );
     for (const response of responses) {
+      if (response.status === 'rejected' && isAccessError(response.reason)) throw response.reason;
       const config = response.status === 'fulfilled' ? response.value.config : undefined;
-      if (config !== undefined) this.#directory.updateConfig(config);
+      if (config !== undefined) this.#link.directory.updateConfig(config);
     }
-    const { config } = this.#directory;
+    const { config } = this.#link.directory;
     if (config !== undefined) return config;
     throw new ClusterError('noLeader', 'no cluster member is reachable');
   }
@@ -321,14 +315,14 @@ export class ClusterClient {
     options: { readonly wantsQueues?: boolean } = {},
   ): Promise<ServerDescription> {
     this.#checks?.describe(server, timeoutMs, options);
-    const { description } = await this.#calls.callServer(server, connection =>
-      connection.describe(timeoutMs, options),
+    const { description } = await this.#link.calls.callServer(server, connection =>
+      connection.describe(timeoutMs, options, this.#token),
     );
     if (description === undefined || description === null) throw unreachableError(server);
     try {
       const parsed = parseDescription(description);
-      if (parsed.config !== undefined && !this.#directory.isClosed) {
-        this.#directory.updateConfig(parsed.config);
+      if (parsed.config !== undefined && !this.#link.directory.isClosed) {
+        this.#link.directory.updateConfig(parsed.config);
       }
       return parsed;
     } catch (error) {
@@ -339,8 +333,7 @@ export class ClusterClient {
 
   /** Closes all connections and watches, and rejects pending requests. */
   close(): void {
-    this.#pipeline.close();
-    this.#directory.close();
+    this.#links.close();
   }
 }
 
@@ -350,28 +343,6 @@ export class ClusterClient {
  */
 export const uncheckedClient = (client: ClusterClient): ClusterClient =>
   // The private fields of a client from another copy of this package are not accessible.
-  client instanceof ClusterClient ? new ClusterClient(client.options, client) : client;
-
-const parseDescription = (description: Description): ServerDescription => ({
-  server: description.server,
-  leader: description.leader,
-  config: description.config ? readConfig(description.config) : undefined,
-  facts: description.facts.map(readGossipEntry),
-  connectedPeers: description.connectedPeers,
-  startedAtWallMs: description.startedAtWallMs,
-  counters: description.counters ?? undefined,
-  leaseRemainingMs: description.leaseRemainingMs,
-  foreigners: description.foreigners,
-  openChanges: description.openChanges,
-  isRecovering: description.isRecovering,
-  damagedFiles: description.damagedFiles,
-  isDiskFull: description.isDiskFull,
-  version: description.version,
-  commandLevel: description.commandLevel,
-  figures: description.figures,
-  callers: description.callers,
-  queues: description.queues,
-  omittedQueues: description.omittedQueues,
-  upgradeOutage: description.upgradeOutage,
-  staleJobTokens: description.staleJobTokens,
-});
+  client instanceof ClusterClient
+    ? new ClusterClient(client.options, { shared: client, token: client.token, isChecked: false })
+    : client;

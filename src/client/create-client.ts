@@ -1,6 +1,7 @@
 import { resolveLocalAddress } from '../config/bind-address.ts';
 import type { LoadedConfiguration } from '../config/load-configuration.ts';
 import { ClusterClient, type ClusterClientOptions, uncheckedClient } from './cluster-client.ts';
+import type { ClientAccess, ClientSecurity } from './connection/client-credentials.ts';
 import type { ServerAddress } from './connection/server-connection.ts';
 
 /** Returns the server addresses in the configuration file. */
@@ -11,10 +12,16 @@ export const listSeedServers = ({ nodes, localServer }: LoadedConfiguration): Se
       : { id, host, port },
   );
 
+/** Combines a client's own credentials with the security settings of the configuration. */
+export const clientSecurity = (
+  { path, security }: LoadedConfiguration,
+  { token, ca, identity, isGateway }: ClientAccess = {},
+): ClientSecurity => ({ path, security, token, ca, identity, isGateway });
+
 /** A client of the cluster that a configuration file describes. */
 export const createCheckedClient = (
   configuration: LoadedConfiguration,
-  { connectsAtOnce }: Pick<ClusterClientOptions, 'connectsAtOnce'>,
+  { connectsAtOnce, ...access }: Pick<ClusterClientOptions, 'connectsAtOnce'> & ClientAccess,
 ): ClusterClient =>
   new ClusterClient({
     connectsAtOnce,
@@ -22,6 +29,7 @@ export const createCheckedClient = (
     servers: listSeedServers(configuration),
     pendingMaxBytes: configuration.limits.uncommittedMaxBytes,
     stallMs: configuration.timing.electionMs,
+    security: clientSecurity(configuration, access),
   });
 
 /** Creates a client without argument checks, for code in this package. */

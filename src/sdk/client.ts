@@ -11,7 +11,9 @@
  * client.close();
  * ```
  */
+
 import { resolve } from 'node:path';
+import { assertSecrets } from '../client/arguments/client-arguments.ts';
 import type { ClusterClient } from '../client/cluster-client.ts';
 import { createCheckedClient } from '../client/create-client.ts';
 import { assertArgument, optionsSchema, stringSchema } from '../common/errors/arguments.ts';
@@ -93,9 +95,17 @@ export type ConnectOptions = {
    * `cluster-configuration.json` in the working directory.
    */
   readonly config?: string;
+  /** Bearer token for a secured cluster. Defaults to `GOSSIP_RAFT_TOKEN`. */
+  readonly token?: string | undefined;
+  /** Trusted CA certificates in PEM format. Defaults to `ca.pem` of the configuration. */
+  readonly ca?: string | undefined;
 };
 
-const connectSchema = optionsSchema({ config: stringSchema.optional() });
+const connectSchema = optionsSchema({
+  config: stringSchema.optional(),
+  token: stringSchema.optional(),
+  ca: stringSchema.optional(),
+});
 
 /**
  * Creates a client for the cluster in a configuration file. The client follows leader and
@@ -111,7 +121,14 @@ export function connect(options: ConnectOptions = {}): ClusterClient {
         'URL, pass it directly to Queue or Worker',
     );
   }
+  assertSecrets('connect', 'options', options);
   assertArgument('connect', 'options', connectSchema, options);
   const { config = process.env['GOSSIP_RAFT_CONFIG'] ?? 'cluster-configuration.json' } = options;
-  return createCheckedClient(loadClientConfiguration(resolve(config)), { connectsAtOnce: false });
+  const configuration = loadClientConfiguration(resolve(config));
+  const { ca } = options;
+  // The variable may be meant for another cluster, so it does not affect an unsecured one.
+  const isSecured = ca !== undefined || (configuration.security?.mode ?? 'off') !== 'off';
+  const inherited = (isSecured && process.env['GOSSIP_RAFT_TOKEN']) || undefined;
+  const token = (options.token ?? inherited)?.trim();
+  return createCheckedClient(configuration, { connectsAtOnce: false, token, ca });
 }

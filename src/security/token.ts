@@ -12,6 +12,8 @@ export function createToken(): TokenDigest & { readonly token: string } {
   return { id, hash: hashToken(token), token };
 }
 
+export const isTokenWellFormed = (token: string): boolean => tokenPattern.test(token);
+
 /** Returns the digest of a token, or undefined if the token is malformed. */
 export function parseToken(token: string): TokenDigest | undefined {
   const id = tokenPattern.exec(token)?.[1];

@@ -2,12 +2,14 @@ import { z } from 'zod';
 import {
   assertArgument,
   functionSchema,
+  InvalidArgumentError,
   optionsSchema,
   stringSchema,
 } from '../../common/errors/arguments.ts';
 import { idempotencyCodec } from '../../machines/runtime/command.ts';
 import { filterCodec, queryCodec, queryNames, watchNames } from '../../machines/runtime/query.ts';
 import { transactionCodec } from '../../machines/runtime/transaction.ts';
+import { permissionNames } from '../../transport/wire/access.ts';
 import { codecSchema, integerSchema, nameSchema } from './codec-schema.ts';
 
 /** `Infinity` is allowed: the client caps a timeout at the longest timer of Node.js. */
@@ -36,6 +38,41 @@ export function createArgumentCheck(call: string, parameters: Readonly<Record<st
   };
 }
 
+/** Checks `token` and `ca` without quoting them, as a schema's message would. */
+export function assertSecrets(call: string, name: string, options: unknown): void {
+  if (typeof options !== 'object')
+    throw new InvalidArgumentError(`${call}: ${name}: expected an object`);
+  for (const [key, value] of Object.entries(options ?? {})) {
+    if ((key === 'token' || key === 'ca') && value !== undefined && typeof value !== 'string') {
+      throw new InvalidArgumentError(`${call}: ${name}.${key}: expected a string`);
+    }
+  }
+}
+
+const checkOptions = createArgumentCheck('new ClusterClient', {
+  options: optionsSchema({
+    clusterName: stringSchema,
+    servers: servers.min(1),
+    pendingMaxBytes: integerSchema(1),
+    stallMs: durationSchema,
+    connectsAtOnce: z.boolean().optional(),
+    security: z.unknown().optional(),
+  }),
+});
+
+const checkSecurity = createArgumentCheck('new ClusterClient', {
+  'options.security': optionsSchema({
+    token: stringSchema,
+    ca: stringSchema,
+    identity: z.object({ kind: nameSchema(['server', 'gateway', 'user']), name: id.optional() }),
+    isGateway: z.boolean(),
+    path: stringSchema,
+    security: z.object({ mode: stringSchema, tls: stringSchema }),
+  })
+    .partial()
+    .optional(),
+});
+
 const checkQuery = createArgumentCheck('ClusterClient.query', {
   name: nameSchema(queryNames),
   options: optionsSchema({
@@ -53,21 +90,17 @@ const checkWatch = createArgumentCheck('ClusterClient.watch', {
     filter: z.object({}),
     after: integerSchema(0),
     onChanges: functionSchema,
-    onEnd: functionSchema,
+    onEnd: functionSchema.optional(),
   }),
 });
 
 /** The argument checks of each `ClusterClient` method. Each throws an InvalidArgumentError. */
 export const clientChecks = {
-  create: createArgumentCheck('new ClusterClient', {
-    options: optionsSchema({
-      clusterName: stringSchema,
-      servers: servers.min(1),
-      pendingMaxBytes: integerSchema(1),
-      stallMs: durationSchema,
-      connectsAtOnce: z.boolean().optional(),
-    }),
-  }),
+  create(options: { readonly security?: unknown }): void {
+    checkOptions(options);
+    assertSecrets('new ClusterClient', 'options.security', options.security ?? {});
+    checkSecurity(options.security);
+  },
   transact: createArgumentCheck('ClusterClient.transact', {
     transaction: z.lazy(() => codecSchema(transactionCodec)),
     options: optionsSchema({ timeoutMs, idempotency: codecSchema(idempotencyCodec) }),
@@ -81,6 +114,10 @@ export const clientChecks = {
     const schema = codecSchema(filterCodec(options.machine));
     assertArgument('ClusterClient.watch', 'options.filter', schema, options.filter);
   },
+  authorize: createArgumentCheck('ClusterClient.authorize', {
+    permission: nameSchema([...permissionNames]),
+    timeoutMs,
+  }),
   registerGateway: createArgumentCheck('ClusterClient.registerGateway', {
     gateway: optionsSchema({ url: stringSchema.optional(), server: id.optional() }),
   }),

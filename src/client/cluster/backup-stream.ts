@@ -10,9 +10,11 @@ import {
   CorruptBackupError,
 } from '../../formats/backup-items.ts';
 import type { BackupReply__Output as Reply } from '../../transport/generated/gossipraft/BackupReply.ts';
+import { isDenial, readAccessStatus } from '../../transport/wire/access.ts';
 import { readBackupChunk } from '../../transport/wire/backup.ts';
 import { readPosition } from '../../transport/wire/gossip.ts';
 import type { ServerCalls } from '../connection/server-calls.ts';
+import { refusalError } from '../connection/server-calls.ts';
 import type { ServerConnection } from '../connection/server-connection.ts';
 import type { ServerDirectory } from '../connection/server-directory.ts';
 
@@ -51,7 +53,11 @@ export async function openBackup(
     leader = connection;
     stream = connection.backup();
     replies = iterateReplies(stream);
-    return nextReply(replies, attemptMs);
+    return nextReply(replies, attemptMs).catch((error): Reply => {
+      const refused = readAccessStatus(error);
+      if (refused === undefined) throw error;
+      return { refused };
+    });
   });
   if (!header || replies === undefined || leader === undefined) {
     throw new ClusterError('refused', 'the cluster does not support backups');
@@ -83,6 +89,7 @@ async function* streamParts(
   try {
     yield* readSection(replies);
   } catch (error) {
+    throwIfDenied(error);
     const text = `the backup stream from ${leader.id} failed (${(error as Error).message})`;
     throw new ClusterError('serverUnreachable', `${text}; no backup was made`);
   }
@@ -106,6 +113,7 @@ async function* streamJournal(
         yield part;
       }
     } catch (error) {
+      throwIfDenied(error);
       if (nextSeq > startSeq) errors.clear();
       errors.set(source.id, (error as Error).message);
     }
@@ -115,6 +123,11 @@ async function* streamJournal(
     const range = { fromSeq: nextSeq, throughSeq: lastSeq, appliedIndex: position.index };
     source = { id: fallback.id, replies: iterateReplies(fallback.backup(range)) };
   }
+}
+
+function throwIfDenied(error: unknown): void {
+  const refused = readAccessStatus(error);
+  if (refused !== undefined && isDenial(refused)) throw refusalError(refused);
 }
 
 function unreadableError(

@@ -2,6 +2,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { ServiceError } from '@grpc/grpc-js';
 import { ClusterError, type ClusterErrorCode } from '../../common/errors/cluster-error.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
+import { isDenial } from '../../transport/wire/access.ts';
 import { LeaderFinder } from './leader-finder.ts';
 import { closedError } from './no-leader-error.ts';
 import type { ServerConnection } from './server-connection.ts';
@@ -71,6 +72,7 @@ export class ServerCalls {
       else this.#unresponsiveUntil.delete(connection.id);
       if (reply !== undefined && !reply.refused) return reply;
       refusal = reply?.refused ?? refusal;
+      if (isDenial(refusal)) break;
     }
     if (refusal !== undefined) throw refusalError(refusal);
     throw new ClusterError('serverUnreachable', 'no server can be reached');
@@ -114,7 +116,7 @@ export class ServerCalls {
       this.#leader = reply !== undefined && isFromLeader(reply) ? connection.id : undefined;
       hint = this.#leader;
       if (reply !== undefined && !reply.refused) return reply;
-      lastRefusal = requireRetryable(reply) ?? lastRefusal;
+      lastRefusal = requireRetryable(reply, mayHaveEffect) ?? lastRefusal;
       await wait(Math.min(retryDelayMs, remainingMs));
     }
     const fallbackError = this.#directory.isClosed ? closedError() : this.#finder.noLeaderError;
@@ -123,11 +125,20 @@ export class ServerCalls {
 }
 
 const isFromLeader = ({ refused }: { refused?: Refused | null }): boolean =>
-  refused?.reason !== 'REFUSAL_NOT_LEADER';
+  refused?.reason !== 'REFUSAL_NOT_LEADER' && refused?.reason !== 'REFUSAL_UNVERIFIED';
 
 /** Throws if the refusal is permanent. Otherwise returns the refusal to report on a timeout. */
-function requireRetryable(reply: { refused?: Refused | null } | undefined): Refused | undefined {
+function requireRetryable(
+  reply: { refused?: Refused | null } | undefined,
+  mayHaveEffect: boolean,
+): Refused | undefined {
   const refusal = reply?.refused ?? undefined;
+  if (mayHaveEffect && isDenial(refusal)) {
+    throw new ClusterError(
+      'outcomeUnknown',
+      `${refusal?.detail}; an earlier attempt may still take effect`,
+    );
+  }
   if (refusal !== undefined && !isRetryable(refusal)) throw refusalError(refusal);
   return refusal?.reason === 'REFUSAL_NOT_LEADER' ? undefined : refusal;
 }
@@ -158,6 +169,7 @@ const isRetryable = ({ reason }: Refused): boolean =>
   reason === 'REFUSAL_NOT_LEADER' ||
   reason === 'REFUSAL_TRANSFERRING' ||
   reason === 'REFUSAL_EMPTYING' ||
+  reason === 'REFUSAL_UNVERIFIED' ||
   reason === 'REFUSAL_TOO_STALE';
 
 /** Whether the request reached a non-leader or a server of another cluster. */
@@ -180,6 +192,9 @@ const refusalCodes: Readonly<Partial<Record<Refused['reason'], ClusterErrorCode>
   REFUSAL_IDEMPOTENCY_FULL: 'idempotencyFull',
   REFUSAL_INTERNAL: 'responseFailed',
   REFUSAL_LEVEL: 'level',
+  REFUSAL_UNAUTHENTICATED: 'unauthenticated',
+  REFUSAL_PERMISSION_DENIED: 'permissionDenied',
+  REFUSAL_UNVERIFIED: 'noLeader',
   REFUSAL_TOO_LARGE: 'tooMuch',
   REFUSAL_WRONG_CLUSTER: 'refused',
 };

@@ -3,12 +3,14 @@ import {
   type ClientDuplexStream,
   type ClientReadableStream,
   credentials,
+  Metadata,
   type ServiceError,
   status,
 } from '@grpc/grpc-js';
 import type { Endpoint } from '../../common/addresses.ts';
 import type { MemberChange } from '../../common/types.ts';
 import type { AckEntriesReply__Output as AckReply } from '../../transport/generated/gossipraft/AckEntriesReply.ts';
+import type { AuthorizeReply__Output as AuthorizeReply } from '../../transport/generated/gossipraft/AuthorizeReply.ts';
 import type { BackupRange } from '../../transport/generated/gossipraft/BackupRange.ts';
 import type { BackupReply__Output as BackupReply } from '../../transport/generated/gossipraft/BackupReply.ts';
 import type { ChangeMembersReply__Output as MembersReply } from '../../transport/generated/gossipraft/ChangeMembersReply.ts';
@@ -25,12 +27,20 @@ import type { WorkReply__Output as WorkReply } from '../../transport/generated/g
 import type { WorkRequest } from '../../transport/generated/gossipraft/WorkRequest.ts';
 import { channelOptions, streamsMax, toGrpcAddress } from '../../transport/grpc/channel-options.ts';
 import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
+import {
+  type ForwardedToken,
+  type PermissionName,
+  readAccessStatus,
+  writeToken,
+} from '../../transport/wire/access.ts';
 import { writeMemberChange } from '../../transport/wire/members.ts';
+import type { ClientCredentials } from './client-credentials.ts';
 import type { NamedCluster } from './cluster-identity.ts';
 import { type Query, QueryStream } from './query-stream.ts';
 
 export type ServerAddress = Endpoint & { readonly id: string };
 
+type Channel = { readonly client: ClientToServerClient; streamCount: number };
 type Callback<Reply> = (error: ServiceError | null, reply?: Reply) => void;
 
 /** After this long, try the query stream again: the server may have been upgraded. */
@@ -43,107 +53,160 @@ export class ServerConnection {
   readonly id: string;
   readonly #address: ServerAddress;
   readonly #client: ClientToServerClient;
-  /** Watches have their own channel, so that they cannot use up the HTTP/2 streams of requests. */
-  #watchClient: ClientToServerClient | undefined;
+  /** Watches have their own channels, so that they cannot use up the HTTP/2 streams of requests. */
+  readonly #watchChannels: Channel[] = [];
   /** The channels that carry work and backup streams, starting with the main channel. */
-  readonly #channels: { readonly client: ClientToServerClient; streamCount: number }[];
+  readonly #channels: Channel[];
+  readonly #credentials: ClientCredentials | undefined;
   readonly #cluster: () => NamedCluster;
   readonly #queries: QueryStream;
   /** Until this time, queries use unary calls, because servers before 0.3 have no query stream. */
   #unaryUntilMs = 0;
 
-  constructor(address: ServerAddress, cluster: () => NamedCluster) {
+  constructor(address: ServerAddress, cluster: () => NamedCluster, dial?: ClientCredentials) {
+    this.#credentials = dial;
     this.id = address.id;
     this.#address = address;
     this.#cluster = cluster;
     this.#client = this.#connect();
     this.#channels = [{ client: this.#client, streamCount: 0 }];
-    this.#queries = new QueryStream(() => this.#client.queries(), cluster);
+    this.#queries = new QueryStream(() => this.#client.queries(this.#metadata()), cluster);
   }
 
   openSession(nonce: string, timeoutMs: number): Promise<SessionReply> {
     const request = { ...this.#cluster(), nonce };
     return this.#call(timeoutMs, (options, done) =>
-      this.#client.openSession(request, options, done),
+      this.#client.openSession(request, this.#metadata(), options, done),
     );
   }
 
   async query(query: Query, timeoutMs: number): Promise<QueryReply> {
-    if (performance.now() >= this.#unaryUntilMs) {
+    // A joining server has no credentials yet, so it cannot open the query stream.
+    if (performance.now() >= this.#unaryUntilMs && query.name !== 'auth.invitation') {
       try {
         return await this.#queries.query(query, timeoutMs);
       } catch (error) {
+        const refused = readAccessStatus(error);
+        if (refused !== undefined) return { refused };
         if ((error as Partial<ServiceError>).code !== status.UNIMPLEMENTED) throw error;
         this.#unaryUntilMs = performance.now() + unaryFallbackMs;
       }
     }
     const request = { ...this.#cluster(), ...query };
-    return this.#call(timeoutMs, (options, done) => this.#client.query(request, options, done));
-  }
-
-  transferLeadership(to: string | undefined, timeoutMs: number): Promise<TransferReply> {
-    const request = { ...this.#cluster(), ...(to === undefined ? {} : { to }) };
     return this.#call(timeoutMs, (options, done) =>
-      this.#client.transferLeadership(request, options, done),
+      this.#client.query(request, this.#metadata(), options, done),
     );
   }
 
-  changeMembers(changes: readonly MemberChange[], timeoutMs: number): Promise<MembersReply> {
-    const request = { ...this.#cluster(), changes: changes.map(writeMemberChange) };
+  transferLeadership(
+    to: string | undefined,
+    timeoutMs: number,
+    token?: ForwardedToken,
+  ): Promise<TransferReply> {
+    const request = {
+      ...writeToken(token),
+      ...this.#cluster(),
+      ...(to === undefined ? {} : { to }),
+    };
     return this.#call(timeoutMs, (options, done) =>
-      this.#client.changeMembers(request, options, done),
+      this.#client.transferLeadership(request, this.#metadata(), options, done),
     );
   }
 
-  watch(machine: string, filter: Buffer, after?: number): ClientReadableStream<WatchReply> {
-    this.#watchClient ??= this.#connect();
+  changeMembers(
+    changes: readonly MemberChange[],
+    timeoutMs: number,
+    token?: ForwardedToken,
+  ): Promise<MembersReply> {
+    const request = {
+      ...writeToken(token),
+      ...this.#cluster(),
+      changes: changes.map(writeMemberChange),
+    };
+    return this.#call(timeoutMs, (options, done) =>
+      this.#client.changeMembers(request, this.#metadata(), options, done),
+    );
+  }
+
+  watch(
+    machine: string,
+    filter: Buffer,
+    after?: number,
+    token?: ForwardedToken,
+  ): ClientReadableStream<WatchReply> {
     const start = after === undefined ? {} : { after };
-    return this.#watchClient.watch({ ...this.#cluster(), machine, filter, ...start });
+    const request = { ...this.#cluster(), machine, filter, ...start, ...writeToken(token) };
+    return this.#openLongStream(
+      client => client.watch(request, this.#metadata()),
+      this.#watchChannels,
+    );
+  }
+
+  authorize(
+    permission: PermissionName,
+    timeoutMs: number,
+    token: ForwardedToken,
+  ): Promise<AuthorizeReply> {
+    const request = { ...this.#cluster(), permission, ...writeToken(token) };
+    return this.#call(timeoutMs, (options, done) =>
+      this.#client.authorize(request, this.#metadata(), options, done),
+    );
   }
 
   describe(
     timeoutMs: number,
     { wantsQueues = false, isBrief = false, leadsWithinMs = 0 } = {},
+    token?: ForwardedToken,
   ): Promise<DescribeReply> {
-    const request = { ...this.#cluster(), wantsQueues, isBrief, leadsWithinMs };
+    const request = {
+      ...this.#cluster(),
+      wantsQueues,
+      isBrief,
+      leadsWithinMs,
+      ...writeToken(token),
+    };
     return this.#call(timeoutMs, (options, done) =>
-      this.#client.describeServer(request, options, done),
+      this.#client.describeServer(request, this.#metadata(), options, done),
     );
   }
 
   /** Opens the session's acknowledgement stream and advertises the gateway, if there is one. */
   openAcks(sessionId: number, gateway?: Door): ClientReadableStream<AckReply> {
-    return this.#client.ackEntries({ ...this.#cluster(), sessionId, door: gateway ?? null });
+    return this.#client.ackEntries(
+      { ...this.#cluster(), sessionId, door: gateway ?? null },
+      this.#metadata(),
+    );
   }
 
   /** Streams a full backup from the leader or, with `range`, only those journal entries. */
   backup(range?: BackupRange): ClientReadableStream<BackupReply> {
     return this.#openLongStream(client =>
-      client.backup({ ...this.#cluster(), range: range ?? null }),
+      client.backup({ ...this.#cluster(), range: range ?? null }, this.#metadata()),
     );
   }
 
   openPuts(): ClientDuplexStream<PutEntriesRequest, PutReply> {
-    return this.#client.putEntries();
+    return this.#client.putEntries(this.#metadata());
   }
 
   openWork(): ClientDuplexStream<WorkRequest, WorkReply> {
-    return this.#openLongStream(client => client.work());
+    return this.#openLongStream(client => client.work(this.#metadata()));
   }
 
   close(): void {
     this.#queries.close();
     for (const { client } of this.#channels) client.close();
-    this.#watchClient?.close();
+    for (const { client } of this.#watchChannels) client.close();
   }
 
   /** Adds a channel when all are full, because HTTP/2 would queue the stream without an error. */
   #openLongStream<Stream extends EventEmitter>(
     open: (client: ClientToServerClient) => Stream,
+    channels = this.#channels,
   ): Stream {
-    const free = this.#channels.find(({ streamCount }) => streamCount < longStreamsMax);
+    const free = channels.find(({ streamCount }) => streamCount < longStreamsMax);
     const channel = free ?? { client: this.#connect(), streamCount: 0 };
-    if (free === undefined) this.#channels.push(channel);
+    if (free === undefined) channels.push(channel);
     const stream = open(channel.client);
     channel.streamCount += 1;
     return stream.once('status', () => {
@@ -159,13 +222,20 @@ export class ServerConnection {
     );
   }
 
+  #metadata(): Metadata {
+    return this.#credentials?.createMetadata() ?? new Metadata();
+  }
+
+  /** Resolves with a refusal if the server denied access: every unary reply has that field. */
   #call<Reply>(
     timeoutMs: number,
     start: (options: { deadline: number }, done: Callback<Reply>) => void,
   ): Promise<Reply> {
     return new Promise((resolve, reject) => {
       start({ deadline: Date.now() + timeoutMs }, (error, reply) => {
-        if (error !== null || reply === undefined) reject(error ?? new Error('no reply'));
+        const refused = readAccessStatus(error);
+        if (refused !== undefined) resolve({ refused } as Reply);
+        else if (error !== null || reply === undefined) reject(error ?? new Error('no reply'));
         else resolve(reply);
       });
     });

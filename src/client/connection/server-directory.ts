@@ -3,6 +3,7 @@ import { compareConfigIds } from '../../consensus/state/position.ts';
 import type { Config } from '../../consensus/state/types.ts';
 import { toGrpcAddress } from '../../transport/grpc/channel-options.ts';
 import { readConfig } from '../../transport/wire/gossip.ts';
+import { ClientCredentials, type ClientSecurity } from './client-credentials.ts';
 import { ClusterIdentity, type NamedCluster } from './cluster-identity.ts';
 import { closedError } from './no-leader-error.ts';
 import { type ServerAddress, ServerConnection } from './server-connection.ts';
@@ -23,6 +24,7 @@ type DirectoryEntry = {
  * file, then follows the membership that the servers report.
  */
 export class ServerDirectory {
+  readonly credentials: ClientCredentials | undefined;
   readonly #identity: ClusterIdentity;
   #seeds: readonly ServerAddress[];
   #entries: readonly DirectoryEntry[];
@@ -33,7 +35,13 @@ export class ServerDirectory {
   #isClosed = false;
   readonly #streams = new Set<{ close(): void }>();
 
-  constructor(clusterName: string, seeds: readonly ServerAddress[]) {
+  constructor(
+    clusterName: string,
+    seeds: readonly ServerAddress[],
+    security?: ClientSecurity,
+    forwardsTokens = false,
+  ) {
+    this.credentials = security && new ClientCredentials(security, forwardsTokens);
     this.#identity = new ClusterIdentity(clusterName);
     this.#seeds = seeds;
     this.#entries = seeds.map(address => this.#connect(address));
@@ -97,6 +105,7 @@ export class ServerDirectory {
     this.#isClosed = true;
     for (const stream of this.#streams) stream.close();
     clearInterval(this.#timer);
+    this.credentials?.store.close();
     for (const { connection } of this.#entries) connection.close();
   }
 
@@ -184,7 +193,10 @@ export class ServerDirectory {
   }
 
   #connect(address: ServerAddress): DirectoryEntry {
-    return { address, connection: new ServerConnection(address, () => this.cluster) };
+    return {
+      address,
+      connection: new ServerConnection(address, () => this.cluster, this.credentials),
+    };
   }
 }
 

@@ -1,14 +1,27 @@
 import type { ClientDuplexStream } from '@grpc/grpc-js';
+import type { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { WorkReply__Output as WorkReply } from '../../transport/generated/gossipraft/WorkReply.ts';
 import type { WorkRequest } from '../../transport/generated/gossipraft/WorkRequest.ts';
+import {
+  type ForwardedToken,
+  isDenial,
+  readAccessStatus,
+  writeToken,
+} from '../../transport/wire/access.ts';
 import type { LeaderFinder } from './leader-finder.ts';
+import { refusalError } from './server-calls.ts';
 import type { ServerDirectory } from './server-directory.ts';
 
-export type WorkMessage = Pick<WorkRequest, 'want' | 'settle'>;
+export type WorkMessage = Pick<WorkRequest, 'want' | 'settle' | 'token'>;
 export type WorkListener = {
   /** Called on each new connection to a leader. The listener must resend its pending claims. */
   opened(): void;
   replied(id: string, jobs: Uint8Array | undefined): void;
+  /**
+   * Called when the claim request `id` is denied. Without an ID, the client's own credentials were
+   * denied and the stream is closed.
+   */
+  denied?(error: ClusterError, id: string | undefined): void;
 };
 
 const retryMs = 50;
@@ -22,6 +35,7 @@ export class WorkStream {
   readonly #directory: ServerDirectory;
   readonly #finder: LeaderFinder;
   readonly #listener: WorkListener;
+  readonly #token: ForwardedToken;
   /** Leader hint for the next connection attempt only. */
   #successor: string | undefined;
   #call: Call | undefined;
@@ -35,10 +49,12 @@ export class WorkStream {
       directory,
       finder,
       leader,
+      token,
     }: {
       readonly directory: ServerDirectory;
       readonly finder: LeaderFinder;
       readonly leader: string | undefined;
+      readonly token?: ForwardedToken;
     },
     listener: WorkListener,
   ) {
@@ -46,13 +62,15 @@ export class WorkStream {
     this.#finder = finder;
     this.#successor = leader;
     this.#listener = listener;
+    this.#token = token;
     directory.register(this);
     this.#connect().catch(() => this.#retry());
   }
 
   /** Sends a message, or drops it if no leader is connected. */
   send(message: WorkMessage): void {
-    if (this.#isOpen) this.#call?.write({ ...this.#directory.cluster, ...message });
+    if (this.#isOpen)
+      this.#call?.write({ ...this.#directory.cluster, ...writeToken(this.#token), ...message });
   }
 
   close(): void {
@@ -75,14 +93,19 @@ export class WorkStream {
     call.on('data', (reply: WorkReply) => {
       if (this.#call === call) this.#onReply(reply);
     });
-    call.on('error', onDisconnect);
+    call.on('error', error => {
+      const refused = this.#call === call ? readAccessStatus(error) : undefined;
+      if (refused === undefined || !isDenial(refused)) return onDisconnect();
+      this.close();
+      this.#listener.denied?.(refusalError(refused), undefined);
+    });
     call.on('end', onDisconnect);
     // The handshake identifies the cluster. The leader's reply opens the stream.
     call.write({ ...this.#directory.cluster });
     this.#resetIdleTimer();
   }
 
-  #onReply({ id, jobs, ended }: WorkReply): void {
+  #onReply({ id, jobs, ended, refused }: WorkReply): void {
     if (ended !== null) {
       this.#successor = ended.leader;
       this.#retry();
@@ -93,7 +116,8 @@ export class WorkStream {
       this.#isOpen = true;
       this.#listener.opened();
     }
-    if (id !== '') this.#listener.replied(id, jobs);
+    if (refused) this.#listener.denied?.(refusalError(refused), id);
+    else if (id !== '') this.#listener.replied(id, jobs);
   }
 
   #resetIdleTimer(): void {

@@ -8,6 +8,7 @@ import { type ClaimRequest, claimRequestCodec } from '../../machines/jobs/worker
 import { decodeQueryResult } from '../../machines/runtime/query.ts';
 import type { ClaimedJob, QueryResult } from '../../machines/runtime/registry.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
+import { writeToken } from '../../transport/wire/access.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import { decodeOrThrow } from '../connection/decode-reply.ts';
 import { closedError } from '../connection/no-leader-error.ts';
@@ -26,8 +27,17 @@ type ClaimAction =
   | { readonly type: 'release' }
   | { readonly type: 'heartbeat'; readonly progress: undefined };
 
+type ClaimOptions = {
+  readonly waitMs: number;
+  readonly signal: AbortSignal;
+  /** The caller's view of the client. Defaults to the client itself. */
+  readonly client?: ClusterClient;
+};
+
+type CallerRequest = ClaimRequest & { readonly client: ClusterClient };
+
 type PendingClaim = {
-  readonly request: ClaimRequest;
+  readonly request: CallerRequest;
   readonly resolve: (claim: Claim | Promise<Claim>) => void;
   readonly reject: (error: ClusterError) => void;
   isSettling: boolean;
@@ -36,12 +46,67 @@ type PendingClaim = {
   timer: NodeJS.Timeout;
 };
 
-/** Multiplexes the claim requests of a client's workers over one stream to the leader. */
+/** The view that claimed each job. Only its caller may release the job or renew its lease. */
+const claimants = new WeakMap<ClaimedJob, ClusterClient>();
+const findClaimant = ([job]: Claim): ClusterClient | undefined => job && claimants.get(job);
+
+/** Claims jobs for the workers of a client and of its views. */
 export class JobClaims {
+  readonly #client: ClusterClient;
+  readonly #streams: Readonly<Record<'own' | 'anonymous' | 'forwarded', ClaimStream>>;
+
+  constructor(client: ClusterClient) {
+    const create = () => new ClaimStream(client);
+    this.#client = client;
+    this.#streams = { own: create(), anonymous: create(), forwarded: create() };
+  }
+
+  /** Number of pending claim requests. */
+  get waitingCount(): number {
+    return Object.values(this.#streams).reduce((sum, { waitingCount }) => sum + waitingCount, 0);
+  }
+
+  /**
+   * Waits until jobs are available, `waitMs` passes or `signal` aborts. A caller that cannot
+   * deliver the jobs to its worker must call `release`. Rejects with a ClusterError if no leader
+   * reports the result.
+   */
+  claim(request: Omit<ClaimRequest, 'id'>, options: ClaimOptions): Promise<Claim> {
+    const { token } = options.client ?? this.#client;
+    const { own, anonymous, forwarded } = this.#streams;
+    if (token === undefined) return own.claim(request, options);
+    return (token === '' ? anonymous : forwarded).claim(request, options);
+  }
+
+  /** Requeues jobs that never reached their worker. */
+  release(claim: Claim): void {
+    this.#streams.own.release(claim);
+  }
+
+  /**
+   * Like `close`, but first spends up to `timeoutMs` releasing jobs that are in flight to this
+   * client. Otherwise their leases would expire and each would lose an attempt without running.
+   */
+  async drain(timeoutMs: number): Promise<void> {
+    await Promise.all(Object.values(this.#streams).map(stream => stream.drain(timeoutMs)));
+  }
+
+  close(): void {
+    for (const stream of Object.values(this.#streams)) stream.close();
+  }
+
+  /** Rejects all pending and future claim requests. */
+  rejectAll(): void {
+    for (const stream of Object.values(this.#streams)) stream.rejectAll();
+  }
+}
+
+/** Multiplexes claim requests over one stream to the leader, which opens on first use. */
+class ClaimStream {
   readonly #client: ClusterClient;
   readonly #pending = new Map<string, PendingClaim>();
   /** Requests whose callers have stopped waiting. Jobs granted to them are released. */
-  readonly #abandoned = new Map<string, ClaimRequest>();
+  readonly #abandoned = new Map<string, CallerRequest>();
   /** Emits `answered` after each response from the leader. */
   readonly #events = new EventEmitter();
   #stream: WorkStream | undefined;
@@ -58,17 +123,12 @@ export class JobClaims {
     return this.#pending.size;
   }
 
-  /**
-   * Waits until jobs are available, `waitMs` passes or `signal` aborts. A caller that cannot
-   * deliver the jobs to its worker must call `release`. Rejects with a ClusterError if no leader
-   * reports the result.
-   */
   claim(
     options: Omit<ClaimRequest, 'id'>,
-    { waitMs, signal }: { readonly waitMs: number; readonly signal: AbortSignal },
+    { waitMs, signal, client = this.#client }: ClaimOptions,
   ): Promise<Claim> {
     if (this.#isClosing) return Promise.reject(closedError());
-    const request = { ...options, id: randomUUID() };
+    const request = { ...options, id: randomUUID(), client };
     const cancel = (): void => this.#settle(request.id);
     const claimed = new Promise<Claim>((resolve, reject) => {
       const timer = setTimeout(cancel, waitMs);
@@ -81,9 +141,10 @@ export class JobClaims {
         timer,
       });
       signal.addEventListener('abort', cancel);
-      this.#stream ??= this.#client.openWork({
+      this.#stream ??= client.openWork({
         opened: () => this.#resendAll(),
         replied: (id, jobs) => this.#onReply(id, jobs),
+        denied: (error, id) => this.#onDenied(error, id),
       });
       this.#sendClaim(request);
       // A signal that is already aborted fires no event.
@@ -92,7 +153,6 @@ export class JobClaims {
     return claimed.finally(() => signal.removeEventListener('abort', cancel));
   }
 
-  /** Requeues jobs that never reached their worker. */
   release(claim: Claim): void {
     // If the release fails, the jobs are recovered when their leases expire.
     this.#track(this.#applyAction({ type: 'release' }, claim, releaseTimeoutMs)).catch(
@@ -100,10 +160,6 @@ export class JobClaims {
     );
   }
 
-  /**
-   * Like `close`, but first spends up to `timeoutMs` releasing jobs that are in flight to this
-   * client. Otherwise their leases would expire and each would lose an attempt without running.
-   */
   async drain(timeoutMs: number): Promise<void> {
     this.rejectAll();
     const signal = AbortSignal.timeout(timeoutMs);
@@ -118,7 +174,6 @@ export class JobClaims {
     this.rejectAll();
   }
 
-  /** Rejects all pending and future claim requests. */
   rejectAll(): void {
     this.#isClosing = true;
     for (const pending of this.#pending.values()) {
@@ -127,8 +182,11 @@ export class JobClaims {
     }
   }
 
-  #sendClaim(request: ClaimRequest): void {
-    this.#stream?.send({ want: encode(claimRequestCodec, request) });
+  #sendClaim(request: CallerRequest): void {
+    this.#stream?.send({
+      want: encode(claimRequestCodec, request),
+      ...writeToken(request.client.token),
+    });
   }
 
   #resendAll(): void {
@@ -161,6 +219,17 @@ export class JobClaims {
     reject(error);
   }
 
+  /** Rejects one request or, if the whole stream was denied, all of them. */
+  #onDenied(error: ClusterError, deniedId: string | undefined): void {
+    if (deniedId === undefined) this.#stream = undefined;
+    for (const id of deniedId ? [deniedId] : [...this.#pending.keys(), ...this.#abandoned.keys()]) {
+      const pending = this.#pending.get(id);
+      if (pending !== undefined) this.#abandon(pending, error);
+      this.#abandoned.delete(id);
+    }
+    this.#events.emit('answered');
+  }
+
   #onReply(id: string, bytes: Uint8Array | undefined): void {
     const pending = this.#pending.get(id);
     this.#pending.delete(id);
@@ -169,6 +238,8 @@ export class JobClaims {
       const read = (): QueryResult<'jobs.claimed'> =>
         decodeQueryResult('jobs.claimed', bytes ?? emptyBytes);
       const claim = bytes === undefined ? [] : decodeOrThrow(read).jobs;
+      const { client = this.#client } = pending?.request ?? this.#abandoned.get(id) ?? {};
+      for (const job of claim) claimants.set(job, client);
       if (pending !== undefined)
         pending.resolve(pending.wasResent ? this.#track(this.#renew(claim)) : claim);
       else if (this.#abandoned.delete(id)) this.release(claim);
@@ -206,7 +277,9 @@ export class JobClaims {
     const requests = claim.map(job => ({ id: getJobId(job), token: job.run.token, ...action }));
     try {
       const transaction = singleOperation({ op: 'jobs.settle', words: requests });
-      const { result } = await this.#client.transact(transaction, { timeoutMs });
+      const { result } = await (findClaimant(claim) ?? this.#client).transact(transaction, {
+        timeoutMs,
+      });
       const [answer] = result.type === 'aborted' ? [] : result.answers;
       const outcomes = answer?.op === 'jobs.settle' ? answer.outcomes : [];
       return claim.filter((_, index) => outcomes[index]?.type === 'accepted');

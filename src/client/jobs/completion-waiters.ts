@@ -3,6 +3,7 @@ import { getJobId, isTerminal } from '../../machines/jobs/job.ts';
 import type { QueryResult, WatchChange } from '../../machines/runtime/registry.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import type { ClusterWatch } from '../watch/cluster-watch.ts';
+import { GroupPool } from '../watch/group-pool.ts';
 
 /** A job with all its details, as `jobs.get` returns it. */
 export type FoundJob = NonNullable<QueryResult<'jobs.get'>['found']>;
@@ -16,15 +17,13 @@ const concurrentReadsMax = 50;
 /** Delay before reopening a failed watch, to avoid a tight retry loop. */
 const reopenDelayMs = 300;
 
-/** Waits for jobs to reach a terminal state. All waiters share one watch. */
+type WaitResult = { readonly job: FoundJob | undefined } | undefined;
+
+/** Waits for jobs to reach a terminal state. */
 export class CompletionWaiters {
   readonly #client: ClusterClient;
-  /** Keyed by job ID. */
-  readonly #waiters = new Map<string, Set<Waiter>>();
+  readonly #pool = new GroupPool<CompletionGroup>();
   readonly #limitReads = pLimit(concurrentReadsMax);
-  #watch: ClusterWatch<'jobs'> | undefined;
-  /** Resolves once the watch covers all future changes. */
-  #watching: Promise<void> | undefined;
 
   constructor(client: ClusterClient) {
     this.#client = client;
@@ -34,10 +33,41 @@ export class CompletionWaiters {
    * Resolves with `{ job }` when the job reaches a terminal state, with `{ job: undefined }` if it
    * does not exist, and with undefined if `signal` aborts. Rejects with a ClusterError.
    */
-  async wait(
-    id: string,
-    signal: AbortSignal,
-  ): Promise<{ readonly job: FoundJob | undefined } | undefined> {
+  async wait(id: string, signal: AbortSignal, client = this.#client): Promise<WaitResult> {
+    let queue: string | undefined;
+    // A user may not be allowed to watch other queues.
+    if (client.hasUser) {
+      const job = await this.#limitReads(() => readJob(client, id));
+      if (job === undefined || isTerminal(job)) return { job };
+      queue = job.queue;
+    }
+    const create = () => new CompletionGroup(client, queue);
+    return this.#pool.use([client.token, queue], create, group => group.wait(id, signal));
+  }
+}
+
+async function readJob(client: ClusterClient, id: string): Promise<FoundJob | undefined> {
+  const { answer } = await client.query('jobs.get', { id }, leaseRead, queryTimeoutMs);
+  return answer.found;
+}
+
+/** The waiters of one caller that share a watch, on one queue or on all. */
+class CompletionGroup {
+  readonly #queue: string | undefined;
+  readonly #client: ClusterClient;
+  /** Keyed by job ID. */
+  readonly #waiters = new Map<string, Set<Waiter>>();
+  readonly #limitReads = pLimit(concurrentReadsMax);
+  #watch: ClusterWatch<'jobs'> | undefined;
+  /** Resolves once the watch covers all future changes. */
+  #watching: Promise<void> | undefined;
+
+  constructor(client: ClusterClient, queue: string | undefined) {
+    this.#queue = queue;
+    this.#client = client;
+  }
+
+  async wait(id: string, signal: AbortSignal): Promise<WaitResult> {
     const waiter: Waiter = { wake: () => undefined };
     const stop = (): void => waiter.wake();
     signal.addEventListener('abort', stop);
@@ -49,7 +79,7 @@ export class CompletionWaiters {
         });
         this.#watching ??= this.#open();
         await this.#watching;
-        const job = await this.#limitReads(() => this.#readJob(id));
+        const job = await this.#limitReads(() => readJob(this.#client, id));
         if (job === undefined || isTerminal(job)) return { job };
         await woken;
       }
@@ -60,17 +90,12 @@ export class CompletionWaiters {
     }
   }
 
-  async #readJob(id: string): Promise<FoundJob | undefined> {
-    const { answer } = await this.#client.query('jobs.get', { id }, leaseRead, queryTimeoutMs);
-    return answer.found;
-  }
-
   async #open(): Promise<void> {
     try {
       const { answer } = await this.#client.query('jobs.newest', {}, leaseRead, queryTimeoutMs);
       this.#watch = this.#client.watch({
         machine: 'jobs',
-        filter: { queue: undefined, id: undefined },
+        filter: { queue: this.#queue, id: undefined },
         after: answer.revision,
         onChanges: changes => {
           for (const change of changes) this.#onChange(change);

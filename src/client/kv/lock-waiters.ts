@@ -1,12 +1,13 @@
 import { setTimeout as wait } from 'node:timers/promises';
-import { type ByteString, encodeUtf8 } from '../../common/codec/byte-string.ts';
-import { ClusterError } from '../../common/errors/cluster-error.ts';
-import { keyRange } from '../../machines/kv/key-range.ts';
-import { allLocks, lockName } from '../../machines/kv/reserved.ts';
+import { type ByteString, encodeUtf8, endOfKey } from '../../common/codec/byte-string.ts';
+import { ClusterError, isAccessError } from '../../common/errors/cluster-error.ts';
+import { revisionProbe } from '../../machines/kv/key-range.ts';
+import { allLocks, type KeyRange, lockKey, lockName } from '../../machines/kv/reserved.ts';
 import type { WatchChange } from '../../machines/runtime/registry.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
 import type { ClusterClient } from '../cluster-client.ts';
 import type { ClusterWatch } from '../watch/cluster-watch.ts';
+import { GroupPool } from '../watch/group-pool.ts';
 
 /** An entry in a lock's wait queue, as returned by `keys.acquire`. */
 export type LockTicket = {
@@ -47,13 +48,49 @@ const tickMinMs = 100;
 /** Delay before reopening a failed watch, to avoid a tight retry loop. */
 const reopenDelayMs = 300;
 
-/** Waits for locks to be granted. All waiters of a client share one watch. */
+type WaitOptions = {
+  readonly waitMs: number;
+  readonly signal: AbortSignal;
+  /** The caller's view of the client. Defaults to the client itself. */
+  readonly client?: ClusterClient;
+};
+
+/** Waits for locks to be granted. */
 export class LockWaiters {
+  readonly #client: ClusterClient;
+  readonly #pool = new GroupPool<LockWaitGroup>();
+
+  constructor(client: ClusterClient) {
+    this.#client = client;
+  }
+
+  get waiterCount(): number {
+    return this.#pool.groups.reduce((sum, { waiterCount }) => sum + waiterCount, 0);
+  }
+
+  /**
+   * Waits until the lock is granted to the ticket, and leaves the wait queue if it is not. A lock
+   * that is granted after `signal` aborted is released. Rejects with a ClusterError.
+   */
+  wait(entry: LockTicket, options: WaitOptions): Promise<LockWaitResult> {
+    const { client = this.#client } = options;
+    // A user may not be allowed to watch other locks.
+    const lock = client.hasUser ? entry.lock : undefined;
+    const create = () => new LockWaitGroup(client, lock);
+    return this.#pool.use([client.token, lock], create, group => group.wait(entry, options));
+  }
+}
+
+/** The waiters of one caller that share a watch, on one lock or on all. */
+class LockWaitGroup {
+  readonly #range: KeyRange;
   readonly #client: ClusterClient;
   readonly #waiters = new Set<Waiter>();
   #watch: ClusterWatch<'keys'> | undefined;
 
-  constructor(client: ClusterClient) {
+  constructor(client: ClusterClient, lock: string | undefined) {
+    this.#range =
+      lock === undefined ? allLocks : { start: lockKey(lock), end: endOfKey(lockKey(lock)) };
     this.#client = client;
   }
 
@@ -61,14 +98,7 @@ export class LockWaiters {
     return this.#waiters.size;
   }
 
-  /**
-   * Waits until the lock is granted to the ticket, and leaves the wait queue if it is not. A lock
-   * that is granted after `signal` aborted is released. Rejects with a ClusterError.
-   */
-  async wait(
-    entry: LockTicket,
-    { waitMs, signal }: { readonly waitMs: number; readonly signal: AbortSignal },
-  ): Promise<LockWaitResult> {
+  async wait(entry: LockTicket, { waitMs, signal }: WaitOptions): Promise<LockWaitResult> {
     const waiter = this.#addWaiter(entry);
     const finished = new AbortController();
     const signals = [signal, AbortSignal.timeout(waitMs), finished.signal];
@@ -85,6 +115,8 @@ export class LockWaiters {
       finished.abort();
       waiter.end();
     }
+    // A caller that lost its rights cannot leave the queue. Its ticket expires with the lease.
+    if (isAccessError(failure)) throw failure;
     if (result.type !== 'held') result = (await this.#leaveQueue(entry)) ?? result;
     if (result.type === 'held' && signal.aborted) {
       await this.#release(entry, result);
@@ -107,7 +139,7 @@ export class LockWaiters {
   }
 
   #open(after: number): ClusterWatch<'keys'> {
-    const { start, end = '' as ByteString } = allLocks;
+    const { start, end = '' as ByteString } = this.#range;
     return this.#client.watch({
       machine: 'keys',
       filter: { start, end, puts: true, deletes: false, withPrevious: false },
@@ -138,9 +170,13 @@ export class LockWaiters {
   }
 
   async #newestRevision(): Promise<number> {
-    const query = keyRange({ limit: 1, countOnly: true });
     const options = { consistency: 'lease' } as const;
-    const { answer } = await this.#client.query('keys.range', query, options, requestTimeoutMs);
+    const { answer } = await this.#client.query(
+      'keys.range',
+      revisionProbe,
+      options,
+      requestTimeoutMs,
+    );
     return answer.revision;
   }
 

@@ -1,6 +1,7 @@
 import { decodeQueryResult, encodeQuery } from '../../machines/runtime/query.ts';
 import type { QueryFields, QueryName, QueryResult } from '../../machines/runtime/registry.ts';
 import type { QueryReply__Output as QueryReply } from '../../transport/generated/gossipraft/QueryReply.ts';
+import { type ForwardedToken, writeToken } from '../../transport/wire/access.ts';
 import {
   type ConsistencyName,
   readConsistency,
@@ -51,7 +52,7 @@ export async function sendQuery<Name extends QueryName>(
   calls: ServerCalls,
   name: Name,
   query: QueryFields<Name>,
-  options: ReadOptions,
+  options: ReadOptions & { readonly token?: ForwardedToken },
   timeoutMs: number,
 ): Promise<Read<Name>> {
   const { consistency, maxStalenessMs = 0, minIndex = 0, server } = options;
@@ -61,6 +62,7 @@ export async function sendQuery<Name extends QueryName>(
     consistency: writeConsistency(consistency),
     maxStalenessMs,
     minIndex,
+    ...writeToken(options.token),
   };
   const call = (connection: ServerConnection, attemptMs: number): Promise<QueryReply> =>
     connection.query(request, attemptMs);

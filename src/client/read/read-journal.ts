@@ -1,9 +1,11 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { ForwardedToken } from '../../transport/wire/access.ts';
 import type { ServerCalls } from '../connection/server-calls.ts';
 import { findGap, type JournalPage, toJournalPage } from './journal-page.ts';
 import { sendQuery } from './query.ts';
 
 export type JournalRange = { readonly from: number; readonly limit: number };
+type JournalRequest = JournalRange & { readonly token?: ForwardedToken };
 
 /** A range past the end of the journal, used to read only its bounds. */
 const pastEndRange = { from: Number.MAX_SAFE_INTEGER, limit: 1 };
@@ -16,7 +18,7 @@ const pastEndRange = { from: Number.MAX_SAFE_INTEGER, limit: 1 };
 export async function readJournal(
   calls: ServerCalls,
   servers: readonly string[],
-  range: JournalRange,
+  range: JournalRequest,
   timeoutMs: number,
 ): Promise<JournalPage> {
   const deadline = Date.now() + timeoutMs;
@@ -27,7 +29,7 @@ export async function readJournal(
   } catch (error) {
     recordOrRethrow(error, errors);
   }
-  const bounds = await readFromLeader(calls, pastEndRange, remainingMs());
+  const bounds = await readFromLeader(calls, { ...range, ...pastEndRange }, remainingMs());
   const from = Math.max(range.from, bounds.firstKept);
   if (from > bounds.lastSeq) return bounds;
   for (const server of servers.filter(id => id !== bounds.server)) {
@@ -46,21 +48,27 @@ export async function readJournal(
 export async function readJournalAt(
   calls: ServerCalls,
   server: string,
-  range: JournalRange,
+  range: JournalRequest,
   timeoutMs: number,
 ): Promise<JournalPage> {
-  const options = { consistency: 'local', server } as const;
+  const options = { consistency: 'local', server, token: range.token } as const;
   const page = await sendQuery(calls, 'journal.entries', range, options, timeoutMs);
   return requireNoGap(toJournalPage(page), range.from);
 }
 
 const readFromLeader = async (
   calls: ServerCalls,
-  range: JournalRange,
+  range: JournalRequest,
   timeoutMs: number,
 ): Promise<JournalPage> =>
   toJournalPage(
-    await sendQuery(calls, 'journal.entries', range, { consistency: 'quorum' }, timeoutMs),
+    await sendQuery(
+      calls,
+      'journal.entries',
+      range,
+      { consistency: 'quorum', token: range.token },
+      timeoutMs,
+    ),
   );
 
 function requireNoGap(page: JournalPage, from: number): JournalPage {

@@ -12,7 +12,7 @@ export type WatchGroupLimits = {
   readonly catchUpStallMs: number;
 };
 
-type Source = Pick<WatchSpec<WatchName>, 'machine' | 'filter'>;
+type Source = Pick<WatchSpec<WatchName>, 'machine' | 'filter' | 'token'>;
 
 const progressIntervalMs = 1000;
 

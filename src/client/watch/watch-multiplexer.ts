@@ -1,6 +1,7 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { WatchName } from '../../machines/runtime/registry.ts';
+import type { FeedSubscriber } from './watch-feed.ts';
 import { WatchGroup, type WatchGroupLimits } from './watch-group.ts';
 import { type WatchRouting, watchRouting } from './watch-routing.ts';
 import type { OpenWatchStream, WatchControl, WatchSpec } from './watch-stream.ts';
@@ -9,12 +10,17 @@ export type MultiplexerLimits = WatchGroupLimits & {
   readonly watchesMax: number;
   /** Watches that get a stream of their own, which the server filters. */
   readonly dedicatedMax: number;
+  /** Shared streams. Each token needs its own, and each has a replay buffer. */
+  readonly groupsMax: number;
+  /** Further streams, for watches that cannot use a shared stream. */
+  readonly unsharedMax: number;
 };
 
-/** With at most four groups, a client stays below the `streamsMax` of one connection. */
 const defaultLimits: MultiplexerLimits = {
   watchesMax: 100_000,
   dedicatedMax: 64,
+  groupsMax: 32,
+  unsharedMax: 4096,
   catchUpsMax: 128,
   catchUpStallMs: 30_000,
   bufferMaxBytes: 8 * mebibyte,
@@ -30,7 +36,11 @@ export class WatchMultiplexer {
   readonly #limits: MultiplexerLimits;
   readonly #watches = new Set<WatchControl>();
   readonly #dedicated = new Set<WatchControl>();
-  readonly #groups = new Map<string, WatchGroup>();
+  readonly #groups = new Map<
+    string,
+    { readonly group: WatchGroup; readonly members: Set<FeedSubscriber> }
+  >();
+  readonly #unshared = new Set<WatchControl>();
 
   constructor(openStream: OpenWatchStream, limits: Partial<MultiplexerLimits> = {}) {
     this.#openStream = openStream;
@@ -40,7 +50,7 @@ export class WatchMultiplexer {
   /** Opens a watch. Beyond `watchesMax`, it ends at once with `overloaded`. */
   open<Name extends WatchName>(spec: WatchSpec<Name>): WatchControl {
     const { watchesMax, dedicatedMax } = this.#limits;
-    if (this.#watches.size >= watchesMax) return rejectWatch(spec.onEnd, watchesMax);
+    if (this.#watches.size >= watchesMax) return rejectWatch(spec.onEnd, `${watchesMax} watches`);
     const close = (): void => {
       this.#dedicated.delete(watch);
       if (this.#watches.delete(watch)) watch.close();
@@ -72,20 +82,56 @@ export class WatchMultiplexer {
 
   #openShared(spec: WatchSpec<WatchName>): WatchControl {
     const routing: WatchRouting<WatchName> = watchRouting[spec.machine];
-    const source = { machine: spec.machine, filter: routing.widen(spec.filter) };
+    // The server authorizes a stream for one token, so callers must never share one.
+    const source = { machine: spec.machine, filter: routing.widen(spec.filter), token: spec.token };
     const name = JSON.stringify(source);
-    const group = this.#groups.get(name) ?? new WatchGroup(this.#openStream, source, this.#limits);
-    this.#groups.set(name, group);
+    const existing = this.#groups.get(name);
+    if (!existing && this.#groups.size >= this.#limits.groupsMax) return this.#openUnshared(spec);
+    const group = existing?.group ?? new WatchGroup(this.#openStream, source, this.#limits);
+    const members = existing?.members ?? new Set();
+    this.#groups.set(name, { group, members });
+    const onEnd = (error: ClusterError): void => {
+      if (error.code !== 'permissionDenied') {
+        spec.onEnd(error);
+        return;
+      }
+      // The caller may not read the whole shared stream, but its own filter may be allowed.
+      control.close();
+      control = this.#openUnshared({ ...member.spec, after: member.through, onEnd: spec.onEnd });
+    };
     // Copy the filter, which is indexed: the caller may reuse the object.
-    const member = { spec: { ...spec, filter: { ...spec.filter } }, through: spec.after };
-    const remove = (): void => group.remove(member);
+    const member = { spec: { ...spec, filter: { ...spec.filter }, onEnd }, through: spec.after };
+    const close = (): void => {
+      group.remove(member);
+      if (members.delete(member) && members.size === 0) this.#groups.delete(name);
+    };
+    let control = { close, pause: () => group.remove(member), resume: () => group.add(member) };
+    members.add(member);
     group.add(member);
-    return { close: remove, pause: remove, resume: () => group.add(member) };
+    return {
+      close: () => control.close(),
+      pause: () => control.pause(),
+      resume: () => control.resume(),
+    };
+  }
+
+  #openUnshared(spec: WatchSpec<WatchName>): WatchControl {
+    const { unsharedMax } = this.#limits;
+    if (this.#unshared.size >= unsharedMax) {
+      return rejectWatch(spec.onEnd, `${unsharedMax} watches that cannot share a stream`);
+    }
+    const stream = this.#openStream(spec);
+    this.#unshared.add(stream);
+    const close = (): void => {
+      this.#unshared.delete(stream);
+      stream.close();
+    };
+    return { close, pause: () => stream.pause(), resume: () => stream.resume() };
   }
 }
 
-function rejectWatch(onEnd: (error: ClusterError) => void, watchesMax: number): WatchControl {
-  const detail = `this client has reached its limit of ${watchesMax} watches; close some first`;
+function rejectWatch(onEnd: (error: ClusterError) => void, limit: string): WatchControl {
+  const detail = `this client has reached its limit of ${limit}; close some first`;
   const pending = setImmediate(() => onEnd(new ClusterError('overloaded', detail)));
   return { close: () => clearImmediate(pending), pause: () => undefined, resume: () => undefined };
 }

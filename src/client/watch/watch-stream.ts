@@ -4,6 +4,7 @@ import { decodeChange, encodeFilter } from '../../machines/runtime/query.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { WatchReply__Output as WatchReply } from '../../transport/generated/gossipraft/WatchReply.ts';
+import { type ForwardedToken, isDenial, readAccessStatus } from '../../transport/wire/access.ts';
 import { requireCount } from '../../transport/wire/validate.ts';
 import { decodeOrThrow } from '../connection/decode-reply.ts';
 import { refusalError } from '../connection/server-calls.ts';
@@ -12,6 +13,7 @@ import type { ServerDirectory } from '../connection/server-directory.ts';
 export type WatchSpec<Name extends WatchName> = {
   /** The state machine to watch: `keys`, `jobs` or `services`. */
   readonly machine: Name;
+  readonly token?: ForwardedToken;
   /** Selects the changes to deliver. */
   readonly filter: WatchFilter<Name>;
   /** The watch delivers the changes after this revision. Required. */
@@ -92,11 +94,11 @@ export class GrpcWatchStream<Name extends WatchName> {
   }
 
   #open(): void {
-    const { directory, machine, filter } = this.#options;
+    const { directory, machine, filter, token } = this.#options;
     const { connections } = directory;
     const connection = connections[this.#serverIndex % connections.length];
     if (connection === undefined || this.#isClosed || this.#isPaused || directory.isClosed) return;
-    const stream = connection.watch(machine, encodeFilter(machine, filter), this.#through);
+    const stream = connection.watch(machine, encodeFilter(machine, filter), this.#through, token);
     this.#stream = stream;
     stream.on('data', (reply: WatchReply) => {
       if (this.#stream === stream) this.#onReply(reply);
@@ -105,6 +107,11 @@ export class GrpcWatchStream<Name extends WatchName> {
       if (this.#stream === stream) this.#failOver();
     };
     stream.on('error', (error: ServiceError) => {
+      const refused = this.#stream === stream ? readAccessStatus(error) : undefined;
+      if (refused !== undefined && isDenial(refused)) {
+        this.close();
+        return this.#options.onEnd(refusalError(refused));
+      }
       if (this.#stream !== stream || !isMessageTooLarge(error)) return onDisconnect();
       this.close();
       const detail = `one revision has too many changes for this watch (${error.details})`;

@@ -1,4 +1,5 @@
 import type { MemberChange } from '../../common/types.ts';
+import type { ForwardedToken } from '../../transport/wire/access.ts';
 import type { ServerCalls } from '../connection/server-calls.ts';
 
 /**
@@ -9,10 +10,11 @@ export async function changeMembers(
   calls: ServerCalls,
   changes: readonly MemberChange[],
   timeoutMs: number,
+  token?: ForwardedToken,
 ): Promise<void> {
   await calls.callLeader(
     timeoutMs,
-    (connection, attemptMs) => connection.changeMembers(changes, attemptMs),
+    (connection, attemptMs) => connection.changeMembers(changes, attemptMs, token),
     { isChange: true },
   );
 }

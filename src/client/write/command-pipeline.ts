@@ -7,12 +7,13 @@ import {
   encodeTransact,
   type TransactRequest,
 } from '../../machines/runtime/command.ts';
-import { decodeResult, type Result } from '../../machines/runtime/result.ts';
+import { decodeResult } from '../../machines/runtime/result.ts';
 import type { Ack__Output as Ack } from '../../transport/generated/gossipraft/Ack.ts';
 import type { AckEntriesReply__Output as AckReply } from '../../transport/generated/gossipraft/AckEntriesReply.ts';
 import type { Door } from '../../transport/generated/gossipraft/Door.ts';
 import type { PutEntriesReply__Output as PutReply } from '../../transport/generated/gossipraft/PutEntriesReply.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
+import { type ForwardedToken, readAccessStatus, writeTokens } from '../../transport/wire/access.ts';
 import { writeCommands } from '../../transport/wire/commands.ts';
 import { decodeOrThrow } from '../connection/decode-reply.ts';
 import type { LeaderFinder } from '../connection/leader-finder.ts';
@@ -22,38 +23,16 @@ import type { ServerConnection } from '../connection/server-connection.ts';
 import type { ServerDirectory } from '../connection/server-directory.ts';
 import { countThatFit, groupIntoEntries } from './batch-entries.ts';
 import { GroupCommit } from './group-commit.ts';
-import { InFlightCommands, type SendAttempt } from './in-flight.ts';
+import { InFlightCommands } from './in-flight.ts';
 import { LeaderStreams } from './leader-streams.ts';
 import {
-  type BlockReason,
+  type CommandResponse,
   commandTimeoutError,
+  type PendingCommand,
   rejectionError,
   unknownOutcome,
 } from './pending-command.ts';
 import { StallDetector } from './stall-detector.ts';
-
-/** The result of an applied command, its log position, and the leader that acknowledged it. */
-export type CommandResponse = {
-  readonly result: Result;
-  readonly term: number;
-  readonly index: number;
-  readonly leader: string;
-};
-
-type PendingCommand = {
-  /** The encoded transaction. The pipeline adds the session when it sends it. */
-  readonly request: Uint8Array;
-  readonly resolve: (response: CommandResponse) => void;
-  readonly reject: (error: ClusterError) => void;
-  readonly timer: NodeJS.Timeout;
-  /** Sequence number within the session, assigned on the first send. */
-  sequence: number | undefined;
-  /** The command was sent and not refused, so it may have committed. */
-  mayHaveEffect: boolean;
-  /** The most recent attempt to send the command. */
-  attempt: SendAttempt | undefined;
-  blockedBy: BlockReason;
-};
 
 const messageMaxBytes = mebibyte;
 const attemptTimeoutMs = 1000;
@@ -129,7 +108,11 @@ export class CommandPipeline {
   }
 
   /** Resolves when the transaction is committed and applied. Rejects with a ClusterError. */
-  submit(transaction: TransactRequest, timeoutMs: number): Promise<CommandResponse> {
+  submit(
+    transaction: TransactRequest,
+    timeoutMs: number,
+    token?: ForwardedToken,
+  ): Promise<CommandResponse> {
     if (this.#closed.signal.aborted) return Promise.reject(closedError());
     const request = encodeRequest(transaction);
     if (this.#pendingBytes + request.length > this.#pendingMaxBytes) {
@@ -140,6 +123,7 @@ export class CommandPipeline {
     return new Promise((resolve, reject) => {
       const pending: PendingCommand = {
         request,
+        token,
         resolve,
         reject,
         timer: setTimeout(() => this.#expire(pending), timeoutMs),
@@ -190,7 +174,12 @@ export class CommandPipeline {
       this.#outstanding.add(pending);
     }
     const commands = groupIntoEntries(batch).map(entry => this.#encode(entry));
-    const request = { requestId, refusalsOnly: true, ...this.#directory.cluster };
+    const request = {
+      requestId,
+      refusalsOnly: true,
+      ...this.#directory.cluster,
+      ...writeTokens(batch),
+    };
     this.#streams.write(writeCommands(request, commands));
     this.#expectAck();
   }
@@ -343,12 +332,25 @@ export class CommandPipeline {
       // ID.
       await this.#directory.identify();
       if (connection === undefined || this.#closed.signal.aborted) break;
-      this.#recordRefusal(await this.#tryServer(connection).catch(() => undefined));
+      const refusal = await this.#tryServer(connection).catch(readAccessStatus);
+      this.#recordRefusal(refusal);
+      if (this.#onDenied(refusal)) return;
       if (this.#streams === undefined) await wait(retryDelayMs);
     }
     this.#isConnecting = false;
     if (this.#closed.signal.aborted) this.#streams?.close();
     else this.#flush();
+  }
+
+  /** Handles a denial of the client's own identity. Returns whether connecting has stopped. */
+  #onDenied(refusal: Refused | undefined): boolean {
+    // The session belongs to another identity, for example after a change of certificate.
+    if (refusal?.reason === 'REFUSAL_PERMISSION_DENIED') this.#session = undefined;
+    if (refusal?.reason !== 'REFUSAL_UNAUTHENTICATED') return false;
+    this.#reject([...this.#waiting], refusal);
+    // A gateway keeps trying, because its certificate can be replaced while it runs.
+    this.#isConnecting = this.#gateway !== undefined;
+    return !this.#isConnecting;
   }
 
   /** Keeps a leader's refusal until a connection succeeds, and other refusals for one attempt. */

@@ -1,10 +1,37 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { Result } from '../../machines/runtime/result.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
+import { type ForwardedToken, isDenial } from '../../transport/wire/access.ts';
 import type { LeaderFinder } from '../connection/leader-finder.ts';
 import { refusalError } from '../connection/server-calls.ts';
+import type { SendAttempt } from './in-flight.ts';
 
 /** The last known reason why a command has not been accepted. */
 export type BlockReason = 'noLeader' | 'overloaded';
+
+/** The result of an applied command, its log position, and the leader that acknowledged it. */
+export type CommandResponse = {
+  readonly result: Result;
+  readonly term: number;
+  readonly index: number;
+  readonly leader: string;
+};
+
+export type PendingCommand = {
+  /** The encoded transaction. The pipeline adds the session when it sends it. */
+  readonly request: Uint8Array;
+  readonly token: ForwardedToken;
+  readonly resolve: (response: CommandResponse) => void;
+  readonly reject: (error: ClusterError) => void;
+  readonly timer: NodeJS.Timeout;
+  /** Sequence number within the session, assigned on the first send. */
+  sequence: number | undefined;
+  /** The command was sent and not refused, so it may have committed. */
+  mayHaveEffect: boolean;
+  /** The most recent attempt to send the command. */
+  attempt: SendAttempt | undefined;
+  blockedBy: BlockReason;
+};
 
 /** The error for a command that may have committed, or still can. */
 export const unknownOutcome = (message: string): ClusterError =>
@@ -13,6 +40,8 @@ export const unknownOutcome = (message: string): ClusterError =>
 /** The error for the transaction at `index` of a message that the leader refused. */
 export function rejectionError(refused: Refused | null | undefined, index: number): ClusterError {
   const violation = refused?.violations[refused.transactions.indexOf(index)];
+  if (refused && isDenial(refused))
+    return refusalError({ ...refused, detail: violation ?? refused.detail });
   if (violation !== undefined) return new ClusterError('invalidOperation', violation);
   const message = `the leader refused the request: ${refused?.detail ?? 'it gave no reason'}`;
   return new ClusterError(refused ? refusalError(refused).code : 'notUnderstood', message);

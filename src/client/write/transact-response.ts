@@ -1,8 +1,9 @@
 import { unreachable } from '../../common/assert.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { parseQuotaError } from '../../common/errors/quota-error.ts';
+import { parseDenial } from '../../machines/auth/principal.ts';
 import type { TransactionResult } from '../../machines/runtime/transaction.ts';
-import type { CommandResponse } from './command-pipeline.ts';
+import type { CommandResponse } from './pending-command.ts';
 
 export type TransactResponse = {
   readonly result: TransactionResult;
@@ -25,6 +26,8 @@ export function toTransactResponse({
 }: CommandResponse): TransactResponse {
   const quotaError = result.type === 'aborted' ? parseQuotaError(result.reason) : undefined;
   if (quotaError !== undefined) throw quotaError;
+  const denial = result.type === 'aborted' ? parseDenial(result.reason) : undefined;
+  if (denial !== undefined) throw new ClusterError(denial.code, denial.detail);
   switch (result.type) {
     case 'done':
     case 'aborted':

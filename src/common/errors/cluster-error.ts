@@ -123,6 +123,18 @@ export const clusterErrors = {
     title: 'Memory quota exceeded',
     hint: 'Delete keys or jobs, or give all servers more memory (see limits.memoryQuotaBytes).',
   },
+  unauthenticated: {
+    status: 401,
+    outcome: 'rejected',
+    title: 'Authentication required',
+    hint: 'Send a valid token. An admin can create one with "gossip-raft token create".',
+  },
+  permissionDenied: {
+    status: 403,
+    outcome: 'rejected',
+    title: 'Permission denied',
+    hint: 'Ask an admin for a role that has the missing grant.',
+  },
   notUnderstood: {
     status: 502,
     outcome: 'rejected',
@@ -164,3 +176,8 @@ export class ClusterError extends Error {
     return clusterErrors[this.code].outcome;
   }
 }
+
+/** Whether a request failed because of the caller's credentials or rights. A retry cannot help. */
+export const isAccessError = (error: unknown): boolean =>
+  error instanceof ClusterError &&
+  (error.code === 'unauthenticated' || error.code === 'permissionDenied');

@@ -15,7 +15,7 @@ import { openSession } from './open-session.ts';
 import { putEntries } from './put-entries.ts';
 import { queries } from './queries.ts';
 import { query } from './query.ts';
-import { notLeader, refusedByCore, wrongCluster } from './rejections.ts';
+import { notLeader, refused, refusedByCore, wrongCluster } from './rejections.ts';
 import { watch } from './watch.ts';
 import { work } from './work.ts';
 
@@ -54,6 +54,9 @@ export function clientService(
     TransferLeadership: unary(guard, transferLeadership(context)),
     ChangeMembers: unary(guard, changeMembers(context)),
     Backup: streaming(guard, backup(context), refused => ({ refused })),
+    Authorize: unary(guard, (_, reply) =>
+      reply({ refused: refused('REFUSAL_PERMISSION_DENIED', 'not authorized') }),
+    ),
     DescribeServer: unary(guard, describeServer(context)),
   };
 }

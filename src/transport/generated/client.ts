@@ -4,6 +4,8 @@ import type { EnumTypeDefinition, MessageTypeDefinition } from '@grpc/proto-load
 import type { Ack as _gossipraft_Ack, Ack__Output as _gossipraft_Ack__Output } from './gossipraft/Ack.ts';
 import type { AckEntriesReply as _gossipraft_AckEntriesReply, AckEntriesReply__Output as _gossipraft_AckEntriesReply__Output } from './gossipraft/AckEntriesReply.ts';
 import type { AckEntriesRequest as _gossipraft_AckEntriesRequest, AckEntriesRequest__Output as _gossipraft_AckEntriesRequest__Output } from './gossipraft/AckEntriesRequest.ts';
+import type { AuthorizeReply as _gossipraft_AuthorizeReply, AuthorizeReply__Output as _gossipraft_AuthorizeReply__Output } from './gossipraft/AuthorizeReply.ts';
+import type { AuthorizeRequest as _gossipraft_AuthorizeRequest, AuthorizeRequest__Output as _gossipraft_AuthorizeRequest__Output } from './gossipraft/AuthorizeRequest.ts';
 import type { BackupEnd as _gossipraft_BackupEnd, BackupEnd__Output as _gossipraft_BackupEnd__Output } from './gossipraft/BackupEnd.ts';
 import type { BackupHeader as _gossipraft_BackupHeader, BackupHeader__Output as _gossipraft_BackupHeader__Output } from './gossipraft/BackupHeader.ts';
 import type { BackupPiece as _gossipraft_BackupPiece, BackupPiece__Output as _gossipraft_BackupPiece__Output } from './gossipraft/BackupPiece.ts';
@@ -66,6 +68,8 @@ export interface ProtoGrpcType {
     Ack: MessageTypeDefinition<_gossipraft_Ack, _gossipraft_Ack__Output>
     AckEntriesReply: MessageTypeDefinition<_gossipraft_AckEntriesReply, _gossipraft_AckEntriesReply__Output>
     AckEntriesRequest: MessageTypeDefinition<_gossipraft_AckEntriesRequest, _gossipraft_AckEntriesRequest__Output>
+    AuthorizeReply: MessageTypeDefinition<_gossipraft_AuthorizeReply, _gossipraft_AuthorizeReply__Output>
+    AuthorizeRequest: MessageTypeDefinition<_gossipraft_AuthorizeRequest, _gossipraft_AuthorizeRequest__Output>
     BackupEnd: MessageTypeDefinition<_gossipraft_BackupEnd, _gossipraft_BackupEnd__Output>
     BackupHeader: MessageTypeDefinition<_gossipraft_BackupHeader, _gossipraft_BackupHeader__Output>
     BackupKind: EnumTypeDefinition

@@ -4,6 +4,8 @@ import type * as grpc from '@grpc/grpc-js'
 import type { MethodDefinition } from '@grpc/proto-loader'
 import type { AckEntriesReply as _gossipraft_AckEntriesReply, AckEntriesReply__Output as _gossipraft_AckEntriesReply__Output } from '../gossipraft/AckEntriesReply.ts';
 import type { AckEntriesRequest as _gossipraft_AckEntriesRequest, AckEntriesRequest__Output as _gossipraft_AckEntriesRequest__Output } from '../gossipraft/AckEntriesRequest.ts';
+import type { AuthorizeReply as _gossipraft_AuthorizeReply, AuthorizeReply__Output as _gossipraft_AuthorizeReply__Output } from '../gossipraft/AuthorizeReply.ts';
+import type { AuthorizeRequest as _gossipraft_AuthorizeRequest, AuthorizeRequest__Output as _gossipraft_AuthorizeRequest__Output } from '../gossipraft/AuthorizeRequest.ts';
 import type { BackupReply as _gossipraft_BackupReply, BackupReply__Output as _gossipraft_BackupReply__Output } from '../gossipraft/BackupReply.ts';
 import type { BackupRequest as _gossipraft_BackupRequest, BackupRequest__Output as _gossipraft_BackupRequest__Output } from '../gossipraft/BackupRequest.ts';
 import type { ChangeMembersReply as _gossipraft_ChangeMembersReply, ChangeMembersReply__Output as _gossipraft_ChangeMembersReply__Output } from '../gossipraft/ChangeMembersReply.ts';
@@ -30,6 +32,15 @@ export interface ClientToServerClient extends grpc.Client {
   AckEntries(argument: _gossipraft_AckEntriesRequest, options?: grpc.CallOptions): grpc.ClientReadableStream<_gossipraft_AckEntriesReply__Output>;
   ackEntries(argument: _gossipraft_AckEntriesRequest, metadata: grpc.Metadata, options?: grpc.CallOptions): grpc.ClientReadableStream<_gossipraft_AckEntriesReply__Output>;
   ackEntries(argument: _gossipraft_AckEntriesRequest, options?: grpc.CallOptions): grpc.ClientReadableStream<_gossipraft_AckEntriesReply__Output>;
+  
+  Authorize(argument: _gossipraft_AuthorizeRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<_gossipraft_AuthorizeReply__Output>): grpc.ClientUnaryCall;
+  Authorize(argument: _gossipraft_AuthorizeRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<_gossipraft_AuthorizeReply__Output>): grpc.ClientUnaryCall;
+  Authorize(argument: _gossipraft_AuthorizeRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_gossipraft_AuthorizeReply__Output>): grpc.ClientUnaryCall;
+  Authorize(argument: _gossipraft_AuthorizeRequest, callback: grpc.requestCallback<_gossipraft_AuthorizeReply__Output>): grpc.ClientUnaryCall;
+  authorize(argument: _gossipraft_AuthorizeRequest, metadata: grpc.Metadata, options: grpc.CallOptions, callback: grpc.requestCallback<_gossipraft_AuthorizeReply__Output>): grpc.ClientUnaryCall;
+  authorize(argument: _gossipraft_AuthorizeRequest, metadata: grpc.Metadata, callback: grpc.requestCallback<_gossipraft_AuthorizeReply__Output>): grpc.ClientUnaryCall;
+  authorize(argument: _gossipraft_AuthorizeRequest, options: grpc.CallOptions, callback: grpc.requestCallback<_gossipraft_AuthorizeReply__Output>): grpc.ClientUnaryCall;
+  authorize(argument: _gossipraft_AuthorizeRequest, callback: grpc.requestCallback<_gossipraft_AuthorizeReply__Output>): grpc.ClientUnaryCall;
   
   Backup(argument: _gossipraft_BackupRequest, metadata: grpc.Metadata, options?: grpc.CallOptions): grpc.ClientReadableStream<_gossipraft_BackupReply__Output>;
   Backup(argument: _gossipraft_BackupRequest, options?: grpc.CallOptions): grpc.ClientReadableStream<_gossipraft_BackupReply__Output>;
@@ -106,6 +117,8 @@ export interface ClientToServerClient extends grpc.Client {
 export interface ClientToServerHandlers extends grpc.UntypedServiceImplementation {
   AckEntries: grpc.handleServerStreamingCall<_gossipraft_AckEntriesRequest__Output, _gossipraft_AckEntriesReply>;
   
+  Authorize: grpc.handleUnaryCall<_gossipraft_AuthorizeRequest__Output, _gossipraft_AuthorizeReply>;
+  
   Backup: grpc.handleServerStreamingCall<_gossipraft_BackupRequest__Output, _gossipraft_BackupReply>;
   
   ChangeMembers: grpc.handleUnaryCall<_gossipraft_ChangeMembersRequest__Output, _gossipraft_ChangeMembersReply>;
@@ -130,6 +143,7 @@ export interface ClientToServerHandlers extends grpc.UntypedServiceImplementatio
 
 export interface ClientToServerDefinition extends grpc.ServiceDefinition {
   AckEntries: MethodDefinition<_gossipraft_AckEntriesRequest, _gossipraft_AckEntriesReply, _gossipraft_AckEntriesRequest__Output, _gossipraft_AckEntriesReply__Output>
+  Authorize: MethodDefinition<_gossipraft_AuthorizeRequest, _gossipraft_AuthorizeReply, _gossipraft_AuthorizeRequest__Output, _gossipraft_AuthorizeReply__Output>
   Backup: MethodDefinition<_gossipraft_BackupRequest, _gossipraft_BackupReply, _gossipraft_BackupRequest__Output, _gossipraft_BackupReply__Output>
   ChangeMembers: MethodDefinition<_gossipraft_ChangeMembersRequest, _gossipraft_ChangeMembersReply, _gossipraft_ChangeMembersRequest__Output, _gossipraft_ChangeMembersReply__Output>
   DescribeServer: MethodDefinition<_gossipraft_DescribeServerRequest, _gossipraft_DescribeServerReply, _gossipraft_DescribeServerRequest__Output, _gossipraft_DescribeServerReply__Output>

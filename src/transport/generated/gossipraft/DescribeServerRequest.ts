@@ -6,7 +6,9 @@ export interface DescribeServerRequest {
   'wantsQueues'?: (boolean);
   'isBrief'?: (boolean);
   'leadsWithinMs'?: (number);
+  'token'?: (string);
   'clusterName'?: (string);
+  '_token'?: "token";
 }
 
 export interface DescribeServerRequest__Output {
@@ -14,5 +16,7 @@ export interface DescribeServerRequest__Output {
   'wantsQueues': (boolean);
   'isBrief': (boolean);
   'leadsWithinMs': (number);
+  'token'?: (string);
   'clusterName': (string);
+  '_token'?: "token";
 }

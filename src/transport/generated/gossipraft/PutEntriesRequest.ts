@@ -9,6 +9,8 @@ export interface PutEntriesRequest {
   'commands'?: (Buffer | Uint8Array | string)[];
   'piece'?: (_gossipraft_Piece | null);
   'refusalsOnly'?: (boolean);
+  'tokens'?: (string)[];
+  'tokenIndexes'?: (number)[];
   'clusterName'?: (string);
 }
 
@@ -18,5 +20,7 @@ export interface PutEntriesRequest__Output {
   'commands': (Buffer)[];
   'piece': (_gossipraft_Piece__Output | null);
   'refusalsOnly': (boolean);
+  'tokens': (string)[];
+  'tokenIndexes': (number)[];
   'clusterName': (string);
 }

@@ -10,7 +10,9 @@ export interface QueryRequest {
   'consistency'?: (_gossipraft_Consistency);
   'maxStalenessMs'?: (number | string);
   'minIndex'?: (number | string | Long);
+  'token'?: (string);
   'clusterName'?: (string);
+  '_token'?: "token";
 }
 
 export interface QueryRequest__Output {
@@ -20,5 +22,7 @@ export interface QueryRequest__Output {
   'consistency': (_gossipraft_Consistency__Output);
   'maxStalenessMs': (number);
   'minIndex': (number);
+  'token'?: (string);
   'clusterName': (string);
+  '_token'?: "token";
 }

@@ -7,7 +7,9 @@ export interface WatchRequest {
   'machine'?: (string);
   'filter'?: (Buffer | Uint8Array | string);
   'after'?: (number | string | Long);
+  'token'?: (string);
   'clusterName'?: (string);
+  '_token'?: "token";
   '_after'?: "after";
 }
 
@@ -16,6 +18,8 @@ export interface WatchRequest__Output {
   'machine': (string);
   'filter': (Buffer);
   'after'?: (number);
+  'token'?: (string);
   'clusterName': (string);
+  '_token'?: "token";
   '_after'?: "after";
 }

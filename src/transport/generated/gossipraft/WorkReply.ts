@@ -6,6 +6,7 @@ export interface WorkReply {
   'id'?: (string);
   'jobs'?: (Buffer | Uint8Array | string);
   'ended'?: (_gossipraft_Refused | null);
+  'refused'?: (_gossipraft_Refused | null);
   '_jobs'?: "jobs";
 }
 
@@ -13,5 +14,6 @@ export interface WorkReply__Output {
   'id': (string);
   'jobs'?: (Buffer);
   'ended': (_gossipraft_Refused__Output | null);
+  'refused': (_gossipraft_Refused__Output | null);
   '_jobs'?: "jobs";
 }

@@ -5,7 +5,9 @@ export interface WorkRequest {
   'clusterId'?: (string);
   'want'?: (Buffer | Uint8Array | string);
   'settle'?: (string);
+  'token'?: (string);
   'clusterName'?: (string);
+  '_token'?: "token";
   'word'?: "want"|"settle";
 }
 
@@ -13,6 +15,8 @@ export interface WorkRequest__Output {
   'clusterId': (string);
   'want'?: (Buffer);
   'settle'?: (string);
+  'token'?: (string);
   'clusterName': (string);
+  '_token'?: "token";
   'word'?: "want"|"settle";
 }

@@ -1,0 +1,95 @@
+import type { ForwardedToken } from '../transport/wire/access.ts';
+import { assertForwardable, type ClientSecurity } from './connection/client-credentials.ts';
+import { LeaderFinder } from './connection/leader-finder.ts';
+import { ServerCalls } from './connection/server-calls.ts';
+import type { ServerAddress } from './connection/server-connection.ts';
+import { ServerDirectory } from './connection/server-directory.ts';
+import { CommandPipeline } from './write/command-pipeline.ts';
+
+export type ClusterClientOptions = {
+  /** Must match `clusterName` in the configuration of the servers. */
+  readonly clusterName: string;
+  /** Seed servers, at least one. The client discovers the other members from them. */
+  readonly servers: readonly ServerAddress[];
+  /**
+   * Backpressure limit in bytes for unacknowledged writes. Further writes fail with `overloaded`.
+   * `connect()` uses `limits.uncommittedMaxBytes`.
+   */
+  readonly pendingMaxBytes: number;
+  /**
+   * Milliseconds without progress on pending writes before the client looks for a new leader.
+   * `connect()` uses `timing.electionMs`.
+   */
+  readonly stallMs: number;
+  /**
+   * Opens the write session immediately. If false, as with `connect()`, the first write opens it,
+   * so a read-only client appends nothing to the log.
+   */
+  readonly connectsAtOnce: boolean;
+  /** Token and TLS settings, such as `{ token, ca }`. Without them, the client uses plaintext. */
+  readonly security?: ClientSecurity | undefined;
+};
+
+/** Connections to all servers, with one write session. */
+export type ClusterLink = {
+  readonly directory: ServerDirectory;
+  readonly finder: LeaderFinder;
+  readonly calls: ServerCalls;
+  readonly pipeline: CommandPipeline;
+};
+
+/**
+ * The links that a client and its views share. While security is being enabled, the main link may
+ * use plaintext and a session without an owner, so forwarded tokens get a link of their own.
+ */
+export class ClusterLinks {
+  readonly main: ClusterLink;
+  readonly all: ClusterLink[] = [];
+  readonly #options: ClusterClientOptions;
+  #forwarding: ClusterLink | undefined;
+
+  constructor(options: ClusterClientOptions) {
+    this.#options = options;
+    this.main = this.#open(false);
+    if (options.connectsAtOnce) this.main.pipeline.start();
+  }
+
+  get leader(): string | undefined {
+    return this.#forwarding?.pipeline.leader ?? this.main.pipeline.leader;
+  }
+
+  /** Returns the link that can carry the token. Throws a ClusterError if there is none. */
+  select(token: ForwardedToken): ClusterLink {
+    if (!token) return this.main;
+    const { credentials, isClosed } = this.main.directory;
+    assertForwardable(token, credentials);
+    if (credentials?.hasToken || isClosed) return this.main;
+    this.#forwarding ??= this.#open(true);
+    return this.#forwarding;
+  }
+
+  setSeeds(seeds: readonly ServerAddress[]): void {
+    for (const { directory } of this.all) directory.setSeeds(seeds);
+  }
+
+  close(): void {
+    for (const { pipeline, directory } of this.all) {
+      pipeline.close();
+      directory.close();
+    }
+  }
+
+  #open(forwardsTokens: boolean): ClusterLink {
+    const { clusterName, security, pendingMaxBytes, stallMs } = this.#options;
+    // The seed servers may have left the cluster since the main link was opened.
+    const seeds = forwardsTokens ? this.main.directory.addresses : this.#options.servers;
+    const directory = new ServerDirectory(clusterName, seeds, security, forwardsTokens);
+    const finder = new LeaderFinder(directory);
+    const pipeline = new CommandPipeline({ directory, finder, pendingMaxBytes, stallMs });
+    const calls = new ServerCalls(directory, finder, () => this.leader);
+    const link = { directory, finder, pipeline, calls };
+    this.all.push(link);
+    directory.start();
+    return link;
+  }
+}

@@ -1,0 +1,71 @@
+import type { Config, GossipEntry } from '../../consensus/state/types.ts';
+import type { Caller__Output as Caller } from '../../transport/generated/gossipraft/Caller.ts';
+import type { Counters__Output as Counters } from '../../transport/generated/gossipraft/Counters.ts';
+import type { Description__Output as Description } from '../../transport/generated/gossipraft/Description.ts';
+import type { Figure__Output as Figure } from '../../transport/generated/gossipraft/Figure.ts';
+import type { Foreigner__Output as Foreigner } from '../../transport/generated/gossipraft/Foreigner.ts';
+import type { QueueActivity__Output as QueueActivity } from '../../transport/generated/gossipraft/QueueActivity.ts';
+import { readConfig, readGossipEntry } from '../../transport/wire/gossip.ts';
+
+/** One server's own view of the cluster. */
+export type ServerDescription = {
+  readonly server: string;
+  readonly leader: string | undefined;
+  /** Undefined while the server belongs to no cluster. */
+  readonly config: Config | undefined;
+  /** The server's gossip map, starting with its own fact. */
+  readonly facts: readonly GossipEntry[];
+  readonly connectedPeers: readonly string[];
+  readonly startedAtWallMs: number;
+  readonly counters: Counters | undefined;
+  readonly leaseRemainingMs: number;
+  /** Servers of other clusters that this server has recently been in contact with. */
+  readonly foreigners: readonly Foreigner[];
+  /** Pending membership changes from the server's configuration file, with reasons. */
+  readonly openChanges: readonly string[];
+  /** The server lost log entries and does not vote until it has recovered them. */
+  readonly isRecovering: boolean;
+  /** Descriptions of the server's corrupt or missing files. */
+  readonly damagedFiles: readonly string[];
+  /** The server has no disk space for new writes. */
+  readonly isDiskFull: boolean;
+  /** The server's software version; empty before 0.2. */
+  readonly version: string;
+  /** The cluster's feature level in this server's applied state. */
+  readonly commandLevel: number;
+  /** Metrics of the server's state machines. */
+  readonly figures: readonly Figure[];
+  /** Clients that currently write through this server. A long list is truncated. */
+  readonly callers: readonly Caller[];
+  /** Job activity per queue since the server started. Empty unless `wantsQueues` was set. */
+  readonly queues: readonly QueueActivity[];
+  readonly staleJobTokens: number;
+  /** Number of queues left out of `queues` because of the reporting limit. */
+  readonly omittedQueues?: number;
+  /** Why the server rejects reads and writes until an upgrade completes. */
+  readonly upgradeOutage?: string | undefined;
+};
+
+export const parseDescription = (description: Description): ServerDescription => ({
+  server: description.server,
+  leader: description.leader,
+  config: description.config ? readConfig(description.config) : undefined,
+  facts: description.facts.map(readGossipEntry),
+  connectedPeers: description.connectedPeers,
+  startedAtWallMs: description.startedAtWallMs,
+  counters: description.counters ?? undefined,
+  leaseRemainingMs: description.leaseRemainingMs,
+  foreigners: description.foreigners,
+  openChanges: description.openChanges,
+  isRecovering: description.isRecovering,
+  damagedFiles: description.damagedFiles,
+  isDiskFull: description.isDiskFull,
+  version: description.version,
+  commandLevel: description.commandLevel,
+  figures: description.figures,
+  callers: description.callers,
+  queues: description.queues,
+  omittedQueues: description.omittedQueues,
+  upgradeOutage: description.upgradeOutage,
+  staleJobTokens: description.staleJobTokens,
+});

@@ -1,0 +1,25 @@
+/** Shares one group of waiters per key, for as long as a caller is using it. */
+export class GroupPool<Group> {
+  readonly #entries = new Map<string, { readonly group: Group; userCount: number }>();
+
+  get groups(): readonly Group[] {
+    return [...this.#entries.values()].map(({ group }) => group);
+  }
+
+  async use<Result>(
+    key: readonly (string | undefined)[],
+    create: () => Group,
+    run: (group: Group) => Promise<Result>,
+  ): Promise<Result> {
+    const name = JSON.stringify(key);
+    const entry = this.#entries.get(name) ?? { group: create(), userCount: 0 };
+    this.#entries.set(name, entry);
+    entry.userCount += 1;
+    try {
+      return await run(entry.group);
+    } finally {
+      entry.userCount -= 1;
+      if (entry.userCount === 0) this.#entries.delete(name);
+    }
+  }
+}

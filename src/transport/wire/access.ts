@@ -1,0 +1,80 @@
+import { Metadata, type StatusObject, status } from '@grpc/grpc-js';
+import type { PutEntriesRequest } from '../generated/gossipraft/PutEntriesRequest.ts';
+import type { Refused, Refused__Output } from '../generated/gossipraft/Refused.ts';
+import { MalformedMessage } from './validate.ts';
+
+/**
+ * The token of the client that a request is made for. It is empty for an anonymous client, and
+ * undefined if the request uses the identity of the connection.
+ */
+export type ForwardedToken = string | undefined;
+
+/** The permissions that the Authorize RPC can check. */
+export const permissionNames = [
+  'authenticated',
+  'monitor',
+  'admin',
+  'services.read',
+  'services.deploy',
+] as const;
+export type PermissionName = (typeof permissionNames)[number];
+
+/** Metadata with which the holder of a server certificate limits itself to a gateway's rights. */
+export const gatewayMetadataKey = 'gossip-raft-gateway';
+/** Trailer that distinguishes a refusal from a transport failure with the same status. */
+const refusalMetadataKey = 'gossip-raft-refusal';
+
+const statusCodes = new Map<Refused['reason'], status>([
+  ['REFUSAL_UNAUTHENTICATED', status.UNAUTHENTICATED],
+  ['REFUSAL_PERMISSION_DENIED', status.PERMISSION_DENIED],
+]);
+
+/** Whether the refusal is a final decision about the caller's credentials or rights. */
+export const isDenial = (refused: Refused | null | undefined): boolean =>
+  statusCodes.has(refused?.reason);
+
+/** Converts an access refusal to the status that ends its call. */
+export function writeAccessStatus({ reason, detail = '' }: Refused): StatusObject {
+  const metadata = new Metadata();
+  metadata.set(refusalMetadataKey, String(reason));
+  return { code: statusCodes.get(reason) ?? status.UNAVAILABLE, details: detail, metadata };
+}
+
+/** Returns the access refusal that ended a call, or undefined for any other error. */
+export function readAccessStatus(error: unknown): Refused__Output | undefined {
+  const { metadata, details = '' } = (error ?? {}) as Partial<StatusObject>;
+  const reason = metadata?.get(refusalMetadataKey)[0] as Refused__Output['reason'] | undefined;
+  return reason && { reason, detail: details, retryAfterMs: 0, transactions: [], violations: [] };
+}
+
+export const writeToken = (token: ForwardedToken): { token?: string } =>
+  token === undefined ? {} : { token };
+
+type TokenFields = Pick<PutEntriesRequest, 'tokens' | 'tokenIndexes'>;
+
+/** Encodes the tokens of a batch of transactions, each distinct token once. */
+export function writeTokens(items: readonly { readonly token: ForwardedToken }[]): TokenFields {
+  const first = items[0]?.token;
+  if (items.every(({ token }) => token === first))
+    return first === undefined ? {} : { tokens: [first] };
+  const indexes = new Map<string, number>();
+  const tokenIndexes = items.map(({ token }) => {
+    if (token === undefined) return 0;
+    const index = indexes.get(token) ?? indexes.size + 1;
+    indexes.set(token, index);
+    return index;
+  });
+  return { tokens: [...indexes.keys()], tokenIndexes };
+}
+
+/** Returns the token of each of `count` transactions. Throws a MalformedMessage. */
+export function readTokens(
+  { tokens = [], tokenIndexes = [] }: TokenFields,
+  count: number,
+): ForwardedToken[] {
+  if (tokenIndexes.length === 0 && tokens.length <= 1) return new Array(count).fill(tokens[0]);
+  if (tokenIndexes.length !== count || tokenIndexes.some(index => index > tokens.length)) {
+    throw new MalformedMessage(`expected ${count} token indexes from 0 to ${tokens.length}`);
+  }
+  return tokenIndexes.map(index => tokens[index - 1]);
+}
