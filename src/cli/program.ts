@@ -9,6 +9,8 @@ import { addKvCommands } from './kv/commands.ts';
 import { addRunCommands } from './run/commands.ts';
 import { addSecurityCommands } from './security/commands.ts';
 import { addServiceCommands } from './services/commands.ts';
+import { redactTokens } from './support/environment-token.ts';
+import { addAccessOptions } from './support/options.ts';
 import { addToolCommands } from './tools/commands.ts';
 
 /**
@@ -34,12 +36,21 @@ export function createProgram(): Command {
   addSecurityCommands(program);
   addBackupCommands(program);
   addToolCommands(program);
+  for (const command of program.commands) {
+    if (clientCommands.includes(command.name())) addAccessOptions(command);
+  }
   return program;
 }
 
+/** These commands, and all their subcommands, act on a running cluster on behalf of a user. */
+const clientCommands = [
+  ...['kv', 'lock', 'lease', 'job', 'queue', 'schedule', 'worker', 'deploy', 'service', 'node'],
+  ...['leader', 'member', 'backup', 'restore'],
+];
+
 /** Reformats a commander error as one line, like all other CLI errors. */
 function formatUsageError(text: string): string {
-  const lines = text.trim().split('\n');
+  const lines = redactTokens(text).trim().split('\n');
   const [first = '', ...more] = lines.map(line => line.replace(/^error: /, '').replace(/\.$/, ''));
   return `gossip-raft: ${[first, ...more.map(line => line.replace(/^\(?/, '('))].join(' ')}\n`;
 }

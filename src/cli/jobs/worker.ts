@@ -4,20 +4,22 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import { escapeMultiline } from '../../common/events/control-characters.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
 import { Worker } from '../../sdk/jobs/worker.ts';
+import { type ClientOptions, readAccess } from '../support/access.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { commandAbortGraceMs, execJob, killRunningCommands } from './exec-job.ts';
 
 const msPerSecond = 1000;
 
 /** `gossip-raft worker --queue NAME --exec COMMAND`: processes jobs until a signal stops it. */
-export async function runWorker(options: {
-  readonly queue: readonly string[];
-  readonly exec: string;
-  readonly concurrency: number;
-  readonly name?: string;
-  readonly grace: number;
-  readonly config: string;
-}): Promise<void> {
+export async function runWorker(
+  options: ClientOptions & {
+    readonly queue: readonly string[];
+    readonly exec: string;
+    readonly concurrency: number;
+    readonly name?: string;
+    readonly grace: number;
+  },
+): Promise<void> {
   // An unset shell variable would otherwise use up every job in the queue.
   if (options.exec.trim() === '') {
     throw new StartupError('--exec is empty; pass the command to run for each job');
@@ -25,6 +27,7 @@ export async function runWorker(options: {
   process.once('exit', killRunningCommands);
   const client = createClusterClient(loadConfiguration(resolve(options.config)), {
     connectsAtOnce: true,
+    ...readAccess(options),
   });
   const { queue, exec, concurrency, name, grace } = options;
   const nameOption = name === undefined ? {} : { name };

@@ -7,14 +7,16 @@ import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { escapeMultiline } from '../../common/events/control-characters.ts';
 import { TokenizeError, tokenize } from '../../common/tokenize.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
+import { type ClientOptions, readAccess } from '../support/access.ts';
 import { commandTimeoutMs } from '../support/with-client.ts';
 import { runKvCommand } from './kv-commands.ts';
 import { UsageError } from './kv-flags.ts';
 
 /** `gossip-raft kv`: runs the given command, or reads commands from stdin if there is none. */
-export async function runKv(args: readonly string[], options: { config: string }): Promise<void> {
+export async function runKv(args: readonly string[], options: ClientOptions): Promise<void> {
   const client = createCheckedClient(loadConfiguration(resolve(options.config)), {
     connectsAtOnce: false,
+    ...readAccess(options),
   });
   try {
     const keys = new TextKeys(client, { timeoutMs: commandTimeoutMs });

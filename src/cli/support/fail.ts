@@ -4,6 +4,7 @@ import { InvalidArgumentError } from '../../common/errors/arguments.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { escapeMultiline } from '../../common/events/control-characters.ts';
+import { redactTokens } from './environment-token.ts';
 
 /**
  * Prints the error and exits with code 1. An expected error prints only its message. Any other
@@ -12,7 +13,7 @@ import { escapeMultiline } from '../../common/events/control-characters.ts';
 export function fail(error: unknown): never {
   const text = isExpectedError(error) ? error.message : describeBug(error);
   try {
-    writeSync(process.stderr.fd, `gossip-raft: ${escapeMultiline(text)}\n`);
+    writeSync(process.stderr.fd, `gossip-raft: ${escapeMultiline(redactTokens(text))}\n`);
   } catch {
     // stderr is closed.
   }

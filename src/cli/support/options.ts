@@ -43,6 +43,25 @@ export const allowedHostsOption = (): Option =>
     'Host header names to accept besides localhost and IP addresses',
   );
 
+export const caOption = (): Option =>
+  new Option(
+    '--ca <file>',
+    "CA certificates to trust (default: the configuration's ca.pem)",
+  ).argParser(nonEmpty);
+
+/**
+ * Adds `--token-file` and `--ca` to a command, or to each of its subcommands. No flag takes the
+ * token itself, because other local users can read a process's arguments.
+ */
+export function addAccessOptions(command: Command, ca: () => Option = caOption): Command {
+  for (const subcommand of command.commands) addAccessOptions(subcommand, ca);
+  if (command.commands.length > 0) return command;
+  const help = 'file with an access token (default: the token in GOSSIP_RAFT_TOKEN)';
+  return command
+    .addOption(new Option('--token-file <file>', help).argParser(nonEmpty))
+    .addOption(ca());
+}
+
 /** Flags that override an environment variable, as [flag, variable, help]. */
 const settingFlags = [
   [

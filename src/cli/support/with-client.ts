@@ -6,17 +6,24 @@ import { EncodeError } from '../../common/codec/byte-writer.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
+import type { Identity } from '../../security/identity.ts';
+import { type ClientOptions, readAccess } from './access.ts';
 
 /** Time for which a CLI command tries to reach the cluster. */
 export const commandTimeoutMs = 5000;
 
-/** Calls `run` with a cluster client, then closes it. Request errors become StartupErrors. */
+/**
+ * Calls `run` with a cluster client, then closes it. Request errors become StartupErrors.
+ * With `certificate`, the client acts as that identity and sends no token.
+ */
 export async function withClient(
-  { config }: { readonly config: string },
+  options: ClientOptions,
   run: (client: ClusterClient, configuration: LoadedConfiguration) => Promise<void>,
+  certificate?: { readonly identity: Identity },
 ): Promise<void> {
-  const configuration = loadConfiguration(resolve(config));
-  const client = createClusterClient(configuration, { connectsAtOnce: false });
+  const configuration = loadConfiguration(resolve(options.config));
+  const access = certificate ?? readAccess(options);
+  const client = createClusterClient(configuration, { connectsAtOnce: false, ...access });
   try {
     await run(client, configuration);
   } catch (error) {

@@ -3,8 +3,10 @@ import { Agent as HttpsAgent } from 'node:https';
 import { createHistogram, performance, type RecordableHistogram } from 'node:perf_hooks';
 import { parseGatewayUrl } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import { describeTlsError } from '../../security/tls-errors.ts';
+import { type AccessOptions, readAccess } from '../support/access.ts';
 
-type Options = {
+type Options = AccessOptions & {
   readonly url: string;
   readonly clients: number;
   readonly entries: number;
@@ -17,19 +19,26 @@ type Options = {
 const microsecondsPerMs = 1000;
 /** Twice the gateway's own deadline. */
 const requestTimeoutMs = 10_000;
+const detailMaxLength = 500;
 
 /** `gossip-raft bench`: runs a closed-loop load on a gateway and prints throughput and latency. */
 export async function bench(options: Options): Promise<void> {
   const { clients, entries, seconds, warmup, read } = options;
   const url = parseOrigin(options.url);
+  const { token, ca } = readAccess(options);
+  if ((token ?? ca) !== undefined && !url.startsWith('https:')) {
+    throw new StartupError(`a token or CA needs HTTPS, but --url is ${url}; use https://`);
+  }
   const agent = new (url.startsWith('https:') ? HttpsAgent : Agent)({
     keepAlive: true,
     maxSockets: clients,
+    ...(ca !== undefined && { ca }),
   });
+  const target = { url, agent, token };
   const request =
-    read === undefined ? buildPutRequest(entries) : await prepareReadRequest(read, url, agent);
-  await run({ url, agent, request, clients, seconds: warmup });
-  const { histogram, elapsedMs } = await run({ url, agent, request, clients, seconds });
+    read === undefined ? buildPutRequest(entries) : await prepareReadRequest(read, target);
+  await run({ ...target, request, clients, seconds: warmup });
+  const { histogram, elapsedMs } = await run({ ...target, request, clients, seconds });
   agent.destroy();
   const ms = (microseconds: number): string => (microseconds / microsecondsPerMs).toFixed(2);
   const perSecond = histogram.count / (elapsedMs / 1000);
@@ -74,22 +83,18 @@ const benchKey = '/v1/kv/bench';
 const valueBytes = 256;
 
 /** Writes the benchmark key and returns the request that reads it. */
-async function prepareReadRequest(
-  consistency: string,
-  url: string,
-  agent: Agent,
-): Promise<BenchRequest> {
+async function prepareReadRequest(consistency: string, target: Target): Promise<BenchRequest> {
   const body = Buffer.alloc(valueBytes, 'x');
   const put = { method: 'PUT', path: benchKey, type: 'text/plain', body };
-  await send({ url, agent, request: put });
+  await send({ ...target, request: put });
   const bound = consistency === 'bounded' ? '&maxStalenessMs=60000' : '';
   const path = `${benchKey}?consistency=${consistency}${bound}`;
   return { method: 'GET', path, type: 'text/plain', body: Buffer.alloc(0) };
 }
 
-type Load = {
-  readonly url: string;
-  readonly agent: Agent;
+type Target = { readonly url: string; readonly agent: Agent; readonly token: string | undefined };
+
+type Load = Target & {
   readonly request: BenchRequest;
   readonly clients: number;
   readonly seconds: number;
@@ -111,23 +116,34 @@ async function run(load: Load): Promise<{ histogram: RecordableHistogram; elapse
   return { histogram, elapsedMs: performance.now() - startedAt };
 }
 
-function send({ url, agent, request }: Pick<Load, 'url' | 'agent' | 'request'>): Promise<void> {
+function send({ url, agent, token, request }: Target & Pick<Load, 'request'>): Promise<void> {
   const { method, path, type, body } = request;
   return new Promise((resolve, reject) => {
-    const headers = { 'content-type': type, 'content-length': body.length };
+    const headers = {
+      'content-type': type,
+      'content-length': body.length,
+      ...(token !== undefined && { authorization: `Bearer ${token}` }),
+    };
     const outgoing = requestOver(`${url}${path}`, { agent, method, headers }, response => {
-      response.resume();
+      const isSuccess = (response.statusCode ?? 500) < 300;
+      let detail = '';
+      if (isSuccess) response.resume();
+      else
+        response.once('data', chunk => {
+          detail = `: ${String(chunk).trim().slice(0, detailMaxLength)}`;
+        });
       response.once('error', ({ message }) =>
         reject(new StartupError(`the response from ${url} is incomplete (${message})`)),
       );
       response.once('end', () => {
-        if ((response.statusCode ?? 500) < 300) resolve();
-        else reject(new StartupError(`${url} responded with HTTP ${response.statusCode}`));
+        if (isSuccess) resolve();
+        else reject(new StartupError(`${url} responded with HTTP ${response.statusCode}${detail}`));
       });
     });
-    outgoing.once('error', ({ message }) =>
-      reject(new StartupError(`${url} cannot be reached (${message}); start a cluster first`)),
-    );
+    outgoing.once('error', error => {
+      const advice = describeTlsError(error) ?? 'start a cluster first';
+      reject(new StartupError(`${url} cannot be reached (${error.message}); ${advice}`));
+    });
     const timer = setTimeout(
       () => outgoing.destroy(new Error(`no response within ${requestTimeoutMs} ms`)),
       requestTimeoutMs,

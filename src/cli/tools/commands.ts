@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { integerParser } from '../support/options.ts';
+import { addAccessOptions, integerParser } from '../support/options.ts';
 import { readText } from '../support/read-text.ts';
 import { addEvaluateCommands } from './evaluation/commands.ts';
 
@@ -30,7 +30,12 @@ export function addToolCommands(program: Command): void {
       await simulate(options);
     });
 
-  program
+  addBenchCommand(program);
+  addEvaluateCommands(program);
+}
+
+function addBenchCommand(program: Command): void {
+  const command = program
     .command('bench')
     .description('measure the throughput and latency of a running gateway')
     .option('--url <url>', 'gateway URL', 'http://127.0.0.1:8000')
@@ -58,6 +63,5 @@ export function addToolCommands(program: Command): void {
       const { bench } = await import('./bench.ts');
       await bench(options);
     });
-
-  addEvaluateCommands(program);
+  addAccessOptions(command, () => new Option('--ca <file>', 'CA certificates to trust for HTTPS'));
 }

@@ -1,0 +1,35 @@
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { formatCertificates, parseCertificates } from '../../security/certificates.ts';
+import { parseToken } from '../../security/token.ts';
+import { takeEnvironmentToken, tokenVariable } from './environment-token.ts';
+import { readBytes } from './read-text.ts';
+
+/** The flags that `addAccessOptions` adds. Both are paths. */
+export type AccessOptions = { readonly tokenFile?: string; readonly ca?: string };
+export type ClientOptions = AccessOptions & { readonly config: string };
+
+/** Reads a command's token and CA bundle (PEM). Throws a StartupError if either is invalid. */
+export function readAccess({ tokenFile, ca }: AccessOptions): { token?: string; ca?: string } {
+  const text = tokenFile === undefined ? takeEnvironmentToken() : readSavedText(tokenFile);
+  return {
+    ...(text !== undefined && { token: requireToken(text, tokenFile ?? tokenVariable) }),
+    ...(ca !== undefined && { ca: formatCertificates(parseCertificates(readSavedText(ca), ca)) }),
+  };
+}
+
+/** Also decodes UTF-16 with a byte order mark, which `>` writes in Windows PowerShell. */
+function readSavedText(file: string): string {
+  const bytes = readBytes(file);
+  const mark = bytes.subarray(0, 2).toString('hex');
+  return new TextDecoder({ fffe: 'utf-16le', feff: 'utf-16be' }[mark] ?? 'utf-8').decode(bytes);
+}
+
+/** The error never quotes the text, which may be most of a token or another secret. */
+function requireToken(text: string, source: string): string {
+  const token = text.trim();
+  if (parseToken(token) !== undefined) return token;
+  throw new StartupError(
+    `${source} ${token === '' ? 'is empty' : 'does not contain a valid token'}; expected one ` +
+      'line of 64 characters that starts with "grt_", as printed by "gossip-raft token create"',
+  );
+}

@@ -1,0 +1,17 @@
+export const tokenVariable = 'GOSSIP_RAFT_TOKEN';
+
+let token: string | undefined;
+
+/**
+ * Returns `GOSSIP_RAFT_TOKEN`, or undefined if it is unset or empty. The first call removes the
+ * variable from the environment, so that no child process inherits it.
+ */
+export function takeEnvironmentToken(): string | undefined {
+  token = process.env[tokenVariable] || token;
+  delete process.env[tokenVariable];
+  return token;
+}
+
+/** Hides the secret of a token that was passed in place of a file name, an ID or a flag. */
+export const redactTokens = (message: string): string =>
+  message.replace(/(grt_[0-9a-f]{16}_)[\w-]+/g, '$1[redacted]');

@@ -1,0 +1,71 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import test from 'ava';
+import type { Command } from 'commander';
+import { createProgram } from '../../src/cli/program.ts';
+import { readAccess } from '../../src/cli/support/access.ts';
+import { createToken } from '../../src/security/token.ts';
+
+/** These commands work on local files or start a cluster of their own. */
+const offlineCommands = [
+  ...['init', 'security init', 'security mode', 'tls', 'config import', 'recover', 'export'],
+  ...['loganalyze', 'simulate', 'evaluate'],
+];
+/** These commands authenticate with a certificate or an invitation. */
+const certificateCommands = [
+  'server',
+  'client',
+  'dev',
+  'agent',
+  'reconcile-local',
+  'join',
+  'token recover',
+];
+
+const { token } = createToken();
+const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
+test.after.always(() => rmSync(folder, { recursive: true }));
+
+function save(content: string | Buffer): string {
+  const file = join(folder, 'saved');
+  writeFileSync(file, content);
+  return file;
+}
+
+test('every command that calls a cluster accepts --token-file and --ca', t => {
+  const check = (command: Command, name: string): void => {
+    if ([...offlineCommands, ...certificateCommands].includes(name)) return;
+    for (const child of command.commands) check(child, `${name} ${child.name()}`.trim());
+    if (command.commands.length > 0) return;
+    const flags = command.options.map(({ long }) => long);
+    t.true(flags.includes('--token-file') && flags.includes('--ca'), name);
+  };
+  check(createProgram(), '');
+});
+
+test('a token file may have CRLF, blank lines, a byte order mark or UTF-16 encoding', t => {
+  const marked = `\ufeff${token}\r\n`;
+  const utf16 = () => Buffer.from(marked, 'utf16le');
+  for (const content of [token, `\n ${token} \n\n`, marked, utf16(), utf16().swap16()]) {
+    t.deepEqual(readAccess({ tokenFile: save(content) }), { token });
+  }
+});
+
+test('an invalid token or CA file is reported by name, without its content', t => {
+  for (const content of ['', token.slice(0, -1), `${token}\n${token}`, `Bearer ${token}`]) {
+    const file = save(content);
+    for (const options of [{ tokenFile: file }, { ca: file }]) {
+      const { message } = t.throws(() => readAccess(options));
+      t.true(message.includes(file));
+      t.false(message.includes(token.slice(25, 40)));
+    }
+  }
+});
+
+test('--token-file overrides GOSSIP_RAFT_TOKEN', t => {
+  const other = createToken().token;
+  process.env['GOSSIP_RAFT_TOKEN'] = `${other}\r`;
+  t.deepEqual(readAccess({ tokenFile: save(token) }), { token });
+  t.deepEqual(readAccess({}), { token: other });
+});
