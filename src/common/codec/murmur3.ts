@@ -17,8 +17,8 @@ function finalMix(word: number): number {
 
 /**
  * MurmurHash3 (x86, 128 bits, seed 0) of a string's UTF-16 bytes, as four 32-bit words. Accidental
- * collisions are negligible. A deliberate collision only confuses two inputs that the client could
- * have sent anyway.
+ * collisions are negligible. Deliberate ones are easy to construct, so the hash must not decide
+ * access.
  */
 export function murmur3(text: string): readonly [number, number, number, number] {
   let h1 = 0;

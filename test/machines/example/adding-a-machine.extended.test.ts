@@ -34,7 +34,7 @@ test('the code in the guide matches the tested counters.ts', t => {
 test('adding a machine takes three new files and three registration lines', t => {
   t.deepEqual(project.added, [
     'src/machines/counters/counters.ts',
-    'src/gateway/routes/counters.ts',
+    'src/gateway/counters/routes.ts',
     'src/simulation/models/counters-model.ts',
   ]);
   t.is(project.lines.length, 3);
