@@ -6,18 +6,13 @@ import { assertPosixPlatform } from '../common/platform/supported-platform.ts';
 import { type LogIndex, mebibyte, type NodeId } from '../common/types.ts';
 import { resolveListenAddress } from '../config/bind-address.ts';
 import { type View, view } from '../consensus/index.ts';
-import type { SnapshotStore } from '../host/core/environment.ts';
 import { type CreatedHost, createHost } from '../host/create-host.ts';
 import { EventLog } from '../logging/event-log.ts';
 import { formatSentMessages } from '../logging/log-report.ts';
-import { nodeFileSystem } from '../storage/fs/file-system.ts';
 import { resolveOutputRoot } from '../storage/fs/output-root.ts';
 import { openServerStorage, type ServerStorage } from '../storage/server-storage.ts';
-import { writeSnapshot } from '../storage/snapshot/snapshot-file.ts';
 import { type GrpcServer, startGrpcServer } from '../transport/grpc/grpc-server.ts';
-import { type InjectedFaultCounts, withFaultInjection } from '../transport/peer/fault-injection.ts';
-import { createGrpcTransport } from '../transport/peer/grpc-transport.ts';
-import type { Transport, TransportListener } from '../transport/peer/transport.ts';
+import type { Transport } from '../transport/peer/transport.ts';
 import { ForeignPeerTracker } from './core/foreign-peers.ts';
 import { memoryWarnings, tailBudgetBytes } from './core/memory-budget.ts';
 import type { ServerContext } from './core/server-context.ts';
@@ -26,7 +21,7 @@ import { bootReplica } from './lifecycle/boot-replica.ts';
 import { createTextMirror } from './lifecycle/create-text-mirror.ts';
 import { formatDiskError } from './lifecycle/disk-error-message.ts';
 import { createDiskStatus, logRecovery, monitorDiskSpace } from './lifecycle/disk-events.ts';
-import { systemEnvironment, systemTimers } from './lifecycle/environment.ts';
+import { systemEnvironment } from './lifecycle/environment.ts';
 import {
   createHostListener,
   createObserver,
@@ -35,17 +30,17 @@ import {
 import { toHostLimits } from './lifecycle/host-limits.ts';
 import { ListenAddresses } from './lifecycle/listen-addresses.ts';
 import { peerAddresses } from './lifecycle/peer-addresses.ts';
+import { createSnapshotStore, openTransport } from './lifecycle/peer-io.ts';
 import { handOverLeadership, stopConsensus } from './lifecycle/shutdown.ts';
 import { prepareUpgrade } from './lifecycle/upgrade-events.ts';
 import { SqliteMirror } from './mirrors/sqlite-mirror.ts';
-import type { TextMirror } from './mirrors/text-mirror.ts';
 import { createClientServices } from './rpc/client-service.ts';
 import { serveClient } from './rpc/serve-client.ts';
+import { ServerSecurity } from './security/server-security.ts';
 import { ServiceReporter } from './services/service-reporter.ts';
 import { type LoadedState, loadState } from './snapshot/load-state.ts';
 import { Scrubber } from './snapshot/scrubber.ts';
-import { SnapshotFetcher } from './snapshot/snapshot-fetcher.ts';
-import { SnapshotSource } from './snapshot/snapshot-source.ts';
+import type { SnapshotFetcher } from './snapshot/snapshot-fetcher.ts';
 
 /** Handle of a server started by `runServer`. */
 export type RunningServer = {
@@ -68,8 +63,6 @@ export type RunningServer = {
 const segmentMaxBytes = 64 * mebibyte;
 /** An outgoing connection or an exiting process may hold the port briefly. */
 const listenRetryMs = 5000;
-/** A peer connection is closed after this many election timeouts without traffic. */
-const silenceTimeouts = 3;
 
 /** Starts one server of the cluster. Throws a StartupError if it cannot start. */
 export async function runServer(options: ServerOptions): Promise<RunningServer> {
@@ -82,7 +75,20 @@ export async function runServer(options: ServerOptions): Promise<RunningServer> 
   const eventLog = new EventLog({ name: nodeId, format: logFormat, file, isDebug });
   for (const warning of configuration.warnings) eventLog.log('warn', warning);
   for (const warning of memoryWarnings(configuration.limits)) eventLog.log('warn', warning);
+  const security = new ServerSecurity(options, endpoint, eventLog);
+  return orClose(
+    () => start(options, endpoint, eventLog, security),
+    () => security.close(),
+  );
+}
 
+async function start(
+  options: ServerOptions,
+  endpoint: PeerAddress,
+  eventLog: EventLog,
+  security: ServerSecurity,
+): Promise<RunningServer> {
+  const { configuration, dataRoot, nodeId } = options;
   const fatal = fatalHandler(options, eventLog);
   let server: Components | undefined;
   const storage = await openServerStorage({
@@ -102,13 +108,16 @@ export async function runServer(options: ServerOptions): Promise<RunningServer> 
   const closeStorage = (): Promise<void> => storage.close();
   const logWhenUpgraded = await orClose(() => prepare(storage, eventLog), closeStorage);
   const parts = await orClose(
-    () => assemble(options, storage, eventLog, fatal, addresses),
+    () => assemble(options, storage, { eventLog, fatal, addresses, security }),
     closeStorage,
   );
   server = parts;
+  security.start(parts.context);
   const listen = (): Promise<GrpcServer> =>
     startGrpcServer(endpoint, parts.services, {
       retryMs: listenRetryMs,
+      credentials: security.credentials,
+      admitted: connection => security.callers.recordConnection(connection),
       waiting: text => eventLog.log('warn', text),
       refused: (address, reason) => eventLog.refused(address, reason),
     });
@@ -135,7 +144,7 @@ export async function runServer(options: ServerOptions): Promise<RunningServer> 
 /** Runs a startup step and cleans up if it fails, so that an embedding program can retry. */
 async function orClose<Started>(
   start: () => Started | Promise<Started>,
-  close: () => Promise<void>,
+  close: () => Promise<void> | void,
 ): Promise<Started> {
   try {
     return await start();
@@ -211,12 +220,17 @@ type Components = {
   readonly serviceReporter: ServiceReporter;
 };
 
+type Dependencies = {
+  readonly eventLog: EventLog;
+  readonly fatal: (message: string) => void;
+  readonly addresses: ListenAddresses;
+  readonly security: ServerSecurity;
+};
+
 function assemble(
   options: ServerOptions,
   storage: Storage,
-  eventLog: EventLog,
-  fatal: (message: string) => void,
-  addresses: ListenAddresses,
+  { eventLog, fatal, addresses, security }: Dependencies,
 ): Components {
   const { configuration } = options;
   const { log, archive, loaded } = storage;
@@ -231,12 +245,9 @@ function assemble(
     foreignPeers,
     eventLog,
   );
-  const {
-    transport,
-    service,
-    troubles: faults,
-  } = openTransport(options, storage, raftView, listener);
-  const snapshotStore = createSnapshotStore(options, storage, raftView, eventLog, textMirror);
+  const peers = security.members;
+  const { transport, service, faults } = openTransport(options, storage, raftView, listener, peers);
+  const snapshots = createSnapshotStore(options, storage, raftView, eventLog, textMirror, peers);
   const onConfig = (): void => updateAddresses(raftView, transport, addresses);
   const host = createHost({
     replica,
@@ -246,18 +257,20 @@ function assemble(
     log,
     metadata: storage.metadata,
     archive,
-    snapshotStore,
+    snapshotStore: snapshots,
     outbox: transport,
     observer: createObserver(raftView, eventLog, textMirror, serviceReporter),
     listener: createHostListener(options, onConfig, fatal, eventLog),
     ...toHostLimits(configuration),
   });
   onConfig();
-  const scrubber = createScrubber(options, storage, host, snapshotStore.fetcher, eventLog);
+  const scrubber = createScrubber(options, storage, host, snapshots.fetcher, eventLog);
   const context: ServerContext = {
     ...host,
     cluster: () => raftView.cluster,
     foreignPeers,
+    credentials: security.credentials,
+    security,
     nodeId,
     startedAtWallMs: Date.now(),
     archive,
@@ -274,7 +287,7 @@ function assemble(
   return {
     context,
     services: [service, ...clientServices, ...serveClient(context, configuration.limits)],
-    cancelFetches: () => snapshotStore.fetcher.cancel(),
+    cancelFetches: () => snapshots.fetcher.cancel(),
     scrubber,
     raftView,
     serviceReporter,
@@ -285,60 +298,6 @@ function assemble(
 function updateAddresses(raftView: View, transport: Transport, addresses: ListenAddresses): void {
   transport.setPeers(peerAddresses(raftView));
   addresses.update(raftView);
-}
-
-function openTransport(
-  { dataRoot, nodeId, troubles: faults }: ServerOptions,
-  { loaded: { state }, log, archive }: Storage,
-  raftView: View,
-  listener: TransportListener,
-): ReturnType<typeof createGrpcTransport> & { readonly troubles: InjectedFaultCounts } {
-  const isMember: View['isKnown'] = server => raftView.isKnown(server);
-  const directory = join(dataRoot, nodeId);
-  const sources = { state, log, archive, timers: systemTimers };
-  const snapshotSource = new SnapshotSource({ isMember, directory, sources });
-  const { transport, service } = createGrpcTransport({
-    cluster: () => raftView.cluster,
-    isMember,
-    self: nodeId as NodeId,
-    silenceMs: silenceTimeouts * raftView.timings.electionTimeoutMs,
-    listener,
-    fetchSnapshot: (call, envelope) => snapshotSource.serve(call, envelope),
-  });
-  if (faults === undefined) return { transport, service, troubles: { dropped: 0, delayed: 0 } };
-  const faulty = withFaultInjection(transport, faults, {
-    leads: () => raftView.role === 'leader',
-    electionTimeoutMs: () => raftView.timings.electionTimeoutMs,
-  });
-  return { transport: faulty.transport, service, troubles: faulty.counts };
-}
-
-/** Creates a store that saves snapshots to files and fetches them from peers over gRPC. */
-function createSnapshotStore(
-  { dataRoot, nodeId }: ServerOptions,
-  { archive, loaded }: Storage,
-  raftView: View,
-  eventLog: EventLog,
-  textMirror: TextMirror | undefined,
-): SnapshotStore & { readonly fetcher: SnapshotFetcher } {
-  const directory = join(dataRoot, nodeId);
-  const fetcher = new SnapshotFetcher({
-    envelope: source => raftView.envelopeTo(source),
-    directory,
-    archive,
-    addressOf: source => peerAddresses(raftView).find(({ id }) => id === source),
-    log: text => eventLog.log('info', text),
-  });
-  return {
-    save: (position, records, isStopped) => {
-      // Entries in the snapshot are not replayed after a crash, so their lines must be written now.
-      textMirror?.flush();
-      const header = { ...raftView.cluster, position, commandLevel: loaded.state.level };
-      return writeSnapshot(nodeFileSystem, directory, header, records, isStopped);
-    },
-    fetch: source => fetcher.fetch(source),
-    fetcher,
-  };
 }
 
 const createScrubber = (
@@ -396,6 +355,7 @@ async function close(
   grpc: GrpcServer | undefined,
   storage: ServerStorage,
 ): Promise<void> {
+  context.security.close();
   context.host.stop();
   const scrubberStopped = scrubber.stop();
   cancelFetches();

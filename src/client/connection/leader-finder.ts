@@ -56,7 +56,7 @@ export class LeaderFinder {
 
   /** The error for a request that no leader served, based on the last search. */
   get noLeaderError(): ClusterError {
-    return createNoLeaderError(this.#lastSearch);
+    return createNoLeaderError(this.#lastSearch, this.#directory.tlsFailure);
   }
 
   /**

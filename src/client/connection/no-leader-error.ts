@@ -16,10 +16,17 @@ export const closedError = (): ClusterError =>
   new ClusterError('noLeader', 'the client was closed');
 
 /** Explains why no leader served a request in time. The request had no effect. */
-export function createNoLeaderError(search: LeaderSearch | undefined): ClusterError {
-  if (search?.leader === undefined) return new ClusterError('noLeader', explainNoLeader(search));
+export function createNoLeaderError(
+  search: LeaderSearch | undefined,
+  tlsFailure?: string,
+): ClusterError {
+  if (search?.leader === undefined)
+    return new ClusterError('noLeader', withCause(explainNoLeader(search), tlsFailure));
   return new ClusterError('overloaded', `the leader ${search.leader} did not respond in time`);
 }
+
+export const withCause = (message: string, cause: string | undefined): string =>
+  cause === undefined ? message : `${message} (${cause})`;
 
 function explainNoLeader(search: LeaderSearch | undefined): string {
   if (search === undefined) return 'no server has responded yet';

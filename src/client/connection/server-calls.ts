@@ -2,9 +2,10 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { ServiceError } from '@grpc/grpc-js';
 import { ClusterError, type ClusterErrorCode } from '../../common/errors/cluster-error.ts';
 import type { Refused__Output as Refused } from '../../transport/generated/gossipraft/Refused.ts';
+import { tlsRequiredMessage } from '../../transport/grpc/tls-required.ts';
 import { isDenial } from '../../transport/wire/access.ts';
 import { LeaderFinder } from './leader-finder.ts';
-import { closedError } from './no-leader-error.ts';
+import { closedError, withCause } from './no-leader-error.ts';
 import type { ServerConnection } from './server-connection.ts';
 import type { ServerDirectory } from './server-directory.ts';
 
@@ -46,7 +47,7 @@ export class ServerCalls {
     }
     await this.#directory.identify();
     const reply = await send(connection).catch(() => undefined);
-    if (reply === undefined) throw unreachableError(server);
+    if (reply === undefined) throw unreachableError(server, connection.tlsFailure);
     if (reply.refused) throw refusalError(reply.refused);
     return reply;
   }
@@ -75,7 +76,10 @@ export class ServerCalls {
       if (isDenial(refusal)) break;
     }
     if (refusal !== undefined) throw refusalError(refusal);
-    throw new ClusterError('serverUnreachable', 'no server can be reached');
+    throw new ClusterError(
+      'serverUnreachable',
+      withCause('no server can be reached', this.#directory.tlsFailure),
+    );
   }
 
   /** Orders the servers round-robin to spread load, with unresponsive servers last. */
@@ -156,11 +160,13 @@ function timeoutError(
 }
 
 /** A request may have reached the server unless the connection was never established. */
-const wasSent = (error: unknown): boolean =>
-  !/No connection established/.test((error as Partial<ServiceError> | undefined)?.details ?? '');
+function wasSent(error: unknown): boolean {
+  const details = (error as Partial<ServiceError> | undefined)?.details ?? '';
+  return details !== tlsRequiredMessage && !/No connection established/.test(details);
+}
 
-export const unreachableError = (server: string): ClusterError =>
-  new ClusterError('serverUnreachable', `the server ${server} cannot be reached`);
+export const unreachableError = (server: string, cause?: string): ClusterError =>
+  new ClusterError('serverUnreachable', withCause(`the server ${server} cannot be reached`, cause));
 
 /**
  * Whether a retry may succeed. For example, a lagging leader will soon apply the required index.

@@ -1,8 +1,6 @@
-import type { EventEmitter } from 'node:events';
 import {
   type ClientDuplexStream,
   type ClientReadableStream,
-  credentials,
   Metadata,
   type ServiceError,
   status,
@@ -25,8 +23,6 @@ import type { TransferLeadershipReply__Output as TransferReply } from '../../tra
 import type { WatchReply__Output as WatchReply } from '../../transport/generated/gossipraft/WatchReply.ts';
 import type { WorkReply__Output as WorkReply } from '../../transport/generated/gossipraft/WorkReply.ts';
 import type { WorkRequest } from '../../transport/generated/gossipraft/WorkRequest.ts';
-import { channelOptions, streamsMax, toGrpcAddress } from '../../transport/grpc/channel-options.ts';
-import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
 import {
   type ForwardedToken,
   type PermissionName,
@@ -34,29 +30,22 @@ import {
   writeToken,
 } from '../../transport/wire/access.ts';
 import { writeMemberChange } from '../../transport/wire/members.ts';
+import { ChannelPool } from './channel-pool.ts';
 import type { ClientCredentials } from './client-credentials.ts';
 import type { NamedCluster } from './cluster-identity.ts';
 import { type Query, QueryStream } from './query-stream.ts';
 
 export type ServerAddress = Endpoint & { readonly id: string };
 
-type Channel = { readonly client: ClientToServerClient; streamCount: number };
 type Callback<Reply> = (error: ServiceError | null, reply?: Reply) => void;
 
 /** After this long, try the query stream again: the server may have been upgraded. */
 const unaryFallbackMs = 60_000;
-/** Work and backup streams per channel. The rest is reserved for reads and writes. */
-const longStreamsMax = streamsMax / 2;
 
 /** The channel to one server, with its calls as promises. A failed call rejects. */
 export class ServerConnection {
   readonly id: string;
-  readonly #address: ServerAddress;
-  readonly #client: ClientToServerClient;
-  /** Watches have their own channels, so that they cannot use up the HTTP/2 streams of requests. */
-  readonly #watchChannels: Channel[] = [];
-  /** The channels that carry work and backup streams, starting with the main channel. */
-  readonly #channels: Channel[];
+  readonly #pool: ChannelPool;
   readonly #credentials: ClientCredentials | undefined;
   readonly #cluster: () => NamedCluster;
   readonly #queries: QueryStream;
@@ -66,11 +55,14 @@ export class ServerConnection {
   constructor(address: ServerAddress, cluster: () => NamedCluster, dial?: ClientCredentials) {
     this.#credentials = dial;
     this.id = address.id;
-    this.#address = address;
     this.#cluster = cluster;
-    this.#client = this.#connect();
-    this.#channels = [{ client: this.#client, streamCount: 0 }];
+    this.#pool = new ChannelPool(address, dial);
     this.#queries = new QueryStream(() => this.#client.queries(this.#metadata()), cluster);
+  }
+
+  /** Why TLS to this server currently fails, if it does. */
+  get tlsFailure(): string | undefined {
+    return this.#pool.tlsFailure;
   }
 
   openSession(nonce: string, timeoutMs: number): Promise<SessionReply> {
@@ -136,10 +128,7 @@ export class ServerConnection {
   ): ClientReadableStream<WatchReply> {
     const start = after === undefined ? {} : { after };
     const request = { ...this.#cluster(), machine, filter, ...start, ...writeToken(token) };
-    return this.#openLongStream(
-      client => client.watch(request, this.#metadata()),
-      this.#watchChannels,
-    );
+    return this.#pool.openWatch(client => client.watch(request, this.#metadata()));
   }
 
   authorize(
@@ -180,7 +169,7 @@ export class ServerConnection {
 
   /** Streams a full backup from the leader or, with `range`, only those journal entries. */
   backup(range?: BackupRange): ClientReadableStream<BackupReply> {
-    return this.#openLongStream(client =>
+    return this.#pool.openLongStream(client =>
       client.backup({ ...this.#cluster(), range: range ?? null }, this.#metadata()),
     );
   }
@@ -190,36 +179,16 @@ export class ServerConnection {
   }
 
   openWork(): ClientDuplexStream<WorkRequest, WorkReply> {
-    return this.#openLongStream(client => client.work(this.#metadata()));
+    return this.#pool.openLongStream(client => client.work(this.#metadata()));
   }
 
   close(): void {
     this.#queries.close();
-    for (const { client } of this.#channels) client.close();
-    for (const { client } of this.#watchChannels) client.close();
+    this.#pool.close();
   }
 
-  /** Adds a channel when all are full, because HTTP/2 would queue the stream without an error. */
-  #openLongStream<Stream extends EventEmitter>(
-    open: (client: ClientToServerClient) => Stream,
-    channels = this.#channels,
-  ): Stream {
-    const free = channels.find(({ streamCount }) => streamCount < longStreamsMax);
-    const channel = free ?? { client: this.#connect(), streamCount: 0 };
-    if (free === undefined) channels.push(channel);
-    const stream = open(channel.client);
-    channel.streamCount += 1;
-    return stream.once('status', () => {
-      channel.streamCount -= 1;
-    });
-  }
-
-  #connect(): ClientToServerClient {
-    return new ClientToServer(
-      toGrpcAddress(this.#address),
-      credentials.createInsecure(),
-      channelOptions,
-    );
+  get #client(): ClientToServerClient {
+    return this.#pool.main;
   }
 
   #metadata(): Metadata {

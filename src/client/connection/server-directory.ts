@@ -60,6 +60,12 @@ export class ServerDirectory {
     return this.#identity.cluster;
   }
 
+  /** Names a server to which TLS currently fails, and the cause. */
+  get tlsFailure(): string | undefined {
+    const failed = this.connections.find(({ tlsFailure }) => tlsFailure !== undefined);
+    return failed && `${failed.id}: ${failed.tlsFailure}`;
+  }
+
   get isClosed(): boolean {
     return this.#isClosed;
   }

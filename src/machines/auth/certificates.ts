@@ -9,6 +9,7 @@ import {
   authSlot,
   type CertificateRecord,
   certificateFields,
+  certificateMemberCodec,
   isSerialRevoked,
   listValues,
   updateAuth,
@@ -17,13 +18,13 @@ import {
 /** Records a member's certificate, so that it can be revoked while the member is unreachable. */
 export const registerCertificate = operation({
   code: 11,
-  input: certificateFields,
+  input: { ...certificateFields, member: certificateMemberCodec },
   output: {},
   permission: needsAdminOrServer,
   isAudited: true,
-  apply: (draft, { serial, name, expiresAtMs }) => {
+  apply: (draft, { serial, name, expiresAtMs, member }) => {
     if (isSerialRevoked(draft.states, serial)) return {};
-    saveCertificate(draft, { serial, name, expiresAtMs, isRevoked: false });
+    saveCertificate(draft, { serial, name, expiresAtMs, member, isRevoked: false });
     return {};
   },
   text: ({ serial, name }) => `AUTH REGISTER_CERTIFICATE ${quoteToken(serial)} ${quoteToken(name)}`,
@@ -36,7 +37,7 @@ export const revokeCertificate = operation({
   permission: needsAdminOrServer,
   isAudited: true,
   apply: (draft, { serial, name, expiresAtMs }) => {
-    saveCertificate(draft, { serial, name, expiresAtMs, isRevoked: true });
+    saveCertificate(draft, { serial, name, expiresAtMs, member: undefined, isRevoked: true });
     return {};
   },
   text: ({ serial, name }) => `AUTH REVOKE_CERTIFICATE ${quoteToken(serial)} ${quoteToken(name)}`,

@@ -5,7 +5,7 @@ import type { AuditRecord, AuthState, InvitationRecord, Role } from './state.ts'
 const recordBytes = 160;
 const userBytes = 1000;
 const tokenBytes = 500;
-const certificateBytes = 300;
+const certificateBytes = 450;
 
 const roleWeigher = new TreeWeigher<Role>(
   ({ grants }) => recordBytes + sumBytes(grants, ({ prefix }) => 64 + stringBytes(prefix)),

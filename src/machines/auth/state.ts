@@ -71,7 +71,15 @@ export const certificateFields = {
   name: identityNameCodec,
   expiresAtMs: count(),
 };
-export const certificateCodec = fields({ ...certificateFields, isRevoked: flag });
+/** The cluster and the data directory of the member that presented a certificate. */
+export const certificateMemberCodec = optional(
+  fields({ clusterId: text({ max: 256 }), directoryId: text({ max: 256 }) }),
+);
+export const certificateCodec = fields({
+  ...certificateFields,
+  member: certificateMemberCodec,
+  isRevoked: flag,
+});
 export type CertificateRecord = ValueOf<typeof certificateCodec>;
 
 export const invitationFields = {

@@ -1,11 +1,13 @@
 import type { ClusterReference } from '../../consensus/state/cluster-identity.ts';
 import type { NodeId } from '../../consensus/state/types.ts';
 import type { CreatedHost } from '../../host/create-host.ts';
+import type { CredentialStore } from '../../security/credential-store.ts';
 import type { JournalArchive } from '../../storage/archive/journal-archive.ts';
 import type { Caller } from '../../transport/generated/gossipraft/Caller.ts';
 import type { InjectedFaultCounts } from '../../transport/peer/fault-injection.ts';
 import type { Transport } from '../../transport/peer/transport.ts';
 import type { TextMirror } from '../mirrors/text-mirror.ts';
+import type { ServerSecurity } from '../security/server-security.ts';
 import type { ForeignPeerTracker } from './foreign-peers.ts';
 import type { RequestTimes } from './request-times.ts';
 
@@ -16,6 +18,8 @@ export type ServerContext = CreatedHost & {
   /** Logs an unexpected error that failed one request. */
   readonly onRequestError: (error: unknown) => void;
   readonly foreignPeers: ForeignPeerTracker;
+  readonly credentials: CredentialStore;
+  readonly security: ServerSecurity;
   readonly nodeId: NodeId;
   readonly startedAtWallMs: number;
   /** Holds the journal entries that were compacted out of the log. */

@@ -84,6 +84,7 @@ function describe(context: ServerContext, leaseRemainingMs: number): Description
     isRecovering: isRecovering(),
     damagedFiles: [...damagedFiles()],
     isDiskFull: isDiskFull(),
+    security: context.security.describe(),
     version,
     commandLevel: context.applyLoop.state.level,
     figures: [

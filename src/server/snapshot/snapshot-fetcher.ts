@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { type ClientReadableStream, credentials } from '@grpc/grpc-js';
+import type { ClientReadableStream } from '@grpc/grpc-js';
 import type { PeerAddress } from '../../common/addresses.ts';
 import type { ClusterId, Envelope, NodeId, Position } from '../../consensus/state/types.ts';
 import type { ArchivedBatch } from '../../formats/journal-batch.ts';
@@ -10,8 +10,10 @@ import type { JournalArchive } from '../../storage/archive/journal-archive.ts';
 import { type LogFile, nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { installFetched } from '../../storage/snapshot/snapshot-file.ts';
 import type { FetchSnapshotReply__Output as Reply } from '../../transport/generated/gossipraft/FetchSnapshotReply.ts';
-import { channelOptions, toGrpcAddress } from '../../transport/grpc/channel-options.ts';
+import { toGrpcAddress } from '../../transport/grpc/channel-options.ts';
+import { prepareChannel } from '../../transport/grpc/dialer.ts';
 import { ServerToServer } from '../../transport/grpc/proto-definitions.ts';
+import type { PeerSecurity } from '../../transport/peer/peer-identity.ts';
 import { ChunkAssembler, reassembledMaxBytes } from '../../transport/wire/chunks.ts';
 import { writeEnvelope } from '../../transport/wire/gossip.ts';
 import { readTransferHeader, readTransferredBatch } from '../../transport/wire/snapshot.ts';
@@ -28,6 +30,8 @@ export type SnapshotFetcherOptions = {
   readonly directory: string;
   readonly archive: JournalArchive;
   readonly addressOf: (source: NodeId) => PeerAddress | undefined;
+  /** Without it, downloads use plaintext. */
+  readonly security?: PeerSecurity;
   readonly log: (text: string) => void;
 };
 
@@ -113,11 +117,9 @@ export class SnapshotFetcher {
   ): Promise<Result | undefined> {
     const address = this.#options.addressOf(source);
     if (address === undefined) return undefined;
-    const client = new ServerToServer(
-      toGrpcAddress(address),
-      credentials.createInsecure(),
-      channelOptions,
-    );
+    const { security } = this.#options;
+    const channel = prepareChannel(source, security?.dial, peer => security?.findRevocation(peer));
+    const client = new ServerToServer(toGrpcAddress(address), ...channel);
     try {
       return await run(client);
     } finally {

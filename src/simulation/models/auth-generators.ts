@@ -39,7 +39,7 @@ export function randomAuthOperation(random: Random): Operation {
     { op: 'auth.revokeToken', id },
     { op: 'auth.bootstrap', id, hash },
     { op: 'auth.recover', id, hash },
-    { op: 'auth.registerCertificate', ...certificate },
+    { op: 'auth.registerCertificate', ...certificate, member: undefined },
     { op: 'auth.revokeCertificate', ...certificate },
     { op: 'auth.revokeMember', name },
     { op: 'auth.invite', name, proofHash: `hash-${name}`, sealed: encodeUtf8(hash), ttlMs: 2000 },

@@ -14,6 +14,7 @@ import type { BackupReply as _gossipraft_BackupReply, BackupReply__Output as _go
 import type { BackupRequest as _gossipraft_BackupRequest, BackupRequest__Output as _gossipraft_BackupRequest__Output } from './gossipraft/BackupRequest.ts';
 import type { BackupTotals as _gossipraft_BackupTotals, BackupTotals__Output as _gossipraft_BackupTotals__Output } from './gossipraft/BackupTotals.ts';
 import type { Caller as _gossipraft_Caller, Caller__Output as _gossipraft_Caller__Output } from './gossipraft/Caller.ts';
+import type { CertificateSummary as _gossipraft_CertificateSummary, CertificateSummary__Output as _gossipraft_CertificateSummary__Output } from './gossipraft/CertificateSummary.ts';
 import type { ChangeMembersReply as _gossipraft_ChangeMembersReply, ChangeMembersReply__Output as _gossipraft_ChangeMembersReply__Output } from './gossipraft/ChangeMembersReply.ts';
 import type { ChangeMembersRequest as _gossipraft_ChangeMembersRequest, ChangeMembersRequest__Output as _gossipraft_ChangeMembersRequest__Output } from './gossipraft/ChangeMembersRequest.ts';
 import type { ClientToServerClient as _gossipraft_ClientToServerClient, ClientToServerDefinition as _gossipraft_ClientToServerDefinition } from './gossipraft/ClientToServer.ts';
@@ -48,8 +49,10 @@ import type { QueryReply as _gossipraft_QueryReply, QueryReply__Output as _gossi
 import type { QueryRequest as _gossipraft_QueryRequest, QueryRequest__Output as _gossipraft_QueryRequest__Output } from './gossipraft/QueryRequest.ts';
 import type { QueueActivity as _gossipraft_QueueActivity, QueueActivity__Output as _gossipraft_QueueActivity__Output } from './gossipraft/QueueActivity.ts';
 import type { Rates as _gossipraft_Rates, Rates__Output as _gossipraft_Rates__Output } from './gossipraft/Rates.ts';
+import type { RecentCaller as _gossipraft_RecentCaller, RecentCaller__Output as _gossipraft_RecentCaller__Output } from './gossipraft/RecentCaller.ts';
 import type { Refused as _gossipraft_Refused, Refused__Output as _gossipraft_Refused__Output } from './gossipraft/Refused.ts';
 import type { Round as _gossipraft_Round, Round__Output as _gossipraft_Round__Output } from './gossipraft/Round.ts';
+import type { SecurityStatus as _gossipraft_SecurityStatus, SecurityStatus__Output as _gossipraft_SecurityStatus__Output } from './gossipraft/SecurityStatus.ts';
 import type { ServerView as _gossipraft_ServerView, ServerView__Output as _gossipraft_ServerView__Output } from './gossipraft/ServerView.ts';
 import type { Timing as _gossipraft_Timing, Timing__Output as _gossipraft_Timing__Output } from './gossipraft/Timing.ts';
 import type { TransferLeadershipReply as _gossipraft_TransferLeadershipReply, TransferLeadershipReply__Output as _gossipraft_TransferLeadershipReply__Output } from './gossipraft/TransferLeadershipReply.ts';
@@ -79,6 +82,7 @@ export interface ProtoGrpcType {
     BackupRequest: MessageTypeDefinition<_gossipraft_BackupRequest, _gossipraft_BackupRequest__Output>
     BackupTotals: MessageTypeDefinition<_gossipraft_BackupTotals, _gossipraft_BackupTotals__Output>
     Caller: MessageTypeDefinition<_gossipraft_Caller, _gossipraft_Caller__Output>
+    CertificateSummary: MessageTypeDefinition<_gossipraft_CertificateSummary, _gossipraft_CertificateSummary__Output>
     ChangeMembersReply: MessageTypeDefinition<_gossipraft_ChangeMembersReply, _gossipraft_ChangeMembersReply__Output>
     ChangeMembersRequest: MessageTypeDefinition<_gossipraft_ChangeMembersRequest, _gossipraft_ChangeMembersRequest__Output>
     ClientToServer: SubtypeConstructor<typeof grpc.Client, _gossipraft_ClientToServerClient> & { service: _gossipraft_ClientToServerDefinition }
@@ -114,10 +118,12 @@ export interface ProtoGrpcType {
     QueryRequest: MessageTypeDefinition<_gossipraft_QueryRequest, _gossipraft_QueryRequest__Output>
     QueueActivity: MessageTypeDefinition<_gossipraft_QueueActivity, _gossipraft_QueueActivity__Output>
     Rates: MessageTypeDefinition<_gossipraft_Rates, _gossipraft_Rates__Output>
+    RecentCaller: MessageTypeDefinition<_gossipraft_RecentCaller, _gossipraft_RecentCaller__Output>
     Refusal: EnumTypeDefinition
     Refused: MessageTypeDefinition<_gossipraft_Refused, _gossipraft_Refused__Output>
     Role: EnumTypeDefinition
     Round: MessageTypeDefinition<_gossipraft_Round, _gossipraft_Round__Output>
+    SecurityStatus: MessageTypeDefinition<_gossipraft_SecurityStatus, _gossipraft_SecurityStatus__Output>
     ServerView: MessageTypeDefinition<_gossipraft_ServerView, _gossipraft_ServerView__Output>
     Timing: MessageTypeDefinition<_gossipraft_Timing, _gossipraft_Timing__Output>
     TransferLeadershipReply: MessageTypeDefinition<_gossipraft_TransferLeadershipReply, _gossipraft_TransferLeadershipReply__Output>

@@ -1,12 +1,16 @@
 import {
   Server,
   ServerCredentials,
+  type ServerInterceptor,
   type ServiceDefinition,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
 import { ReflectionService } from '@grpc/reflection';
 import { HealthImplementation, type ServingStatus } from 'grpc-health-check';
 import type { Endpoint } from '../../common/addresses.ts';
+import type { CredentialStore } from '../../security/credential-store.ts';
+import type { Connection } from '../../security/tls-acceptor.ts';
+import { ConnectionIndex } from './call-security.ts';
 import { serverOptions, toGrpcAddress } from './channel-options.ts';
 import { Listener } from './listener.ts';
 import { reflectionDefinition } from './proto-definitions.ts';
@@ -37,6 +41,12 @@ export type GrpcServerOptions = {
   readonly prefaceTimeoutMs?: number;
   /** Called when an incoming connection is rejected. */
   readonly refused?: (address: string, reason: string) => void;
+  /** Called when an incoming connection is admitted. */
+  readonly admitted?: (connection: Connection) => void;
+  /** Enables TLS as their mode demands. By default the server accepts only plaintext. */
+  readonly credentials?: CredentialStore;
+  /** Run for every call, including health and reflection. */
+  readonly interceptors?: readonly ServerInterceptor[];
 };
 
 /** How long connections may drain after the server stops listening on their endpoint. */
@@ -59,7 +69,9 @@ export async function startGrpcServer(
   services: readonly GrpcService[],
   options: GrpcServerOptions = {},
 ): Promise<GrpcServer> {
-  const server = new Server(serverOptions);
+  const connections = new ConnectionIndex();
+  const interceptors = [connections.interceptor, ...(options.interceptors ?? [])];
+  const server = new Server({ ...serverOptions, interceptors });
   for (const { definition, implementation } of services) {
     server.addService(definition, implementation);
   }
@@ -68,10 +80,7 @@ export async function startGrpcServer(
   new ReflectionService(reflectionDefinition).addToServer(server);
   const listeners = new Map<string, Awaited<ReturnType<typeof listenAt>>>();
   const listen = async (address: Endpoint): Promise<void> => {
-    listeners.set(
-      toGrpcAddress(address),
-      await listenAt(server, address, { ...defaults, ...options }),
-    );
+    listeners.set(toGrpcAddress(address), await listenAt(server, address, connections, options));
   };
   await listen(endpoint);
   return {
@@ -96,11 +105,21 @@ export async function startGrpcServer(
   };
 }
 
-async function listenAt(server: Server, address: Endpoint, options: Required<GrpcServerOptions>) {
+async function listenAt(
+  server: Server,
+  address: Endpoint,
+  connections: ConnectionIndex,
+  options: GrpcServerOptions,
+) {
+  // The listener terminates TLS, which lets one port serve both protocols.
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
-  const admit = injector.injectConnection.bind(injector);
+  const admit = (connection: Connection): void => {
+    connections.add(connection);
+    options.admitted?.(connection);
+    injector.injectConnection(connection.socket);
+  };
   try {
-    return { injector, listener: await Listener.open(address, { ...options, admit }) };
+    return { injector, listener: await Listener.open(address, { ...defaults, ...options, admit }) };
   } catch (error) {
     injector.destroy();
     throw error;

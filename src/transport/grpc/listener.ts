@@ -1,6 +1,9 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { type Endpoint, resolveLocalhost } from '../../common/addresses.ts';
+import type { CredentialStore } from '../../security/credential-store.ts';
+import { type Connection, TlsAcceptor } from '../../security/tls-acceptor.ts';
 import { type ListenRetryOptions, listenWithRetry } from './listen-retry.ts';
+import { rejectPlaintext } from './tls-required.ts';
 
 export type ListenerOptions = ListenRetryOptions & {
   /** The maximum concurrent connections. Further ones are rejected. */
@@ -8,12 +11,16 @@ export type ListenerOptions = ListenRetryOptions & {
   /** How long a new connection may take to send the HTTP/2 preface. */
   readonly prefaceTimeoutMs: number;
   /** Called with each HTTP/2 connection. The preface has been pushed back onto the socket. */
-  readonly admit: (socket: Socket) => void;
+  readonly admit: (connection: Connection) => void;
+  /** Without credentials, the listener serves only plaintext. */
+  readonly credentials?: CredentialStore;
   readonly refused: (address: string, reason: string) => void;
 };
 
 /** The HTTP/2 client connection preface (RFC 9113, 3.4). */
 const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1');
+/** The first byte of a TLS connection (RFC 8446, 5.1). */
+const handshakeRecordType = 0x16;
 
 /**
  * A TCP listener in front of the gRPC server. On its own, grpc-js keeps any number of silent or TLS
@@ -22,12 +29,25 @@ const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n', 'latin1');
 export class Listener {
   readonly #server: Server;
   readonly #options: ListenerOptions;
-  /** Sockets that have not sent the preface yet. */
+  /** Sockets that have not been admitted. */
   readonly #pendingSockets = new Set<Socket>();
+  readonly #admittedSockets = new WeakSet<Socket>();
+  readonly #acceptor: TlsAcceptor | undefined;
 
   private constructor(options: ListenerOptions) {
     this.#options = options;
-    this.#server = createServer({ allowHalfOpen: true }, socket => this.#receive(socket));
+    this.#acceptor =
+      options.credentials &&
+      new TlsAcceptor(options.credentials, {
+        admit: connection => this.#receive(connection),
+        rejected: options.refused,
+        alpn: ['h2'],
+        requestsCertificate: true,
+        timeoutMs: options.prefaceTimeoutMs,
+        // `#admit` rejects new plaintext connections, in a way that a gRPC client can report.
+        allowsPlaintext: socket => !this.#admittedSockets.has(socket),
+      });
+    this.#server = createServer({ allowHalfOpen: true }, socket => this.#accept(socket));
     this.#server.maxConnections = options.connectionsMax;
     this.#server.on('drop', data => {
       const limit = `the limit of ${options.connectionsMax} connections is reached`;
@@ -38,13 +58,19 @@ export class Listener {
   /** Starts listening. Throws a StartupError on failure. */
   static async open(endpoint: Endpoint, options: ListenerOptions): Promise<Listener> {
     const listener = new Listener(options);
-    await listenWithRetry(endpoint, () => listener.#listen(endpoint), options);
+    try {
+      await listenWithRetry(endpoint, () => listener.#listen(endpoint), options);
+    } catch (error) {
+      listener.#acceptor?.close();
+      throw error;
+    }
     return listener;
   }
 
   /** Stops accepting connections. Admitted connections stay open. */
   close(): void {
     this.#server.close();
+    this.#acceptor?.close();
     for (const socket of this.#pendingSockets) socket.destroy();
   }
 
@@ -57,9 +83,32 @@ export class Listener {
     });
   }
 
-  #receive(socket: Socket): void {
-    const { prefaceTimeoutMs, refused, admit } = this.#options;
+  #accept(socket: Socket): void {
+    if (this.#acceptor !== undefined) {
+      this.#acceptor.accept(socket);
+      return;
+    }
     const address = socket.remoteAddress ?? 'unknown address';
+    this.#receive({ socket, address, isTls: false, peer: undefined, certificateError: undefined });
+  }
+
+  #admit(connection: Connection): void {
+    const { socket, address, isTls, certificateError } = connection;
+    const { credentials, refused, admit } = this.#options;
+    if (!isTls && credentials?.current.mode === 'require') {
+      refused(address, 'the client does not use TLS, which this server requires');
+      this.#pendingSockets.add(socket.once('close', () => this.#pendingSockets.delete(socket)));
+      rejectPlaintext(socket);
+      return;
+    }
+    if (certificateError !== undefined) refused(address, certificateError);
+    this.#admittedSockets.add(socket);
+    admit(connection);
+  }
+
+  #receive(connection: Connection): void {
+    const { prefaceTimeoutMs, refused } = this.#options;
+    const { socket, address, isTls } = connection;
     const reject = (reason: string): void => {
       cleanUp();
       socket.destroy();
@@ -77,12 +126,16 @@ export class Listener {
       const firstBytes: Buffer | null = socket.read(preface.length);
       if (firstBytes === null) return;
       if (!firstBytes.equals(preface)) {
-        reject('unsupported protocol: expected gRPC without TLS');
+        reject(
+          !isTls && firstBytes[0] === handshakeRecordType
+            ? 'the client uses TLS, but security is off on this server'
+            : 'unsupported protocol: expected gRPC',
+        );
         return;
       }
       cleanUp();
       socket.unshift(firstBytes);
-      admit(socket);
+      this.#admit(connection);
     };
     const cleanUp = (): void => {
       clearTimeout(timer);

@@ -4,6 +4,7 @@ import type { ClusterId, Identity, Message, MessageBody } from '../../consensus/
 import type { Envelope__Output as WireEnvelope } from '../generated/gossipraft/Envelope.ts';
 import { readEnvelope } from '../wire/gossip.ts';
 import { MalformedMessage, requirePresent } from '../wire/validate.ts';
+import type { PeerSecurity } from './peer-identity.ts';
 
 export type AdmissionContext = {
   /** Returns this server's cluster, which changes when a fresh server joins one. */
@@ -11,6 +12,8 @@ export type AdmissionContext = {
   readonly self: NodeId;
   /** Whether the server is a member, by ID and data directory. */
   readonly isMember: (server: Pick<Identity, 'id' | 'directoryId'>) => boolean;
+  /** Without it, the transport uses only plaintext. */
+  readonly security?: PeerSecurity;
 };
 
 /** The gRPC metadata key under which a server sends its cluster ID when it rejects a call. */

@@ -1,10 +1,12 @@
 import type { ServerDuplexStream, sendUnaryData } from '@grpc/grpc-js';
 import { Metadata, status } from '@grpc/grpc-js';
 import type { DirectoryId, NodeId } from '../../common/types.ts';
+import { noPosition } from '../../consensus/state/position.ts';
 import type { Envelope, Message } from '../../consensus/state/types.ts';
 import type { Envelope__Output as WireEnvelope } from '../generated/gossipraft/Envelope.ts';
 import type { RequestVoteReply } from '../generated/gossipraft/RequestVoteReply.ts';
 import type { ServerToServerHandlers } from '../generated/gossipraft/ServerToServer.ts';
+import { getCallSecurity } from '../grpc/call-security.ts';
 import { readEnvelope, writeEnvelope } from '../wire/gossip.ts';
 import { readPullEntries, writeHeartbeatReply } from '../wire/messages.ts';
 import { getMalformedReason, requireDuration } from '../wire/validate.ts';
@@ -15,6 +17,12 @@ import {
   clusterIdKey,
   ForeignClusterMessage,
 } from './cluster-id-check.ts';
+import {
+  authenticateSender,
+  findConnectionError,
+  RevokedPeer,
+  UnauthenticatedPeer,
+} from './peer-identity.ts';
 import { PullReplyQueue } from './pull-replies.ts';
 import type { TransportListener } from './transport.ts';
 
@@ -32,11 +40,12 @@ export type ServeSnapshot = (
 ) => void;
 
 type VoteCall = Parameters<ServerToServerHandlers['RequestVote']>[0];
+type PeerCall = Pick<VoteCall, 'metadata' | 'getPeer'>;
 type StreamKind = 'heartbeat' | 'pull' | 'update';
 /** The writable side of an inbound stream. */
 type ReplyStream = Pick<
   ServerDuplexStream<object, object>,
-  'write' | 'end' | 'cancelled' | 'writableEnded' | 'writableLength'
+  'write' | 'end' | 'emit' | 'cancelled' | 'writableEnded' | 'writableLength'
 >;
 type InboundPeer = {
   readonly directoryId: DirectoryId;
@@ -79,11 +88,17 @@ export class InboundStreams {
           isOneWay: oneWay,
         })),
       RequestVote: (call, callback) => {
+        if (!this.#checkConnection(call, callback)) return;
         const message = this.#admit(call.getPeer(), call.request.envelope, () => ({
           type: 'requestVote',
         }));
         if (typeof message === 'string') {
           callback(this.#permissionDenied(message));
+          return;
+        }
+        const failure = this.#authenticate(call, message.envelope);
+        if (failure !== undefined) {
+          callback(unauthenticated(failure.message));
           return;
         }
         // The core never replies to a non-member's vote request, so do not keep the call open.
@@ -126,6 +141,7 @@ export class InboundStreams {
     call: ServerDuplexStream<Request, object>,
     readBody: (request: Request) => Message['body'],
   ): void {
+    if (!this.#checkConnection(call, error => call.emit('error', error))) return;
     call.sendMetadata(new Metadata());
     let from: NodeId | undefined;
     call.on('data', (request: Request) => {
@@ -135,6 +151,12 @@ export class InboundStreams {
         return;
       }
       const sender = message.envelope;
+      const failure = this.#authenticate(call, sender);
+      if (failure !== undefined) {
+        unregister();
+        this.#rejectMessage(call, message, failure);
+        return;
+      }
       // Allow one sender per stream. Closing it cleans up only that sender, so others would leak.
       const hasSenderChanged = from !== undefined && from !== sender.from;
       from ??= sender.from;
@@ -154,6 +176,47 @@ export class InboundStreams {
     });
     call.on('error', unregister);
     call.on('cancelled', unregister);
+  }
+
+  /** Returns whether the connection may carry peer RPCs. If not, it fails the call. */
+  #checkConnection(call: PeerCall, fail: (error: { code: status }) => void): boolean {
+    const reason = findConnectionError(this.#admission.security, getCallSecurity(call));
+    if (reason === undefined) return true;
+    this.#listener.refused(call.getPeer(), reason);
+    fail(unauthenticated(reason));
+    return false;
+  }
+
+  /** Checks the sender against the certificate. After `#checkConnection`, only plaintext has none. */
+  #authenticate(call: PeerCall, sender: Envelope): UnauthenticatedPeer | undefined {
+    const { peer } = getCallSecurity(call);
+    try {
+      if (peer !== undefined) authenticateSender(this.#admission.security, peer, sender);
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof UnauthenticatedPeer)) throw error;
+      this.#listener.refused(call.getPeer(), error.message);
+      return error;
+    }
+  }
+
+  /** Fails the stream. A removed server first gets the membership, without involving the core. */
+  #rejectMessage(
+    call: ReplyStream,
+    { envelope, body }: Message,
+    failure: UnauthenticatedPeer,
+  ): void {
+    const { security } = this.#admission;
+    if (failure instanceof RevokedPeer && security && !this.#isMember(envelope)) {
+      // Failing another stream would close the link before the notice arrives.
+      if (body.type !== 'heartbeat') return;
+      const reply = { probeMs: body.probeMs, staleMs: undefined, upTo: noPosition };
+      write(call, {
+        envelope: writeEnvelope(security.buildRemovalNotice(envelope.from)),
+        ...writeHeartbeatReply({ type: 'heartbeatReply', ...reply }),
+      });
+    }
+    call.emit('error', unauthenticated(failure.message));
   }
 
   #admit(
@@ -193,10 +256,17 @@ export class InboundStreams {
   }
 
   #serveSnapshot(call: Parameters<ServerToServerHandlers['FetchSnapshot']>[0]): void {
+    const fail = (error: object) => call.emit('error', error);
+    if (!this.#checkConnection(call, fail)) return;
     const envelope = this.#tryAdmit(call.getPeer(), () =>
       readEnvelope(admitEnvelope(this.#admission, call.request.envelope)),
     );
-    if (typeof envelope === 'string') call.emit('error', this.#permissionDenied(envelope));
+    if (typeof envelope === 'string') {
+      fail(this.#permissionDenied(envelope));
+      return;
+    }
+    const failure = this.#authenticate(call, envelope);
+    if (failure !== undefined) fail(unauthenticated(failure.message));
     else this.#fetchSnapshot(call, envelope);
   }
 
@@ -279,6 +349,8 @@ export class InboundStreams {
     }
   }
 }
+
+const unauthenticated = (details: string) => ({ code: status.UNAUTHENTICATED, details });
 
 function write(stream: ReplyStream | undefined, message: object): void {
   if (stream === undefined || stream.cancelled || stream.writableEnded) return;

@@ -1,16 +1,18 @@
-import {
-  type ClientDuplexStream,
-  credentials,
-  Metadata,
-  type ServiceError,
-  status,
-} from '@grpc/grpc-js';
+import { type ClientDuplexStream, Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import type { PeerAddress } from '../../common/addresses.ts';
 import type { ClusterId, NodeId } from '../../common/types.ts';
 import type { Message } from '../../consensus/state/types.ts';
+import type { CertificateInfo } from '../../security/certificates.ts';
 import type { Envelope__Output as WireEnvelope } from '../generated/gossipraft/Envelope.ts';
 import type { ServerToServerClient } from '../generated/gossipraft/ServerToServer.ts';
-import { channelOptions, toGrpcAddress } from '../grpc/channel-options.ts';
+import { toGrpcAddress } from '../grpc/channel-options.ts';
+import {
+  describeTlsFailure,
+  isDialingTls,
+  onDialChange,
+  prepareChannel,
+  probeTls,
+} from '../grpc/dialer.ts';
 import { ServerToServer } from '../grpc/proto-definitions.ts';
 import { probeTcp } from '../grpc/tcp-probe.ts';
 import { ChunkAssembler, reassembledMaxBytes } from '../wire/chunks.ts';
@@ -23,6 +25,7 @@ import {
   clusterIdKey,
   ForeignClusterMessage,
 } from './cluster-id-check.ts';
+import { authenticateSender, UnauthenticatedPeer } from './peer-identity.ts';
 import { ReconnectProbe } from './reconnect-probe.ts';
 import type { TransportListener } from './transport.ts';
 
@@ -31,6 +34,10 @@ const backlogMaxMessages = 64;
 const retryDelayMs = 100;
 /** The reconnect delay after the peer rejected us, since a quick retry would fail too. */
 const refusedDelayMs = 5000;
+/** The reconnect delay after a TLS failure, which an operator can fix without a restart. */
+const tlsRetryDelayMs = 1000;
+/** An unchanged TLS failure is reported at most once per interval. */
+const tlsReportIntervalMs = 60_000;
 const voteDeadlineMs = 2000;
 
 type Stream = Pick<ClientDuplexStream<object, object>, 'write' | 'writableLength' | 'cancel'>;
@@ -68,6 +75,10 @@ export class PeerLink {
   #isClosed = false;
   #timer: NodeJS.Timeout | undefined;
   #watchdog: NodeJS.Timeout | undefined;
+  /** The certificates that the peer presented on the current connections, by serial number. */
+  #certificates = new Map<string, CertificateInfo>();
+  #lastTlsReport = { reason: '', atMs: 0 };
+  readonly #unsubscribe: (() => void) | undefined;
 
   constructor(
     peer: PeerAddress,
@@ -84,6 +95,7 @@ export class PeerLink {
       silentAfterMs: silenceMs / 5,
       onHealed: () => this.#reconnect(undefined),
     });
+    this.#unsubscribe = onDialChange(admission.security?.dial, () => this.#reopen());
     this.#open();
   }
 
@@ -125,15 +137,28 @@ export class PeerLink {
 
   close(): void {
     this.#isClosed = true;
+    this.#unsubscribe?.();
     clearTimeout(this.#timer);
     this.#timer = undefined;
     this.#reconnectProbe.stop();
     this.#tearDown();
   }
 
+  /** Reconnects without delay, to use new credentials. */
+  #reopen(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    this.#tearDown();
+    this.#open();
+  }
+
   #open(): void {
+    this.#certificates = new Map();
     const client = this.#connect();
     this.#client = client;
+    if (isDialingTls(this.#admission.security?.dial)) {
+      probeTls(client, failure => this.#client === client && this.#reportTlsFailure(failure));
+    }
     const metadata = new Metadata({ waitForReady: true });
     const heartbeat = client.heartbeat(metadata);
     this.#readReplies(heartbeat, client, readHeartbeatReply);
@@ -145,11 +170,22 @@ export class PeerLink {
   }
 
   #connect(): ServerToServerClient {
-    return new ServerToServer(
-      toGrpcAddress(this.#address),
-      credentials.createInsecure(),
-      channelOptions,
-    );
+    const certificates = this.#certificates;
+    const channel = prepareChannel(this.peer, this.#admission.security?.dial, certificate => {
+      certificates.set(certificate.serial, certificate);
+      const revocation = this.#admission.security?.findRevocation(certificate);
+      if (revocation !== undefined) this.#reportTlsFailure(revocation);
+      return revocation;
+    });
+    return new ServerToServer(toGrpcAddress(this.#address), ...channel);
+  }
+
+  #reportTlsFailure(reason: string): void {
+    const [last, atMs] = [this.#lastTlsReport, performance.now()];
+    if (this.#isClosed || (reason === last.reason && atMs - last.atMs < tlsReportIntervalMs))
+      return;
+    this.#lastTlsReport = { reason, atMs };
+    this.#listener.tlsFailed?.(this.peer, reason);
   }
 
   #onConnected(client: ServerToServerClient, heartbeat: Stream): void {
@@ -186,7 +222,9 @@ export class PeerLink {
     });
   }
 
-  #reconnect(error: ServiceError | undefined): void {
+  #reconnect(error: ServiceError | undefined, tlsFailure = error && findTlsFailure(error)): void {
+    if (tlsFailure !== undefined) this.#reportTlsFailure(tlsFailure);
+    const delayMs = tlsFailure === undefined ? retryDelayMs : tlsRetryDelayMs;
     const isRefusal =
       error?.code === status.PERMISSION_DENIED || error?.code === status.INVALID_ARGUMENT;
     if (isRefusal) this.#onRejected(error);
@@ -201,7 +239,7 @@ export class PeerLink {
         this.#open();
         if (wasConnected) this.#probePeer();
       },
-      isRefusal ? refusedDelayMs : retryDelayMs,
+      isRefusal ? refusedDelayMs : delayMs,
     );
   }
 
@@ -258,9 +296,17 @@ export class PeerLink {
     this.#watchdog?.refresh();
     this.#reconnectProbe.recordActivity();
     try {
-      this.#listener.received(admit(this.#admission, envelope, readBody));
+      const message = admit(this.#admission, envelope, readBody);
+      for (const certificate of this.#certificates.values()) {
+        authenticateSender(this.#admission.security, certificate, message.envelope);
+      }
+      this.#listener.received(message);
     } catch (error) {
       const reason = getMalformedReason(error);
+      if (error instanceof UnauthenticatedPeer) {
+        this.#reconnect(undefined, reason);
+        return;
+      }
       if (error instanceof ForeignClusterMessage) this.#reportForeignCluster(error.clusterId);
       else this.#listener.refused(toGrpcAddress(this.#address), reason);
       this.#reconnect(undefined);
@@ -276,6 +322,11 @@ export class PeerLink {
     });
   }
 }
+
+const findTlsFailure = (error: ServiceError): string | undefined =>
+  error.code === status.UNAUTHENTICATED
+    ? `it rejected our certificate: ${error.details}`
+    : describeTlsFailure(error);
 
 function write(stream: Stream, message: object): void {
   if (stream.writableLength < backlogMaxMessages) stream.write(message);

@@ -181,7 +181,11 @@ export const administrationCases: readonly Case[] = [
       log.addUser('ann', 'keys:write');
       const certificate = { serial: 'ab', name: 'n2', expiresAtMs: 9000 };
       log.expect('done', admin, invite('n3'), { op: 'auth.revokeCertificate', ...certificate });
-      log.expect('done', server, { op: 'auth.registerCertificate', ...certificate });
+      log.expect('done', server, {
+        op: 'auth.registerCertificate',
+        ...certificate,
+        member: undefined,
+      });
       for (const state of [
         restoreState(captureBackup(log.state), log.state),
         createRestoredState(log.state, 1e12),

@@ -116,7 +116,8 @@ test('silent and non-HTTP/2 connections are rejected with a reason', async t => 
   await Promise.all([silent, slow, web, tls].map(isClosed));
   const count = (reason: string) => refusals.filter(text => text === reason).length;
   t.is(count('timed out waiting for the HTTP/2 preface'), 2);
-  t.is(count('unsupported protocol: expected gRPC without TLS'), 2);
+  t.is(count('unsupported protocol: expected gRPC'), 1);
+  t.is(count('the client uses TLS, but security is off on this server'), 1);
   t.is(refusals.length, 4);
 });
 

@@ -7,6 +7,7 @@ import type { Foreigner as _gossipraft_Foreigner, Foreigner__Output as _gossipra
 import type { Figure as _gossipraft_Figure, Figure__Output as _gossipraft_Figure__Output } from '../gossipraft/Figure.ts';
 import type { Caller as _gossipraft_Caller, Caller__Output as _gossipraft_Caller__Output } from '../gossipraft/Caller.ts';
 import type { QueueActivity as _gossipraft_QueueActivity, QueueActivity__Output as _gossipraft_QueueActivity__Output } from '../gossipraft/QueueActivity.ts';
+import type { SecurityStatus as _gossipraft_SecurityStatus, SecurityStatus__Output as _gossipraft_SecurityStatus__Output } from '../gossipraft/SecurityStatus.ts';
 import type { Long } from '@grpc/proto-loader';
 
 export interface Description {
@@ -32,6 +33,7 @@ export interface Description {
   'leadsTerm'?: (number | string | Long);
   'upgradeOutage'?: (string);
   'omittedQueues'?: (number);
+  'security'?: (_gossipraft_SecurityStatus | null);
   '_leader'?: "leader";
   '_leadsTerm'?: "leadsTerm";
   '_upgradeOutage'?: "upgradeOutage";
@@ -60,6 +62,7 @@ export interface Description__Output {
   'leadsTerm'?: (number);
   'upgradeOutage'?: (string);
   'omittedQueues': (number);
+  'security': (_gossipraft_SecurityStatus__Output | null);
   '_leader'?: "leader";
   '_leadsTerm'?: "leadsTerm";
   '_upgradeOutage'?: "upgradeOutage";

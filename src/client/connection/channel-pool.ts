@@ -1,0 +1,106 @@
+import type { EventEmitter } from 'node:events';
+import { type CallProperties, type StatusObject, status } from '@grpc/grpc-js';
+import type { Endpoint } from '../../common/addresses.ts';
+import type { ClientToServerClient } from '../../transport/generated/gossipraft/ClientToServer.ts';
+import { streamsMax, toGrpcAddress } from '../../transport/grpc/channel-options.ts';
+import {
+  type Dial,
+  describeTlsFailure,
+  onDialChange,
+  prepareChannel,
+} from '../../transport/grpc/dialer.ts';
+import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
+
+type Target = Endpoint & { readonly id: string };
+type Call = CallProperties<unknown, unknown>['call'];
+type Channel = { readonly client: ClientToServerClient; streamCount: number };
+
+/** Long-lived streams per channel. The rest is reserved for reads and writes. */
+const longStreamsMax = streamsMax / 2;
+
+/** The channels to one server. They are replaced when the security mode or a certificate changes. */
+export class ChannelPool {
+  readonly #target: Target;
+  readonly #dial: Dial | undefined;
+  readonly #calls = new Set<Call>();
+  readonly #unsubscribe: (() => void) | undefined;
+  /** The channels that carry work and backup streams, starting with the main channel. */
+  #channels: [Channel, ...Channel[]];
+  #watchChannels: Channel[] = [];
+  #tlsFailure: string | undefined;
+
+  constructor(target: Target, dial: Dial | undefined) {
+    this.#target = target;
+    this.#dial = dial;
+    this.#channels = [{ client: this.#connect(), streamCount: 0 }];
+    this.#unsubscribe = onDialChange(dial, () => this.#replaceChannels());
+  }
+
+  get main(): ClientToServerClient {
+    return this.#channels[0].client;
+  }
+
+  /** Why TLS failed, unless a call has succeeded or a connection was refused since. */
+  get tlsFailure(): string | undefined {
+    return this.#tlsFailure;
+  }
+
+  /** Watches have their own channels, so that they cannot use up the HTTP/2 streams of requests. */
+  openWatch<Stream extends EventEmitter>(open: (client: ClientToServerClient) => Stream): Stream {
+    return this.openLongStream(open, this.#watchChannels);
+  }
+
+  /** Adds a channel when all are full, because HTTP/2 would queue the stream without an error. */
+  openLongStream<Stream extends EventEmitter>(
+    open: (client: ClientToServerClient) => Stream,
+    channels: Channel[] = this.#channels,
+  ): Stream {
+    const free = channels.find(({ streamCount }) => streamCount < longStreamsMax);
+    const channel = free ?? { client: this.#connect(), streamCount: 0 };
+    if (free === undefined) channels.push(channel);
+    const stream = open(channel.client);
+    channel.streamCount += 1;
+    return stream.once('status', () => {
+      channel.streamCount -= 1;
+    });
+  }
+
+  close(): void {
+    this.#unsubscribe?.();
+    this.#closeChannels();
+  }
+
+  #closeChannels(): void {
+    for (const { client } of [...this.#channels, ...this.#watchChannels]) client.close();
+  }
+
+  #replaceChannels(): void {
+    const calls = [...this.#calls];
+    this.#closeChannels();
+    this.#channels = [{ client: this.#connect(), streamCount: 0 }];
+    this.#watchChannels = [];
+    this.#tlsFailure = undefined;
+    // Streams outlive a closed channel, and a plaintext one must not go on to carry tokens.
+    for (const { call } of calls) call?.cancelWithStatus(status.UNAVAILABLE, 'credentials changed');
+  }
+
+  #connect(): ClientToServerClient {
+    const [credentials, options] = prepareChannel(this.#target.id, this.#dial);
+    return new ClientToServer(toGrpcAddress(this.#target), credentials, {
+      ...options,
+      callInvocationTransformer: (properties: CallProperties<unknown, unknown>) => {
+        this.#track(properties.call);
+        return properties;
+      },
+    });
+  }
+
+  #track(call: Call): void {
+    this.#calls.add(call);
+    call.once('status', (result: StatusObject) => {
+      this.#calls.delete(call);
+      const isOutdated = result.code === status.OK || result.details.includes('ECONNREFUSED');
+      this.#tlsFailure = isOutdated ? undefined : (describeTlsFailure(result) ?? this.#tlsFailure);
+    });
+  }
+}

@@ -1,0 +1,86 @@
+import { join } from 'node:path';
+import type { NodeId } from '../../common/types.ts';
+import type { View } from '../../consensus/index.ts';
+import type { SnapshotStore } from '../../host/core/environment.ts';
+import type { EventLog } from '../../logging/event-log.ts';
+import { nodeFileSystem } from '../../storage/fs/file-system.ts';
+import type { ServerStorage } from '../../storage/server-storage.ts';
+import { writeSnapshot } from '../../storage/snapshot/snapshot-file.ts';
+import {
+  type InjectedFaultCounts,
+  withFaultInjection,
+} from '../../transport/peer/fault-injection.ts';
+import { createGrpcTransport } from '../../transport/peer/grpc-transport.ts';
+import type { PeerSecurity } from '../../transport/peer/peer-identity.ts';
+import type { TransportListener } from '../../transport/peer/transport.ts';
+import type { ServerOptions } from '../core/server-options.ts';
+import type { TextMirror } from '../mirrors/text-mirror.ts';
+import type { LoadedState } from '../snapshot/load-state.ts';
+import { SnapshotFetcher } from '../snapshot/snapshot-fetcher.ts';
+import { SnapshotSource } from '../snapshot/snapshot-source.ts';
+import { systemTimers } from './environment.ts';
+import { peerAddresses } from './peer-addresses.ts';
+
+type Storage = ServerStorage<LoadedState>;
+
+/** A peer connection is closed after this many election timeouts without traffic. */
+const silenceTimeouts = 3;
+
+/** Creates the peer transport and the gRPC service that receives its messages. */
+export function openTransport(
+  { dataRoot, nodeId, troubles: faults }: ServerOptions,
+  { loaded: { state }, log, archive }: Storage,
+  raftView: View,
+  listener: TransportListener,
+  security: PeerSecurity,
+): ReturnType<typeof createGrpcTransport> & { readonly faults: InjectedFaultCounts } {
+  const isMember: View['isKnown'] = server => raftView.isKnown(server);
+  const directory = join(dataRoot, nodeId);
+  const sources = { state, log, archive, timers: systemTimers };
+  const snapshotSource = new SnapshotSource({ isMember, directory, sources });
+  const { transport, service } = createGrpcTransport({
+    cluster: () => raftView.cluster,
+    isMember,
+    self: nodeId as NodeId,
+    silenceMs: silenceTimeouts * raftView.timings.electionTimeoutMs,
+    listener,
+    security,
+    fetchSnapshot: (call, envelope) => snapshotSource.serve(call, envelope),
+  });
+  if (faults === undefined) return { transport, service, faults: { dropped: 0, delayed: 0 } };
+  const faulty = withFaultInjection(transport, faults, {
+    leads: () => raftView.role === 'leader',
+    electionTimeoutMs: () => raftView.timings.electionTimeoutMs,
+  });
+  return { transport: faulty.transport, service, faults: faulty.counts };
+}
+
+/** Creates a store that saves snapshots to files and fetches them from peers over gRPC. */
+export function createSnapshotStore(
+  { dataRoot, nodeId }: ServerOptions,
+  { archive, loaded }: Storage,
+  raftView: View,
+  eventLog: EventLog,
+  textMirror: TextMirror | undefined,
+  security: PeerSecurity,
+): SnapshotStore & { readonly fetcher: SnapshotFetcher } {
+  const directory = join(dataRoot, nodeId);
+  const fetcher = new SnapshotFetcher({
+    envelope: source => raftView.envelopeTo(source),
+    directory,
+    archive,
+    security,
+    addressOf: source => peerAddresses(raftView).find(({ id }) => id === source),
+    log: text => eventLog.log('info', text),
+  });
+  return {
+    save: (position, records, isStopped) => {
+      // Entries in the snapshot are not replayed after a crash, so their lines must be written now.
+      textMirror?.flush();
+      const header = { ...raftView.cluster, position, commandLevel: loaded.state.level };
+      return writeSnapshot(nodeFileSystem, directory, header, records, isStopped);
+    },
+    fetch: source => fetcher.fetch(source),
+    fetcher,
+  };
+}

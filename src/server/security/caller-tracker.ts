@@ -1,0 +1,66 @@
+import { TLSSocket } from 'node:tls';
+import { describeCertificate } from '../../security/certificates.ts';
+import { formatIdentity } from '../../security/identity.ts';
+import { readPeerChain } from '../../security/peer-chain.ts';
+import type { Connection } from '../../security/tls-acceptor.ts';
+import type { RecentCaller } from '../../transport/generated/gossipraft/RecentCaller.ts';
+import type { SecurityStatus } from '../../transport/generated/gossipraft/SecurityStatus.ts';
+
+/** Any host can connect, so each list is bounded. */
+const listedMax = 32;
+const forgetAfterMs = 3_600_000;
+
+/** Tracks the callers that a stricter mode or the removal of a CA would lock out. */
+export class CallerTracker {
+  /** Open connections, with the fingerprint of the client certificate's root CA, if any. */
+  readonly #open = new Map<Connection, string | undefined>();
+  readonly #plaintext = new Map<string, number>();
+  readonly #anonymous = new Map<string, number>();
+
+  recordConnection(connection: Connection): void {
+    const { socket, address, peer, isTls } = connection;
+    const root = peer && socket instanceof TLSSocket ? readPeerChain(socket).at(-1) : undefined;
+    this.#open.set(connection, root && describeCertificate(root).fingerprint);
+    socket.once('close', () => {
+      this.#open.delete(connection);
+      if (!isTls) recordHost(this.#plaintext, address);
+    });
+  }
+
+  recordAnonymous(hostAndPort: string): void {
+    recordHost(this.#anonymous, hostAndPort.replace(/:\d+$/, ''));
+  }
+
+  describe(): SecurityStatus {
+    const hosts = [...this.#open.keys()].filter(({ isTls }) => !isTls).map(open => open.address);
+    return {
+      plaintextConnections: limitList(hosts),
+      plaintextCallers: listRecent(this.#plaintext),
+      anonymousCallers: listRecent(this.#anonymous),
+    };
+  }
+
+  /** Names the connected clients whose certificate chains to this root CA. */
+  listHolders(fingerprint: string): string[] {
+    return limitList(
+      [...this.#open].flatMap(([{ peer }, root]) =>
+        root === fingerprint && peer?.identity ? [formatIdentity(peer.identity)] : [],
+      ),
+    );
+  }
+}
+
+const limitList = (items: readonly string[]): string[] => [...new Set(items)].slice(0, listedMax);
+
+function recordHost(seen: Map<string, number>, host: string): void {
+  // Reinsert the host to keep the map ordered by last contact.
+  seen.delete(host);
+  seen.set(host, performance.now());
+  const [oldest] = seen.keys();
+  if (seen.size > listedMax && oldest !== undefined) seen.delete(oldest);
+}
+
+const listRecent = (seen: ReadonlyMap<string, number>): RecentCaller[] =>
+  [...seen]
+    .map(([host, atMs]) => ({ host, ageMs: Math.round(performance.now() - atMs) }))
+    .filter(({ ageMs }) => ageMs < forgetAfterMs);

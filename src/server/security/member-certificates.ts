@@ -1,0 +1,159 @@
+import { assert } from '../../common/assert.ts';
+import type { Config, Envelope, NodeId } from '../../consensus/state/types.ts';
+import type { HostContext } from '../../host/core/host-context.ts';
+import type { EventLog } from '../../logging/event-log.ts';
+import {
+  authLevel,
+  authState,
+  type CertificateRecord,
+  listValues,
+} from '../../machines/auth/state.ts';
+import { encodeCommand } from '../../machines/runtime/command.ts';
+import type { Operation } from '../../machines/runtime/registry.ts';
+import type { CertificateInfo } from '../../security/certificates.ts';
+import type { CredentialStore } from '../../security/credential-store.ts';
+import type { Dial } from '../../transport/grpc/dialer.ts';
+import type { PeerSecurity, PeerSender } from '../../transport/peer/peer-identity.ts';
+
+type Change = Extract<Operation, { op: 'auth.registerCertificate' | 'auth.revokeCertificate' }>;
+type CertificateUse = { readonly certificate: CertificateInfo; readonly directoryId: string };
+
+const pollIntervalMs = 250;
+/** Delay before a change that had no effect is proposed again. */
+const retryDelayMs = 10_000;
+
+/**
+ * Ties certificates to memberships. The leader registers each certificate that a member presents,
+ * with the member's data directory, and revokes it once that directory has left the cluster. It
+ * compares replicated state with the membership, so a leader change cannot lose a revocation.
+ */
+export class MemberCertificates implements PeerSecurity {
+  readonly dial: Dial;
+  readonly #eventLog: EventLog;
+  /** The last certificate that each member presented. */
+  readonly #uses = new Map<NodeId, CertificateUse>();
+  #startedContext: HostContext | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  #lastProposal = { key: '', atMs: 0 };
+
+  constructor(store: CredentialStore, eventLog: EventLog) {
+    this.dial = { store, hasToken: false };
+    this.#eventLog = eventLog;
+  }
+
+  start(context: HostContext): void {
+    this.#startedContext = context;
+    this.#timer = setInterval(() => this.#reconcile(), pollIntervalMs).unref();
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
+  }
+
+  findRevocation({ serial }: CertificateInfo, sender?: PeerSender): string | undefined {
+    const record = this.#records.get(serial);
+    if (record === undefined) return undefined;
+    if (record.isRevoked) return explainRevocation(record, 'is revoked');
+    // Otherwise a replacement could become a voter just before its certificate is revoked.
+    const directoryId = this.#findDirectory(record);
+    const isReused = sender && directoryId !== undefined && directoryId !== sender.fromDirectoryId;
+    return isReused ? explainRevocation(record, 'belongs to another data directory') : undefined;
+  }
+
+  recordUse(
+    certificate: CertificateInfo,
+    { from, fromDirectoryId: directoryId }: PeerSender,
+  ): void {
+    const known = this.#uses.get(from);
+    if (known?.certificate.serial === certificate.serial && known.directoryId === directoryId)
+      return;
+    const view = this.#context.host.view();
+    if (view.config === undefined || !view.isKnown({ id: from, directoryId })) return;
+    this.#uses.set(from, { certificate, directoryId });
+  }
+
+  buildRemovalNotice(to: NodeId): Envelope {
+    const { host } = this.#context;
+    const view = host.view();
+    return { ...view.envelopeTo(to), config: view.config, facts: view.describe(host.now()).facts };
+  }
+
+  get #context(): HostContext {
+    assert(this.#startedContext !== undefined, 'a certificate was checked before the start');
+    return this.#startedContext;
+  }
+
+  get #records() {
+    return authState(this.#context.applyLoop.state.states).certificates;
+  }
+
+  /** A restore changes the cluster ID and every directory, so earlier registrations do not count. */
+  #findDirectory(record: CertificateRecord | undefined): string | undefined {
+    const { clusterId = '' } = this.#context.host.view().cluster;
+    return record?.member?.clusterId === clusterId ? record.member.directoryId : undefined;
+  }
+
+  #reconcile(): void {
+    const own = this.dial.store.current.tls?.own;
+    const { host, applyLoop } = this.#context;
+    const view = host.view();
+    if (own === undefined || view.role !== 'leader' || applyLoop.state.level < authLevel) return;
+    const { config, commit, identity } = view;
+    // Until a quorum has the configuration, a later leader may still need the removed server.
+    if (config === undefined || !view.isConfigInstalled || commit.term !== view.term) return;
+    // A sole member can be neither removed nor replaced.
+    if (config.members.length > 1) {
+      this.recordUse(own, { from: identity.id, fromDirectoryId: identity.directoryId });
+    }
+    const change = this.#nextRevocation(config) ?? this.#nextRegistration();
+    if (change !== undefined) this.#propose(change);
+  }
+
+  #nextRevocation({ members }: Config): Change | undefined {
+    for (const record of listValues(this.#records)) {
+      const { isRevoked, serial, name, expiresAtMs } = record;
+      const directoryId = this.#findDirectory(record);
+      if (isRevoked || directoryId === undefined) continue;
+      if (members.some(member => member.id === name && member.directoryId === directoryId))
+        continue;
+      return { op: 'auth.revokeCertificate', serial, name, expiresAtMs };
+    }
+    return undefined;
+  }
+
+  #nextRegistration(): Change | undefined {
+    const { clusterId = '' } = this.#context.host.view().cluster;
+    for (const [name, { certificate, directoryId }] of this.#uses) {
+      const { serial, expiresAtMs } = certificate;
+      const record = this.#records.get(serial);
+      if (record?.isRevoked || this.#findDirectory(record) !== undefined) continue;
+      const member = { clusterId, directoryId };
+      return { op: 'auth.registerCertificate', serial, name, expiresAtMs, member };
+    }
+    return undefined;
+  }
+
+  #propose(change: Change): void {
+    const { host, requests } = this.#context;
+    const key = `${host.view().term} ${change.op} ${change.serial}`;
+    const last = this.#lastProposal;
+    if (key === last.key && host.now() - last.atMs < retryDelayMs) return;
+    this.#lastProposal = { key, atMs: host.now() };
+    const tick = { type: 'tick', idempotencyMaxBytes: undefined, operations: [change] } as const;
+    requests.propose([encodeCommand(tick)], result => {
+      if (result.type !== 'appended') return;
+      requests.appliedAt(result.position, isApplied => isApplied && this.#report(change));
+    });
+  }
+
+  #report({ serial, name }: Change): void {
+    const record = this.#records.get(serial);
+    const subject = `the certificate ${serial} of ${name}`;
+    if (record === undefined) this.#eventLog.log('warn', `could not register ${subject}`);
+    else this.#eventLog.log('info', `${record.isRevoked ? 'revoked' : 'registered'} ${subject}`);
+  }
+}
+
+const explainRevocation = ({ serial, name }: CertificateRecord, problem: string): string =>
+  `the certificate ${serial} of ${name} ${problem}; to rejoin or replace a member, issue a new ` +
+  `one with "gossip-raft tls issue server ${name}"`;

@@ -1,0 +1,29 @@
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import type { SecurityMode } from '../../config/security-settings.ts';
+import { nodeFileSystem } from '../../storage/fs/file-system.ts';
+
+/** A separate file, so that the format of metadata.json stays the same. */
+const markerName = 'security-required';
+const markerText =
+  'This server does not start without a "security" section in its configuration.\n';
+
+/** Throws if the directory has run in mode `require`: an old configuration must not expose it. */
+export function assertNeverRequired(directory: string, configurationPath: string): void {
+  if (!existsSync(join(directory, markerName))) return;
+  throw new StartupError(
+    `the data directory ${directory} has run in security mode "require", but ` +
+      `${configurationPath} has no "security" section; restore the section, or disable ` +
+      'security explicitly with "security": {"mode": "off"}',
+  );
+}
+
+/** Durably creates the marker in mode `require` and removes it in mode `off`. */
+export function updateRequireMarker(directory: string, mode: SecurityMode): void {
+  const path = join(directory, markerName);
+  if (mode !== (existsSync(path) ? 'off' : 'require')) return;
+  if (mode === 'off') nodeFileSystem.remove(path);
+  else nodeFileSystem.writeAndSync(path, markerText);
+  nodeFileSystem.syncDirectory(directory);
+}

@@ -1,0 +1,46 @@
+import { type Metadata, ServerInterceptingCall, type ServerInterceptor } from '@grpc/grpc-js';
+import type { Connection } from '../../security/tls-acceptor.ts';
+
+/** The result of the TLS handshake on a call's connection. `peer` may since have been revoked. */
+export type CallSecurity = Pick<Connection, 'isTls' | 'peer' | 'certificateError'>;
+
+const plaintext: CallSecurity = { isTls: false, peer: undefined, certificateError: undefined };
+const tlsCalls = new WeakMap<Metadata, CallSecurity>();
+
+export const getCallSecurity = ({ metadata }: { readonly metadata: Metadata }): CallSecurity =>
+  tlsCalls.get(metadata) ?? plaintext;
+
+/**
+ * Associates calls with their connections. `getAuthContext` of grpc-js parses the certificate on
+ * every call, and cannot distinguish plaintext from TLS without a valid certificate.
+ */
+export class ConnectionIndex {
+  readonly #connections = new Map<string, Connection>();
+
+  add(connection: Connection): void {
+    const key = endpointsKey(connection.socket);
+    this.#connections.set(key, connection);
+    connection.socket.once('close', () => {
+      if (this.#connections.get(key) === connection) this.#connections.delete(key);
+    });
+  }
+
+  /** Must run before any interceptor or handler that uses `getCallSecurity`. */
+  readonly interceptor: ServerInterceptor = (_method, call) => {
+    const connection = this.#connections.get(endpointsKey(call.getConnectionInfo()));
+    // grpc-js needs only the interface, so plaintext calls avoid the cost of a wrapper.
+    if (!connection?.isTls) return call as ServerInterceptingCall;
+    return new ServerInterceptingCall(call, {
+      start: listen =>
+        listen({
+          onReceiveMetadata: (metadata, next) => {
+            tlsCalls.set(metadata, connection);
+            next(metadata);
+          },
+        }),
+    });
+  };
+}
+
+const endpointsKey = (ends: ReturnType<ServerInterceptingCall['getConnectionInfo']>): string =>
+  `${ends.remoteAddress} ${ends.remotePort} ${ends.localAddress} ${ends.localPort}`;

@@ -1,0 +1,104 @@
+import { X509Certificate } from 'node:crypto';
+import {
+  type ChannelCredentials,
+  type ChannelOptions,
+  type Client,
+  credentials,
+  type StatusObject,
+  status,
+} from '@grpc/grpc-js';
+import { type CertificateInfo, describeCertificate } from '../../security/certificates.ts';
+import { clientTlsOptions, shouldDialTls } from '../../security/client-tls.ts';
+import type { CredentialStore } from '../../security/credential-store.ts';
+import type { TlsMaterial } from '../../security/credentials.ts';
+import { describeTlsError } from '../../security/tls-errors.ts';
+import { channelOptions } from './channel-options.ts';
+import { tlsRequiredMessage } from './tls-required.ts';
+
+/** The credentials for outgoing connections. A caller with a token uses TLS from mode `accept`. */
+export type Dial = { readonly store: CredentialStore; readonly hasToken: boolean };
+
+const handshakeTimeoutMs = 10_000;
+const lastMaterial = new WeakMap<Dial, TlsMaterial>();
+
+/** Whether a channel that is created now uses TLS. */
+export const isDialingTls = (dial: Dial | undefined): boolean => selectTls(dial) !== undefined;
+
+/** Calls `run` whenever existing channels become outdated. Returns an unsubscribe function. */
+export function onDialChange(dial: Dial | undefined, run: () => void): (() => void) | undefined {
+  let selected = selectTls(dial);
+  return dial?.store.onChange(() => {
+    const previous = selected;
+    selected = selectTls(dial);
+    if (selected !== previous) run();
+  });
+}
+
+/**
+ * Returns the settings for a channel to the named server. A TLS channel never falls back to
+ * plaintext. `inspect` receives each verified certificate, and may return a reason to reject it.
+ */
+export function prepareChannel(
+  server: string,
+  dial: Dial | undefined,
+  inspect?: (certificate: CertificateInfo) => string | undefined,
+): [ChannelCredentials, ChannelOptions] {
+  const tls = selectTls(dial);
+  if (tls === undefined) return [credentials.createInsecure(), channelOptions];
+  const options = clientTlsOptions(tls, { kind: 'server', name: server });
+  const secure = credentials.createFromSecureContext(options.secureContext, {
+    rejectUnauthorized: true,
+    checkServerIdentity: (host, certificate) => {
+      const misnamed = options.checkServerIdentity(host, certificate);
+      if (misnamed !== undefined) return misnamed;
+      const reason = inspect?.(describeCertificate(new X509Certificate(certificate.raw)));
+      return reason === undefined ? undefined : new Error(reason);
+    },
+  });
+  limitHandshakes(secure);
+  return [secure, { ...channelOptions, 'grpc.ssl_target_name_override': options.servername }];
+}
+
+/** Explains a call that failed because of TLS. Returns undefined for any other status. */
+export function describeTlsFailure({ code, details }: StatusObject): string | undefined {
+  if (code !== status.UNAVAILABLE) return undefined;
+  return details === tlsRequiredMessage ? details : describeTlsError(details);
+}
+
+/** Reports a failed handshake. Calls with `waitForReady` hide it, so this sends a health check. */
+export function probeTls(client: Client, report: (failure: string) => void): void {
+  const raw = (bytes: Buffer): Buffer => bytes;
+  const options = { deadline: Date.now() + handshakeTimeoutMs };
+  const method = '/grpc.health.v1.Health/Check';
+  client.makeUnaryRequest(method, raw, raw, Buffer.alloc(0), options, error => {
+    const failure = error && describeTlsFailure(error);
+    if (failure) report(failure);
+  });
+}
+
+function selectTls(dial: Dial | undefined): TlsMaterial | undefined {
+  if (dial === undefined) return undefined;
+  const { mode, tls } = dial.store.current;
+  if (!dial.hasToken) return shouldDialTls(mode) ? tls : undefined;
+  if (tls !== undefined) lastMaterial.set(dial, tls);
+  // Keep using TLS if security is switched off, or the token would travel in plaintext.
+  return lastMaterial.get(dial);
+}
+
+/**
+ * grpc-js never abandons a handshake, even after its channel is closed. Each attempt to reach a
+ * frozen server would leak a socket and keep this process from exiting.
+ */
+function limitHandshakes(secure: ChannelCredentials): void {
+  const createConnector = secure._createSecureConnector.bind(secure);
+  secure._createSecureConnector = (...settings) => {
+    const connector = createConnector(...settings);
+    const connect = connector.connect.bind(connector);
+    connector.connect = socket => {
+      const abort = () => socket.destroy(new Error('the TLS handshake timed out'));
+      const timer = setTimeout(abort, handshakeTimeoutMs).unref();
+      return connect(socket.unref()).finally(() => clearTimeout(timer));
+    };
+    return connector;
+  };
+}

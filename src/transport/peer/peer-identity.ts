@@ -1,0 +1,55 @@
+import type { NodeId } from '../../common/types.ts';
+import type { Envelope } from '../../consensus/state/types.ts';
+import type { CertificateInfo } from '../../security/certificates.ts';
+import { findIdentityError } from '../../security/identity.ts';
+import type { CallSecurity } from '../grpc/call-security.ts';
+import type { Dial } from '../grpc/dialer.ts';
+import { tlsRequiredMessage } from '../grpc/tls-required.ts';
+import { MalformedMessage } from '../wire/validate.ts';
+
+export type PeerSender = Pick<Envelope, 'from' | 'fromDirectoryId'>;
+
+/** The transport's access to credentials and to the replicated list of certificates. */
+export type PeerSecurity = {
+  readonly dial: Dial;
+  /** Returns why the certificate is revoked, or may not be used by `sender`. */
+  findRevocation(certificate: CertificateInfo, sender?: PeerSender): string | undefined;
+  /** Called for each authenticated message. */
+  recordUse(certificate: CertificateInfo, sender: PeerSender): void;
+  /** Builds the envelope from which a removed server learns that it can shut down. */
+  buildRemovalNotice(to: NodeId): Envelope;
+};
+
+/** Thrown for a message whose sender has not proven its identity. */
+export class UnauthenticatedPeer extends MalformedMessage {}
+export class RevokedPeer extends UnauthenticatedPeer {}
+
+/** Returns why the connection may not carry peer RPCs, whichever sender they name. */
+export function findConnectionError(
+  security: PeerSecurity | undefined,
+  { isTls, peer, certificateError }: CallSecurity,
+): string | undefined {
+  if (!isTls)
+    return security?.dial.store.current.mode === 'require' ? tlsRequiredMessage : undefined;
+  if (peer === undefined) return certificateError ?? 'peer RPCs need a server certificate';
+  return findIdentityError(peer.identity, { kind: 'server' });
+}
+
+/**
+ * Throws unless the certificate belongs to the sender and is still valid. TLS proves only the last
+ * hop, so the owners of relayed facts are not checked.
+ */
+export function authenticateSender(
+  security: PeerSecurity | undefined,
+  certificate: CertificateInfo,
+  sender: PeerSender,
+): void {
+  const misnamed = findIdentityError(certificate.identity, { kind: 'server', name: sender.from });
+  if (misnamed !== undefined) throw new UnauthenticatedPeer(misnamed);
+  if (Date.now() > certificate.expiresAtMs) {
+    throw new UnauthenticatedPeer(`the certificate of ${sender.from} has expired`);
+  }
+  const revocation = security?.findRevocation(certificate, sender);
+  if (revocation !== undefined) throw new RevokedPeer(revocation);
+  security?.recordUse(certificate, sender);
+}
