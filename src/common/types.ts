@@ -25,7 +25,10 @@ export const leaseMaxMs = 60 * 60 * 1000;
 export type Timing = {
   /** Interval of the leader's heartbeat rounds and of each server's heartbeats to its peers. */
   readonly heartbeatIntervalMs: number;
-  /** A follower campaigns after seeing no new heartbeat round for one to two times this long. */
+  /**
+   * The minimum time without a new leader heartbeat before a follower starts an election.
+   * Randomized election timers last up to twice as long.
+   */
   readonly electionTimeoutMs: number;
   /** How long a quorum's acknowledgement lets the leader serve reads locally. 0 disables leases. */
   readonly leaseMs: number;
@@ -62,5 +65,5 @@ export const timerMaxMs = 2 ** 31 - 1;
 
 export const loadLevelMax = 10;
 
-/** A running total that several data structures share. */
+/** Estimated memory use in bytes, summed over the data structures that share this counter. */
 export type MemoryCounter = { bytes: number };

@@ -84,7 +84,7 @@ export function createReplica(options: ReplicaOptions): Replica {
       preVotedAt: now,
       preVoteFailedAt: new Map(),
     },
-    // Start at round 0, so that the first round seen after a restart counts as new.
+    // Start at heartbeat round 0, so that any leader heartbeat after a restart counts as new.
     evidence: { seen: { term: persistent.term, round: 0 }, seenAt: now, suspectedAt: never },
     leases: restoreLeases(persistent, timings, now),
     freshness: { horizon: undefined, clockTrustedSince: never },
@@ -162,15 +162,16 @@ function restoreRecovery(persistent: PersistentState, log: Log, now: MonotonicMs
 }
 
 /**
- * Returns the lease state at startup. A server that saw a round before it restarted must assume
- * that the leader's full lease is still to run.
+ * Returns the leader lease state at startup. This server may have acknowledged a heartbeat just
+ * before it restarted, so it must assume that the leader's lease has only just begun.
  */
 function restoreLeases(
   { remembered, term }: PersistentState,
   { leaseMs }: Timings,
   now: MonotonicMs,
 ): LeaseState {
-  // Older data directories do not store the duration. Assume a lease if there was ever a term.
+  // Older releases did not store the lease duration. Assume the configured duration unless the term
+  // is 0, in which case this server has never seen a leader.
   const leaseOwedMs = remembered.leaseOwedMs ?? (term > 0 ? leaseMs : 0);
   const mayHaveLease = leaseOwedMs > 0;
   return {

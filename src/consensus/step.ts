@@ -159,7 +159,8 @@ function onMemberMessage(
 }
 
 /**
- * Makes all progress that the current state allows. Each of these calls is safe after any event.
+ * Runs the follow-up work after an event, such as committing, applying and replicating entries.
+ * Each call checks its own preconditions, so it is safe after any event.
  */
 function advance(replica: Replica, context: StepContext): void {
   if (replica.role === 'leader') {

@@ -63,7 +63,8 @@ function onHeartbeatTimer(replica: Replica, step: StepContext): void {
   shrinkPersistedLease(replica, step);
   detectMajorityLoss(replica, step);
   saveCommitIfDue(replica, step);
-  // A fresh server's fact rarely changes. Republish it so that the leader sees that it is alive.
+  // The state of a server waiting to join rarely changes. Gossip it anyway, so that the leader
+  // knows that the server is alive.
   if (replica.role === 'fresh') replica.ownFact.mustRepublish = true;
   if (replica.role === 'leader') checkQuorum(replica, step);
   if (replica.role === 'leader') stepDownIfStalled(replica, step);
@@ -75,7 +76,8 @@ function onHeartbeatTimer(replica: Replica, step: StepContext): void {
     if (!isLinkUp(replica, peer.id, step.now)) setReachable(step, peer, false);
     sendHeartbeat(step, peer.id);
   }
-  // A single server sends no messages, but its host still reads the published fact.
+  // Our gossiped state is normally refreshed when a message is sent. A single-server cluster sends
+  // none, but local callers still read that state.
   if (replica.peers.size === 0) publishOwnFact(replica, step.now);
   if (replica.role === 'preCandidate' || replica.role === 'candidate') {
     requestVotes(replica, step);
@@ -89,8 +91,8 @@ function onHeartbeatTimer(replica: Replica, step: StepContext): void {
 }
 
 /**
- * Marks the disk as stalled while a write takes over half an election timeout. A stalled leader
- * starts no rounds.
+ * Marks the disk as stalled while a write takes over half an election timeout. A leader with a
+ * stalled disk starts no heartbeat rounds, so that followers replace it.
  */
 function detectDiskStall(replica: Replica, step: StepContext): void {
   const oldest = replica.disk.unpersisted[0];

@@ -54,12 +54,12 @@ export type View = {
   readonly unsavedCommit: Position | undefined;
   /** Whether this server is the leader and has uncommitted entries. */
   readonly isCommitting: boolean;
-  /** The number of rounds started only to confirm reads, since startup. */
+  /** The number of extra heartbeat rounds sent for ReadIndex reads since startup. */
   readonly readRounds: number;
   /** The time of the last clock jump. Durations that started earlier may be underestimated. */
   readonly clockTrustedSince: MonotonicMs;
   readonly horizon: Horizon | undefined;
-  /** Returns an upper bound on the horizon's age, allowing for clock drift. */
+  /** Returns the maximum staleness of a read at `horizon.upTo`, allowing for clock drift. */
   staleMs(horizon: Horizon, now: MonotonicMs): number;
   leaseRemainingMs(now: MonotonicMs): number;
   /**
@@ -73,16 +73,17 @@ export type View = {
    * Returns the timestamp an entry would get now, or undefined before this leader's first proposal.
    */
   stamp(now: MonotonicMs): WallMs | undefined;
-  /** The sequence number of this server's last published fact. */
+  /** The version number of the state that this server last gossiped. */
   readonly ownSequence: number;
-  /** Returns the newest fact of each member for which one is known. */
+  /** Returns the latest gossiped state of each member that has been heard from. */
   memberFacts(): readonly Fact[];
   /** The position at an index that is still in the log. */
   positionAt(index: LogIndex): Position;
   /** Whether the server is a member or, before bootstrap, is listed in the configuration file. */
   isKnown(server: Pick<Identity, 'id' | 'directoryId'>): boolean;
   /**
-   * Builds an envelope without gossip, which only identifies the sender of a host-level request.
+   * Builds a message header without gossip. It identifies this server in requests that are sent
+   * outside the consensus core.
    */
   envelopeTo(server: NodeId): Envelope;
   /**
@@ -212,7 +213,8 @@ class ReplicaView implements View {
   membersBelow(commandLevel: number, { isBeginning = false } = {}): readonly NodeId[] {
     const { config, facts, identity } = this.#replica;
     const below = config?.members.filter(({ id, isVoter }) => {
-      // Assume support only for the initial voters, not for learners added soon after bootstrap.
+      // In a new cluster, assume that voters we have not heard from support the feature level.
+      // Learners were added later and may run another version.
       const assumedLevel = isBeginning && isVoter ? commandLevel : 0;
       const { commandLevel: supportedLevel = assumedLevel } =
         id === identity.id ? identity : (facts.get(id)?.fact ?? {});

@@ -5,7 +5,7 @@ export class MalformedBytes extends Error {
   override readonly name: string = 'MalformedBytes';
 }
 
-/** Up to this size, checking for ASCII is cheaper than calling TextDecoder. */
+/** Strings up to this size are checked for pure ASCII, which is cheaper than using TextDecoder. */
 const shortMaxBytes = 64;
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 

@@ -214,7 +214,7 @@ export const refined = <Value>(
   },
 });
 
-/** A variant of a tagged union. `code` is stored before the value and must never change. */
+/** A variant of a tagged union. Its numeric `code` is written to disk and must never change. */
 export type Variant = { readonly code: number; readonly shape: Codec<unknown> };
 
 /** The input has an unknown variant code, probably written by a newer version. */

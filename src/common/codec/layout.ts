@@ -1,4 +1,7 @@
-/** The values that a codec accepts, as data, so that input can be checked before it is encoded. */
+/**
+ * Describes the type and bounds of the values that a codec accepts, so that user input can be
+ * validated before it is encoded.
+ */
 export type Layout =
   | {
       readonly type: 'integer' | 'string' | 'byteString' | 'bytes';
@@ -20,9 +23,12 @@ export type Layout =
       readonly type: 'refined';
       readonly inner: HasLayout;
       isValid(value: unknown): boolean;
-      /** Describes an invalid value. */
+      /** The error message for a value that fails the validity check. */
       readonly violation: string;
     };
 
-/** Codecs that only encode stored state need no layout. */
+/**
+ * A codec that may describe its accepted values in `layout`. The description is used to validate
+ * user input, so codecs for internal state omit it.
+ */
 export type HasLayout = { readonly layout?: Layout };

@@ -8,7 +8,7 @@ export type JsonScan =
       readonly depth: number;
       /** Values directly inside the outermost array or object. */
       readonly elementCount: number;
-      /** Index of the first such value that is not an object. */
+      /** Index of the first element of the outermost container that is not a JSON object. */
       readonly firstNonObject: number | undefined;
     };
 
@@ -32,11 +32,17 @@ const literals = new Map(['true', 'false', 'null'].map(word => [code(word), word
 const escapes = new Set([...'"\\/bfnrt'].map(code));
 const hexDigits = new Set([...'0123456789abcdefABCDEF'].map(code));
 
-/** Each method consumes one production and returns whether the input matched it. */
+/**
+ * A JSON syntax checker. Each parsing method consumes one grammar element, such as a string or a
+ * number, and returns whether it was valid.
+ */
 class Scanner {
   readonly #bytes: Uint8Array;
   #offset = 0;
-  /** The closing byte of each open container. Recursion would overflow the call stack. */
+  /**
+   * A stack with the expected `]` or `}` of each open array or object. An explicit stack is used
+   * because recursion would overflow on deeply nested input.
+   */
   #closers = new Uint8Array(16);
   #depth = 0;
   #deepest = 0;
@@ -68,7 +74,7 @@ class Scanner {
     return false;
   }
 
-  /** Opens containers until it reaches a scalar or an empty container. */
+  /** Enters nested arrays and objects until it has consumed a scalar, `[]` or `{}`. */
   #descend(): boolean {
     for (;;) {
       if (this.#closer() === closeBrace && !this.#memberName()) return false;
@@ -200,7 +206,7 @@ class Scanner {
   }
 }
 
-/** 1 for each byte that stands for itself in a string. */
+/** Lookup table by byte value: 1 for ASCII characters that need no escaping in a JSON string. */
 const plainAscii = Uint8Array.from({ length: 256 }, (_, byte) =>
   Number(byte >= 0x20 && byte < 0x80 && byte !== quote && byte !== backslash),
 );

@@ -14,8 +14,8 @@ export function readStoredJson(stored: ByteString): string {
 }
 
 /**
- * The elements of a stored journal batch, each as valid JSON. `splitJsonArray` decides how many
- * there are, because sequence numbers were assigned by its count.
+ * Splits a stored journal batch into its entries and wraps malformed ones as valid JSON. The number
+ * of entries must match `splitJsonArray`, which was used to assign their sequence numbers.
  */
 export function readStoredBatch(data: Uint8Array): Uint8Array[] {
   const elements = splitJsonArray(data);
@@ -23,7 +23,8 @@ export function readStoredBatch(data: Uint8Array): Uint8Array[] {
   if (scan.isValid && scan.isArray) return elements;
   const offsets = elements.map(({ byteOffset }) => byteOffset - data.byteOffset);
   return elements.map((element, index) => {
-    // The spans cover the whole batch, so bytes outside the elements are returned too.
+    // Include the bytes around each element, so that stray bytes between elements are returned as
+    // malformed data instead of being lost.
     const offset = offsets[index] ?? 0;
     const start = index === 0 ? 0 : offset;
     const end = offsets[index + 1] ?? data.length;
@@ -33,14 +34,20 @@ export function readStoredBatch(data: Uint8Array): Uint8Array[] {
   });
 }
 
-/** A stored batch as text: verbatim, unless decoding it as UTF-8 would lose bytes. */
+/**
+ * Returns a stored journal batch as JSON text. Valid UTF-8 is returned unchanged; otherwise the
+ * malformed entries are wrapped, so that no bytes are lost.
+ */
 export const storedBatchText = (data: Uint8Array): string =>
   decodeExactly(data) ?? joinJsonArray(readStoredBatch(data));
 
 export const joinJsonArray = (elements: readonly Uint8Array[]): string =>
   `[${elements.map(decodeUtf8Bytes).join(',')}]`;
 
-/** `{"malformed": text}`, or `{"malformed_base64": text}` if the bytes are not UTF-8. */
+/**
+ * Wraps invalid JSON as `{"malformed": text}`, or as `{"malformed_base64": text}` if the bytes are
+ * not UTF-8.
+ */
 export function wrapMalformed(bytes: Uint8Array): Uint8Array {
   const text = decodeExactly(bytes);
   const member = text === undefined ? 'malformed_base64' : 'malformed';

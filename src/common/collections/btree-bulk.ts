@@ -146,7 +146,10 @@ function removeFromLeaf<Value>(
   return rest.length === 0 ? [] : [{ from, node: createLeaf(rest, values) }];
 }
 
-/** `lowerBound` with exponential search, for a result that is usually close to `from`. */
+/**
+ * Returns the first index whose key is at least `key`. Uses exponential search, which beats binary
+ * search when the result is close to `from`.
+ */
 function gallopLowerBound(keys: readonly string[], key: string, from: number): number {
   let step = 1;
   while ((keys[from + step] ?? key) < key) step *= 2;

@@ -67,7 +67,7 @@ export function findChildIndex<Value>({ keys }: Inner<Value>, key: string): numb
   return keys[index] === key ? index : Math.max(0, index - 1);
 }
 
-/** Builds a tree of minimal height over branches of one level. */
+/** Adds parent levels above the given sibling nodes until a single root remains. */
 export function buildRoot<Value>(branches: readonly Branch<Value>[]): Node<Value> {
   let level = branches;
   while (level.length > 1) level = buildParents(level);

@@ -38,7 +38,7 @@ function replaceAt<T>(items: readonly T[], index: number, item: T): T[] {
   return copy;
 }
 
-/* `toSpliced` allocates exactly; `push` would reserve 50% spare capacity. */
+/* Returns a copy with the item inserted. Unlike `push`, `toSpliced` reserves no spare capacity. */
 const insertAt = <T>(items: readonly T[], index: number, item: T): T[] =>
   items.toSpliced(index, 0, item);
 const removeAt = <T>(items: readonly T[], index: number): T[] => items.toSpliced(index, 1);

@@ -1,8 +1,8 @@
 import type { Node } from './btree-node.ts';
 
 /**
- * Sums a weight over the values of persistent trees. Sums are cached per immutable node, so an
- * unchanged tree costs one lookup, and a changed one only the nodes that the change copied.
+ * Sums a numeric weight, such as a size in bytes, over all values of an immutable B+ tree. Sums are
+ * cached per node, so after an update only the copied nodes are recomputed.
  */
 export class TreeWeigher<Value> {
   readonly #weighValue: (value: Value) => number;

@@ -1,4 +1,4 @@
-/** Items per chunk. Appending to an older version copies the last chunk. */
+/** Items per chunk. Bounds the cost of appending to an old queue version, which copies a chunk. */
 const chunkLength = 512;
 
 /**

@@ -3,11 +3,14 @@ import type { MemoryCounter } from '../types.ts';
 
 /** Number of slots per node. */
 const width = 64;
-/** Sufficient for keys up to 2^53. */
+/** The maximum tree height, which is sufficient for keys up to 2^53. */
 const heightMax = 8;
 /** Number of keys that one slot covers, indexed by the height of its node. */
 const spans = Array.from({ length: heightMax + 1 }, (_, height) => width ** height);
-/** Estimated memory of one node, and of a non-empty map with its root and its owner's indexes. */
+/**
+ * Estimated memory use in bytes. `nodeBytes` is the size of one tree node. `mapBytes` is the fixed
+ * overhead of a non-empty map, including its root and the index entries that refer to the map.
+ */
 const nodeBytes = 620;
 const mapBytes = 1000;
 
@@ -38,11 +41,14 @@ export class RadixMap<Item> {
   /** Height of the root; leaves have height 0. */
   #height = 0;
   #size = 0;
-  /** Nodes with a different token belong to a snapshot and must be copied before a change. */
+  /**
+   * The current copy-on-write token. Nodes with another token are shared with a snapshot and must
+   * be copied before they are changed.
+   */
   #owner: object = {};
   readonly #memory: MemoryCounter | undefined;
 
-  /** Keeps the estimated size of the map, without its items, added to `memory`. */
+  /** If `memory` is given, the map tracks its estimated overhead there, excluding its items. */
   constructor(memory?: MemoryCounter) {
     this.#memory = memory;
     this.#root = createNode(this.#owner);
@@ -170,8 +176,9 @@ export class RadixMap<Item> {
   }
 
   /**
-   * Counts the child, on the path to `number`, of a node at `height`. Nodes that start at 0 are
-   * free: how many exist depends on deleted numbers, so a restored replica would count differently.
+   * Updates the memory estimate when a node at `height` gains or loses the child that covers the
+   * key `number`. Children whose key range starts at 0 are not counted. Their number depends on
+   * keys deleted earlier, so a replica restored from a snapshot would compute a different total.
    */
   #chargeChild(number: number, height: number, sign: 1 | -1): void {
     if (number >= (spans[height] ?? 1)) this.#charge(sign * nodeBytes);

@@ -24,8 +24,8 @@ export function assertArgument(
 }
 
 /**
- * The schema of an options object that rejects unknown options. `advice` maps options known from
- * other libraries to what to do instead.
+ * Builds the schema of an options object that rejects unknown options. `advice` maps the names of
+ * other libraries' options to a hint for the error message.
  */
 export function optionsSchema<Fields extends z.ZodRawShape>(
   fields: Fields,
@@ -42,7 +42,10 @@ export function optionsSchema<Fields extends z.ZodRawShape>(
   });
 }
 
-/** Names the nearest valid name (`ttlMs` for `ttl`), or all of them if none is close. */
+/**
+ * Returns a hint for an unknown name: the closest valid name (`ttlMs` for `ttl`), or the list of
+ * valid names if none is close.
+ */
 export function suggestName(name: string, known: readonly string[]): string {
   const normalized = name.toLowerCase().replaceAll(/[_-]/g, '');
   const nearest =

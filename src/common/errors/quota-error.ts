@@ -4,7 +4,10 @@ import { ClusterError } from './cluster-error.ts';
 export const quotaAbortReason = (neededBytes: number, quotaBytes: number): string =>
   `quotaExceeded ${neededBytes} ${quotaBytes}`;
 
-/** The error for a `quotaAbortReason`; undefined for any other abort reason. */
+/**
+ * Converts a transaction's abort reason to a ClusterError if the memory quota was exceeded. Returns
+ * undefined for any other reason.
+ */
 export function parseQuotaError(reason: string): ClusterError | undefined {
   const [code, neededBytes, quotaBytes] = reason.split(' ');
   if (code !== 'quotaExceeded') return undefined;

@@ -45,7 +45,10 @@ export function validateValue<Schema extends z.ZodType>(
     : { type: 'wrong', path, problem: `${location} is ${describeValue(found)}, ${message}` };
 }
 
-/** Follows `path` as far as the input goes. A schema may have expanded a string into an object. */
+/**
+ * Returns the deepest input value along `path`. The path can be longer than the input is deep,
+ * because a schema may expand a shorthand string into an object.
+ */
 function findValueAt(value: unknown, path: Path): { readonly path: Path; readonly found: unknown } {
   let found = value;
   for (const [depth, name] of path.entries()) {

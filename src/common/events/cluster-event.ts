@@ -35,15 +35,15 @@ export type ClusterEvent =
   | {
       readonly type: 'foreignCluster';
       readonly server: NodeId;
-      /** Undefined if the cluster names differ. */
+      /** The other cluster's ID. Undefined if the mismatch is in the cluster name. */
       readonly clusterId: ClusterId | undefined;
       readonly address: string | undefined;
-      /** True if this server made the contact, expecting a peer at that address. */
+      /** True if the other cluster's server replied to a request meant for one of our peers. */
       readonly isAnswer: boolean;
     }
   /** A message was dropped because it contained a number outside the sanity bounds. */
   | { readonly type: 'implausible'; readonly server: NodeId; readonly what: string }
-  /** A newer configuration arrived that cannot be linked to any member that this server knows. */
+  /** A newer configuration was rejected because it shares no voter with this server's own. */
   | { readonly type: 'configUnrelated' }
   | { readonly type: 'waitingForServers'; readonly missing: readonly NodeId[] }
   /** The cluster exists, but this server is not a member. */
@@ -60,7 +60,7 @@ export type ClusterEvent =
       readonly isReplaced: boolean;
       readonly voters: readonly NodeId[];
     }
-  /** The configuration that caused `notNamed` was superseded; the server is still a member. */
+  /** A newer configuration lists this server again, after an uncommitted one had omitted it. */
   | { readonly type: 'namedAgain' }
   /** The removal of this server, or the replacement of its data directory, is final. */
   | { readonly type: 'removed'; readonly isReplaced: boolean }
@@ -108,7 +108,7 @@ export type ClusterEvent =
   | { readonly type: 'requestReceived'; readonly operation: string }
   /** This server applied an entry. Emitted only if the text mirror is enabled. */
   | { readonly type: 'entryApplied'; readonly operation: string; readonly isLeader: boolean }
-  /** A placement decision for a service was applied. */
+  /** The cluster has decided on which server a service will run. */
   | {
       readonly type: 'servicePlaced';
       readonly service: string;

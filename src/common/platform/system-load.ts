@@ -5,7 +5,10 @@ import { loadLevelMax, mebibyte } from '../types.ts';
 /* Measures the CPU and memory load of this machine. */
 
 const sampleEveryMs = 250;
-/** Weight of the previous moving average. A sample decays to a third in two seconds. */
+/**
+ * Weight of the previous value in the moving average of CPU usage. A sample's influence falls to a
+ * third after two seconds.
+ */
 const smoothing = 0.87;
 const milli = 1000;
 

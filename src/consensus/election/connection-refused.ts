@@ -7,8 +7,8 @@ import { suspectLeader } from './rounds.ts';
 
 /**
  * Handles a peer that reset its connection and refuses a new one, which normally means that its
- * process has exited. If a firewall refuses on behalf of a healthy leader, its rounds still arrive
- * over its own connections or through relays, so the cost is at most one failed pre-vote.
+ * process has exited. A firewall can cause the same symptom for a healthy leader. Its heartbeats
+ * then still arrive by other routes, so a false alarm costs at most one failed pre-vote.
  */
 export function onConnectionRefused(replica: Replica, step: StepContext, id: NodeId): void {
   const peer = replica.peers.get(id);

@@ -47,7 +47,7 @@ export function startPreVote(replica: Replica, step: StepContext): void {
 /** Sends RequestVote to every member that has not yet granted its vote or pre-vote. */
 export function requestVotes(replica: Replica, step: StepContext): void {
   if (replica.role === 'preCandidate') preVoteForSelf(replica, step);
-  // Republish our fact, so that servers reached only through relays reconsider the request.
+  // Gossip our state again, so that voters without a direct link to us also see the vote request.
   replica.ownFact.mustRepublish = true;
   for (const peer of replica.peers.keys()) {
     if (replica.election.tally.has(peer) || findMember(replica.config, peer) === undefined)
@@ -72,7 +72,8 @@ function campaign(replica: Replica, step: StepContext, isTransferee = false): vo
 
   replica.election.tally.clear();
   replica.election.tally.add(replica.identity.id);
-  // Wait for an old leader's lease that we know of, as we do for those that voters report.
+  // If elected, we must not commit until the previous leader's lease ends. Start with our own
+  // estimate of that lease; voters report theirs with their votes.
   deferCommit(replica, step.now, olderLeaseMs(replica, step.now));
   // Back off after each lost election: votes relayed over slow links can take longer than one
   // timeout.
@@ -99,11 +100,14 @@ export function campaignIfTransferee(
   if (isTransferTarget && isReady && mayVote(replica)) campaign(replica, step, true);
 }
 
-/** Whether a fact is too old to count as a candidacy or a pre-vote. Real votes do not expire. */
+/**
+ * Whether a peer's gossiped state is too old to count as a vote request or a pre-vote. Real votes
+ * do not expire.
+ */
 const isStale = ({ timings }: Replica, now: MonotonicMs, { writtenAt }: KnownFact): boolean =>
   now - writtenAt >= timings.electionTimeoutMs;
 
-/** Decides whether to grant a vote or pre-vote to the owner of a direct or relayed fact. */
+/** Grants or denies a vote or pre-vote if a peer's gossiped state shows that it is campaigning. */
 export function considerCandidacy(replica: Replica, step: StepContext, known: KnownFact): void {
   const { fact } = known;
   if (!mayVote(replica) || isStale(replica, step.now, known)) return;
@@ -138,7 +142,7 @@ function logVoteDenied(replica: Replica, step: StepContext, candidate: Fact): vo
   emit(step, { type: 'voteDenied', candidate: candidate.owner, term: replica.term });
 }
 
-/** Counts the fact's vote or pre-vote if it is for our current campaign. */
+/** Counts the vote or pre-vote in a peer's gossiped state, if it is for our current campaign. */
 export function recordVote(replica: Replica, step: StepContext, known: KnownFact): void {
   const voter = known.fact;
   const selfId = replica.identity.id;

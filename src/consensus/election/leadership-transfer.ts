@@ -9,7 +9,10 @@ import { addMs } from '../state/time.ts';
 import type { Event, Fact, MonotonicMs, NodeId } from '../state/types.ts';
 import { startRound } from './rounds.ts';
 
-/** Election timeouts between automatic transfer attempts. Each attempt blocks writes. */
+/**
+ * The delay between automatic leadership transfer attempts, in election timeouts. Attempts are
+ * spaced out because each one blocks writes.
+ */
 const transferRetryTimeouts = 4;
 
 type TransferLeadership = Extract<Event, { type: 'transferLeadership' }>;
@@ -101,7 +104,8 @@ export function advanceTransfer(replica: Replica, step: StepContext): void {
     isSamePosition(transferee.durable, last) &&
     transferee.role === 'follower';
   if (!isCaughtUp || !isSamePosition(commit, last)) return;
-  // From now on the transferee can be elected at any time, even after we abandon the transfer.
+  // Give up the lease for the rest of the term: the transfer target can now be elected at any time,
+  // even after we abandon the transfer.
   leadership.isLeaseReleased = true;
   transfer.isAnnounced = true;
   startRound(replica, step);

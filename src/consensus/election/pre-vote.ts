@@ -8,11 +8,13 @@ import type { Fact, MonotonicMs } from '../state/types.ts';
 import { hasLeaderEvidence } from './rounds.ts';
 
 /*
- * Pre-vote. A pre-vote is not binding, but a fact can name only one pre-candidate (`support`), and
- * followers that lose the leader together all ask at the same time. If each new request took the
- * pre-vote from the previous one, four servers connected in a chain and all needed for a quorum
- * would never elect a leader. All servers therefore rank pre-candidates in the same order, and move
- * on to the next when the first fails to win in time.
+ * Pre-vote. Each server gossips a non-binding pre-vote for one pre-candidate at a time (the
+ * `support` field). When the leader fails, all followers request pre-votes at once. If the latest
+ * request always won, pre-votes could keep moving and never form a quorum, for example among four
+ * servers connected in a chain.
+ *
+ * All servers therefore rank pre-candidates in the same order. They support the highest-ranked one,
+ * and switch to the next if it does not win in time.
  */
 
 /**
@@ -45,7 +47,7 @@ const ownCandidacy = ({ identity, log }: Replica): Candidate => ({
   last: lastPosition(log),
 });
 
-/** Grants our pre-vote to ourselves, unless a higher-ranked pre-candidate holds it. */
+/** Pre-votes for this server, unless we have already pre-voted for a higher-ranked candidate. */
 export const preVoteForSelf = (replica: Replica, step: StepContext): void =>
   grantPreVote(replica, step, ownCandidacy(replica));
 
@@ -55,8 +57,8 @@ function grantPreVote(replica: Replica, step: StepContext, candidate: Candidate)
   if (holder !== undefined && ranksBefore(replica, holder, candidate)) return;
   if (election.preVote !== candidate.owner) election.preVotedAt = step.now;
   election.preVote = candidate.owner;
-  // Republish our fact: each pre-vote attempt is counted from zero, and relays forward only new
-  // facts.
+  // Gossip our pre-vote again even if it is unchanged. The candidate restarts its count on each
+  // attempt, and other servers relay only new versions of our state.
   replica.ownFact.mustRepublish = true;
 }
 
@@ -74,8 +76,9 @@ function getPreVoteHolder(replica: Replica, now: MonotonicMs): Candidate | undef
 }
 
 /**
- * Ranks pre-candidates. Those that have not failed since the last known leader come first, then the
- * one that failed longest ago. Ties go to the most up-to-date log, then to the lowest server ID.
+ * Whether pre-candidate `a` is preferred over `b`. Servers whose pre-vote has not timed out since
+ * the last known leader come first, then the one that timed out longest ago. Ties go to the most
+ * up-to-date log, then to the lowest server ID.
  */
 function ranksBefore({ election }: Replica, a: Candidate, b: Candidate): boolean {
   const aFailedAt = election.preVoteFailedAt.get(a.owner) ?? never;

@@ -26,9 +26,9 @@ export function startRound(replica: Replica, step: StepContext): boolean {
 }
 
 /**
- * Resets the election timer if the fact carries a strictly newer leader round. A peer's claim that
- * X is the leader is not enough: followers could keep repeating it to each other after X has died.
- * The round's age is subtracted, so relaying does not delay an election.
+ * Resets the election timer if a peer's gossip shows a newer heartbeat round from the leader. A
+ * peer's claim that X is the leader is not enough: followers could keep repeating it to each other
+ * after X has died. The timer runs from the round's start, so relaying does not delay an election.
  */
 export function observeRound(replica: Replica, step: StepContext, known: KnownFact): void {
   const { fact } = known;
@@ -42,8 +42,8 @@ export function observeRound(replica: Replica, step: StepContext, known: KnownFa
     step.now,
     Math.max(replica.evidence.seenAt, seenAt),
   ) as MonotonicMs;
-  // Count the lease from now, not from `seenAt`. Ages exclude network transit time, and only
-  // overestimating the lease is safe.
+  // Count the leader's lease from now, not from the estimated start of its heartbeat round.
+  // Overestimating the lease is safe; underestimating it could allow stale reads.
   recordLeaderLease(replica, step, fact.seenLeaseMs);
   replica.election.preVote = undefined;
   resetLeaderTimeout(replica);
@@ -60,8 +60,8 @@ export function observeRound(replica: Replica, step: StepContext, known: KnownFa
 }
 
 /**
- * Heartbeat intervals without a new round after which a leader suspected to be gone is treated as
- * dead.
+ * How many heartbeat intervals to wait for a leader that refuses connections or has stepped down,
+ * before starting an election.
  */
 const deadAfterRounds = 2;
 
@@ -86,7 +86,7 @@ function resetLeaderTimeout(replica: Replica): void {
   replica.election.deadline = addMs(replica.evidence.seenAt, leaderTimeoutMs(replica));
 }
 
-/** Marks the leader as probably gone, which shortens the election timeout until its next round. */
+/** Marks the leader as probably down. The election timeout is shorter until its next heartbeat. */
 export function suspectLeader(replica: Replica, step: StepContext): void {
   replica.evidence.suspectedAt = step.now;
   resetLeaderTimeout(replica);
@@ -99,13 +99,13 @@ export function detectLeaderStepDown(replica: Replica, step: StepContext, fact: 
   if (isOurLeader && hasSteppedDown && replica.role === 'follower') suspectLeader(replica, step);
 }
 
-/** Whether this server has recently seen a new round from the current leader. */
+/** Whether this server has recently seen a direct or relayed heartbeat from the current leader. */
 export const hasLeaderEvidence = (replica: Replica, now: MonotonicMs): boolean =>
   replica.evidence.seen.term === replica.term &&
   replica.leader !== undefined &&
   now - replica.evidence.seenAt < leaderTimeoutMs(replica);
 
-/** Returns our newest round that the voter acknowledged while in our term, or 0. */
+/** Returns the latest heartbeat round that the voter acknowledged in the current term, or 0. */
 function getAckedRound(replica: Replica, voter: Member): number {
   if (voter.id === replica.identity.id) return replica.leadership?.round ?? 0;
   const fact: Fact | undefined = replica.facts.get(voter.id)?.fact;

@@ -6,10 +6,14 @@ import { addMs } from '../state/time.ts';
 import type { Fact, MonotonicMs, NodeId } from '../state/types.ts';
 import { becomeFollower } from './roles.ts';
 
-/** The lowest bandwidth allowed for. A large entry shows no progress until it has fully arrived. */
+/**
+ * The slowest link speed assumed when deciding whether replication has stalled. Large entries need
+ * extra time, because followers report no progress until an entry has fully arrived.
+ */
 const slowestBytesPerMs = 100;
 /**
- * Round trips for a follower to open a stream, find the common entry, get a batch and report it.
+ * The number of round trips a follower needs to resume replication: open a stream, find the last
+ * matching entry, receive a batch and acknowledge it.
  */
 const roundTripsPerPull = 4;
 
@@ -33,7 +37,7 @@ export function stepDownIfStalled(replica: Replica, step: StepContext): void {
     leadership.progressAt = step.now;
     return;
   }
-  // Later entries may be in flight in the same batch as the oldest one.
+  // Allow time to transfer a full batch: the oldest uncommitted entry may be sent with later ones.
   const batchBytes = Math.min(leadership.uncommittedBytes, replica.limits.batchMaxBytes);
   const timeoutMs =
     timings.electionTimeoutMs +
@@ -49,8 +53,8 @@ export function stepDownIfStalled(replica: Replica, step: StepContext): void {
 }
 
 /**
- * Estimates how long the farthest voter needs to restart pulling, capped at half an election
- * timeout. Returns the cap if a voter has no direct link and must find another sync source.
+ * Estimates how long the voter with the highest latency needs to resume replication, capped at half
+ * an election timeout. Returns the cap if any voter has no direct link to this leader.
  */
 function estimatePullMs(replica: Replica, voters: readonly Fact[], now: MonotonicMs): number {
   const maxMs = replica.timings.electionTimeoutMs / 2;

@@ -40,7 +40,7 @@ type BoundsViolation = { readonly field: string; readonly value: number };
 
 const termMax = ({ term }: Replica): number => Math.min(countMax, term + counterJumpMax);
 
-/** Returns false for NaN. */
+/** Whether `value` is between 0 and `limit`, inclusive. Returns false for NaN. */
 const isWithin = (value: number, limit: number): boolean => value >= 0 && value <= limit;
 
 /* Hot path: runs for every number in every message, so it allocates only on failure. */
@@ -76,7 +76,7 @@ function checkEnvelope(replica: Replica, envelope: Envelope): BoundsViolation | 
 function checkFact(replica: Replica, fact: Fact): BoundsViolation | undefined {
   const knownIncarnation = replica.facts.get(fact.owner)?.fact.incarnation ?? 0;
   const termLimit = termMax(replica);
-  // The remaining lease is a floating-point difference and can be slightly above the maximum.
+  // Allow 1 ms of slack: rounding can put a peer's remaining lease time just above the maximum.
   const leaseLimitMs = leaseMaxMs + 1;
   return (
     checkLimit(termLimit, 'fact.term', fact.term) ??

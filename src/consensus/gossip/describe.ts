@@ -10,18 +10,18 @@ import type {
 } from '../state/types.ts';
 import { buildOwnFact, toGossipEntry } from './gossip.ts';
 
-/** A replica's status for operators, including every known fact and its age. */
+/** A replica's status for operators, including the gossiped state of every known server. */
 export type ReplicaDescription = {
   readonly role: Role;
   readonly term: Term;
   readonly leader: NodeId | undefined;
   readonly config: Config | undefined;
   readonly commit: Position;
-  /** All known facts, starting with this server's own. */
+  /** The latest gossiped state of each known server, starting with this one. */
   readonly facts: readonly GossipEntry[];
 };
 
-/** Returns the replica's status. Rebuilds our own fact, because the published one may be stale. */
+/** Returns the replica's status, using its current state rather than the state it last gossiped. */
 export function describe(replica: Replica, now: MonotonicMs): ReplicaDescription {
   const others = [...replica.facts.values()].filter(
     ({ fact }) => fact.owner !== replica.identity.id,

@@ -36,7 +36,7 @@ import { isFromSupersededBoot, recordIncarnation } from './peer-incarnations.ts'
 
 /** How far the sender of a message is trusted. */
 export type SenderTrust =
-  /** The message is dropped. */
+  /** The sender is not trusted, so its message is dropped. */
   | 'stranger'
   /** The sender or this server is not a member. Heartbeats are answered and pulls are refused. */
   | 'outsider'
@@ -67,7 +67,8 @@ export function onEnvelope(replica: Replica, step: StepContext, message: Message
     receiveJoinerFact(replica, step, envelope);
     return 'outsider';
   }
-  // Check for a rolled-back directory first: the sender may request a vote that we already cast.
+  // First check whether our data directory was restored from an older copy. If so, we may have
+  // forgotten a vote and must not vote again.
   if (!verifyOwnFact(replica, step, envelope)) return 'stranger';
   const trust = replica.role === 'fresh' ? 'outsider' : 'member';
   if (trust === 'member') observeTerm(replica, step, envelope.term);
@@ -94,7 +95,7 @@ function reportForeignCluster(
   });
 }
 
-/** Accepts a joining server's own fact, and ignores the rest of its envelope. */
+/** Accepts the state that a joining server gossips about itself, and ignores its other gossip. */
 function receiveJoinerFact(replica: Replica, step: StepContext, { from, facts }: Envelope): void {
   const [senderEntry] = facts;
   if (senderEntry === undefined || senderEntry.fact.owner !== from || replica.config === undefined)
@@ -103,7 +104,7 @@ function receiveJoinerFact(replica: Replica, step: StepContext, { from, facts }:
     mergeFact(replica, senderEntry, step.now, true);
 }
 
-/** Merges a fact into the gossip map and, if it is new, acts on it. */
+/** Stores a server's gossiped state (a fact) and, if that state is new, acts on it. */
 function receiveFact(replica: Replica, step: StepContext, entry: GossipEntry, from: NodeId): void {
   const { fact } = entry;
   if (fact.owner === replica.identity.id) return;
@@ -111,8 +112,8 @@ function receiveFact(replica: Replica, step: StepContext, entry: GossipEntry, fr
   const isAccepted =
     isKnownOwner(replica, fact.owner, fact.directoryId) ||
     (config !== undefined && isFromMemberOrJoiner(config, fact.owner, fact));
-  // Ignore facts from a rolled-back data directory. Our messages let its server detect the
-  // rollback.
+  // Ignore gossip from a server whose data directory was restored from an older copy. That server
+  // will detect the rollback from our messages.
   if (!isAccepted || isFromSupersededBoot(replica, fact)) return;
   if (!mergeFact(replica, entry, step.now, fact.owner === from)) return;
   // A joining server's fact is only relayed to the leader. It affects no election or commit.
@@ -153,8 +154,8 @@ function compareTiming(
 }
 
 /**
- * Re-evaluates the peer's fact on a RequestVote or its reply. The same fact may have arrived
- * earlier through a relay, and our state may have changed since.
+ * Rechecks a peer's gossiped candidacy or vote when a RequestVote or its reply arrives. We may have
+ * seen the same gossip earlier through another server, but our state may have changed since.
  */
 export function reconsiderVotes(replica: Replica, step: StepContext, peer: Peer): void {
   const known = replica.facts.get(peer.id);
@@ -164,8 +165,8 @@ export function reconsiderVotes(replica: Replica, step: StepContext, peer: Peer)
 }
 
 /**
- * Compares the sender's copy of our own fact with our disk, to detect a rollback or log loss.
- * Returns false if our data directory was rolled back.
+ * Compares the state that the sender remembers about us with our disk, to detect lost data. Returns
+ * false if our data directory was restored from an older copy.
  */
 function verifyOwnFact(replica: Replica, step: StepContext, { facts }: Envelope): boolean {
   const { identity } = replica;
@@ -180,7 +181,8 @@ function verifyOwnFact(replica: Replica, step: StepContext, { facts }: Envelope)
 }
 
 /**
- * Records whether the peer's own fact is at least as new as our copy, which rules out a rollback.
+ * Records whether the state that the peer reports is at least as new as the state we remember for
+ * it. If so, the peer's data directory has not been rolled back.
  */
 function updateRollbackCheck(
   replica: Replica,
@@ -189,7 +191,8 @@ function updateRollbackCheck(
 ): void {
   const known = replica.facts.get(peer.id)?.fact;
   if (senderEntry?.fact.owner !== peer.id || known === undefined) return;
-  // A rolled-back directory can have the same boot count and a higher random suffix.
+  // Comparing versions is not enough: a restored copy of the data directory can repeat a boot count
+  // and still look newer, because each boot's ID ends in a random number.
   peer.isRollbackChecked =
     !isNewer(known, senderEntry.fact) && !isFromSupersededBoot(replica, senderEntry.fact);
 }
@@ -222,7 +225,10 @@ export function buildEnvelope(
   };
 }
 
-/** Builds an envelope without gossip, which only identifies the sender of a host-level request. */
+/**
+ * Builds a message header without gossip. It identifies this server in requests that are sent
+ * outside the consensus core.
+ */
 export const buildBareEnvelope = (replica: Replica, to: NodeId): Envelope => ({
   ...getCluster(replica),
   from: replica.identity.id,
@@ -235,7 +241,8 @@ export const buildBareEnvelope = (replica: Replica, to: NodeId): Envelope => ({
 });
 
 function getConfigToSend({ config, facts, peers }: Replica, to: NodeId): Config | undefined {
-  // Always send it to a non-member: our fact under that ID describes a different data directory.
+  // Always send the configuration to a non-member. Any configuration ID that we have recorded under
+  // its server ID came from a different data directory.
   if (config === undefined || peers.get(to)?.isOutsider === true) return config;
   const known = facts.get(to)?.fact.configId;
   return known !== undefined && compareConfigIds(known, config.id) >= 0 ? undefined : config;

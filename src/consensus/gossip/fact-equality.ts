@@ -2,9 +2,9 @@ import { compareConfigIds, compareRounds, isSamePosition } from '../state/positi
 import type { Fact } from '../state/types.ts';
 
 /**
- * Whether two facts of one owner have the same content. Ignores `sequence`, `seenAgeMs` and
- * `olderLeaseMs`, which change without any event. Written out by field because it runs before every
- * send.
+ * Whether two versions of a server's gossiped state have the same content. Ignores `sequence`,
+ * `seenAgeMs` and `olderLeaseMs`, which change even on an idle server. Compares each field
+ * explicitly for speed, because it runs before every send.
  */
 export const hasSameContent = (a: Fact, b: Fact): boolean =>
   // Compare the most frequently changing fields first.

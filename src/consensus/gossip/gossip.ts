@@ -20,8 +20,8 @@ import { buildIncarnationFact } from './peer-incarnations.ts';
 type FactVersion = Pick<Fact, 'incarnation' | 'sequence'>;
 
 /**
- * Whether `fact` is newer than `known`. One owner's facts are ordered by incarnation, then
- * sequence.
+ * Whether `fact` is a newer version of a server's gossiped state than `known`. Versions are ordered
+ * by incarnation (which increases at each restart), then by sequence number.
  */
 export function isNewer(fact: FactVersion, known: FactVersion | undefined): boolean {
   if (known === undefined) return true;
@@ -63,9 +63,7 @@ export function isKnownOwner(
   return isMember(config, { id: owner, directoryId });
 }
 
-/**
- * Whether the fact is from a member, or from a fresh server that has been added and is yet to join.
- */
+/** Whether the gossip is from a member, or from a new server that was added but has yet to join. */
 export function isFromMemberOrJoiner(config: Config, owner: NodeId, fact: Fact): boolean {
   const member = findMember(config, owner);
   if (member?.directoryId === undefined) return member !== undefined && fact.role === 'fresh';
@@ -73,8 +71,8 @@ export function isFromMemberOrJoiner(config: Config, owner: NodeId, fact: Fact):
 }
 
 /**
- * Drops stale facts of joining servers. Such a server may have returned with a new data directory,
- * and its old fact would block relayed facts from the new one.
+ * Drops old gossip about servers that have not joined yet. Such a server may have restarted with a
+ * new data directory, and we would ignore its relayed gossip while we still hold the old state.
  */
 export function expireJoinerFacts({ config, facts, timings }: Replica, now: MonotonicMs): void {
   if (config === undefined) return;
@@ -85,8 +83,8 @@ export function expireJoinerFacts({ config, facts, timings }: Replica, now: Mono
 }
 
 /**
- * Publishes a new version of our own fact if its content has changed. Comparing here means that
- * code which changes the state need not set a dirty flag.
+ * Publishes a new version of this server's gossiped state if that state has changed. Changes are
+ * detected by comparison, so other code need not set a dirty flag.
  */
 export function publishOwnFact(replica: Replica, now: MonotonicMs): void {
   const { facts, identity } = replica;
@@ -98,7 +96,7 @@ export function publishOwnFact(replica: Replica, now: MonotonicMs): void {
   facts.set(identity.id, { fact, writtenAt: now });
 }
 
-/** Builds this server's fact from its current state. */
+/** Builds this server's fact: the summary of its current state that it gossips to peers. */
 export function buildOwnFact(
   replica: Replica,
   now: MonotonicMs,
@@ -154,7 +152,10 @@ export const toGossipEntry = ({ fact, writtenAt }: KnownFact, now: MonotonicMs):
   ageMs: Math.max(0, now - writtenAt),
 });
 
-/** Returns all facts, our own first. Used for non-members, for which sent facts are not tracked. */
+/**
+ * Returns the gossiped state of all servers, ours first. Non-members get this full list, because we
+ * do not track what they have already received.
+ */
 export function allFacts({ facts, identity }: Replica, now: MonotonicMs): GossipEntry[] {
   const own = facts.get(identity.id);
   const others = [...facts.values()].filter(known => known !== own);

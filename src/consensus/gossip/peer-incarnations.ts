@@ -8,8 +8,8 @@ import type { Fact, GossipEntry, NodeId, Term } from '../state/types.ts';
 /* Persists the newest known incarnation of each member, to detect rolled-back data directories. */
 
 /**
- * Whether the fact's directory is known to have had a later boot, or a different boot with the same
- * count.
+ * Whether the gossip comes from an outdated run of its server. That is the case if we know of a
+ * later boot of the same data directory, or of a different boot with the same boot count.
  */
 export function isFromSupersededBoot({ knownBoots }: Replica, fact: Fact): boolean {
   const known = knownBoots.get(fact.owner);
@@ -19,7 +19,7 @@ export function isFromSupersededBoot({ knownBoots }: Replica, fact: Fact): boole
   );
 }
 
-/** Persists a member's incarnation the first time it is seen. */
+/** Persists a member's incarnation (boot ID) when it changes, to detect a later data rollback. */
 export function recordIncarnation(replica: Replica, step: StepContext, fact: Fact): void {
   const { knownBoots, config } = replica;
   const { owner: id, directoryId, incarnation } = fact;
@@ -34,8 +34,8 @@ export function recordIncarnation(replica: Replica, step: StepContext, fact: Fac
 }
 
 /**
- * Builds a placeholder fact that holds only the member's persisted incarnation, for use after our
- * restart.
+ * Builds placeholder gossip about a member from its incarnation (boot ID) on our disk. After we
+ * restart, this is all we can send the member to let it detect a rollback of its data.
  */
 export function buildIncarnationFact(
   { knownBoots, config, timings }: Replica,

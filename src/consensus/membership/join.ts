@@ -4,7 +4,7 @@ import type { Replica } from '../state/replica.ts';
 import { emit, type StepContext } from '../state/step-context.ts';
 import type { Config, ConfigId, NodeId, Term } from '../state/types.ts';
 
-/* Decides which cluster a fresh server may join. */
+/* Decides which cluster a server may join when it is not yet a member of any. */
 
 /** The ID of a cluster's first configuration. */
 export const bootstrapConfigId: ConfigId = { term: 0 as Term, version: 1 };
@@ -14,11 +14,11 @@ export const chooseBootstrapServer = (servers: readonly NodeId[]): NodeId | unde
   [...servers].sort((a, b) => (a < b ? -1 : 1))[0];
 
 /**
- * Whether a fresh server may join the configuration, which must list its data directory.
+ * Whether a new server may join the configuration, which must list its data directory.
  *
- * A first configuration sent by the bootstrap server must come from the directory that we accepted.
- * That server may have been wiped since, which would allow two first configurations. Any other
- * sender has already joined, so no second bootstrap is possible.
+ * If the bootstrap server sends the initial configuration, it must still have the data directory
+ * that we accepted earlier. After being wiped, it could bootstrap a second cluster. Other senders
+ * need no such check, because they have already joined the cluster.
  */
 export function mayJoin(
   replica: Replica,
@@ -28,7 +28,7 @@ export function mayJoin(
 ): boolean {
   const { id, directoryId } = replica.identity;
   const ownMember = findMember(config, id);
-  // We already reported waiting under this configuration or a newer one, so it is obsolete.
+  // Ignore a configuration unless it is newer than the one under which we are waiting to join.
   if (compareConfigIds(config.id, replica.newcomer.pendingConfigId) <= 0) return false;
   if (ownMember === undefined) {
     waitToBeAdded(replica, step, from);

@@ -51,9 +51,7 @@ const refuseUnsafe = (problem: string): RequestResult => ({
   problem,
 });
 
-/**
- * Takes the next step toward the desired membership once the current configuration is installed.
- */
+/** Makes the next pending membership change once a majority has the current configuration. */
 export function advanceMembership(replica: Replica, step: StepContext): void {
   const { leadership, config } = replica;
   if (leadership === undefined || config === undefined) return;
@@ -196,8 +194,8 @@ function admitLearner(replica: Replica, step: StepContext, config: Config): bool
 }
 
 /**
- * Whether the cluster's feature level is known for admitting a new server. Entries appended before
- * the server appeared may raise the level, so they must be applied first.
+ * Whether the leader has applied all entries appended before a joining server appeared. Those
+ * entries may raise the cluster's feature level, which the new server must support.
  */
 function isLevelKnown({ leadership, log, appliedIndex }: Replica, { id }: Config): boolean {
   if (leadership === undefined) return false;
@@ -294,7 +292,7 @@ function installNextConfig(
   // Otherwise quorums of the old and the new configuration might not overlap.
   assert(diffVoters(config, next).length <= 1, 'I12: at most one voter changes at a time');
   installConfig(replica, step, next);
-  // Rounds confirmed by the old voters do not establish a lease under the new configuration.
+  // Heartbeats acknowledged by the old voters do not give a lease under the new configuration.
   invalidateLease(replica);
   startRound(replica, step);
   broadcastHeartbeat(replica, step);

@@ -68,13 +68,14 @@ function canStopSafely({ facts, log }: Replica, config: Config): boolean {
   return isQuorum(config, new Set(confirmed.map(({ id }) => id)));
 }
 
-/** Whether the fact's owner has exactly this configuration and is still in its term. */
+/** Whether a server's gossip shows that it has this configuration and is in the same term as it. */
 export const hasConfigInTerm = ({ id }: Config, { term, configId }: Fact): boolean =>
   term === id.term && compareConfigIds(configId, id) === 0;
 
 /**
- * Whether a log that is durable up to `durable` has all committed entries up to `last`. Only a
- * term's leader writes its entries, so holding one implies holding everything committed earlier.
+ * Whether a peer whose log is durable up to `durable` has every committed entry of our log, which
+ * ends at `last`. The peer must hold an entry of the configuration's term: by log matching, it then
+ * also holds all entries committed in earlier terms.
  */
 const coversLog = ({ id }: Config, durable: Position, last: Position): boolean =>
   durable.term === id.term && comparePositions(durable, last) >= 0;

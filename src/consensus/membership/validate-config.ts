@@ -10,11 +10,9 @@ import type { Config, Identity } from '../state/types.ts';
 export type Sender = Pick<Identity, 'id' | 'directoryId'>;
 
 export type ConfigRejection =
-  /**
-   * It belongs to another cluster, or the sender is in neither our configuration nor the new one.
-   */
+  /** The new configuration is from another cluster, or neither it nor ours lists the sender. */
   | 'stranger'
-  /** It shares no voter with our configuration and does not include this server. */
+  /** The new configuration shares no voter with ours and does not include this server. */
   | 'unrelated';
 
 /**

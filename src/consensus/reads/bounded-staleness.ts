@@ -7,10 +7,12 @@ import { extendForDrift } from './leader-lease.ts';
 /*
  * Bounded-staleness reads on any server, without synchronized clocks.
  *
- * A leader knows every entry that was committed when its newest confirmed round started. That time
- * and position are its horizon. A peer learns the horizon from a heartbeat reply, dates it from
- * when it sent the heartbeat, and can pass it on in the same way. Ages add up along the path, and
- * network delay only overestimates them.
+ * A horizon is a time and a log position: every entry committed by that time is at or below that
+ * position. The leader's horizon is the start of its latest quorum-acknowledged heartbeat round and
+ * its commit position.
+ *
+ * Heartbeat replies pass the horizon and its age from server to server. The receiver counts the age
+ * from when it sent the heartbeat, so network delay can only overestimate staleness.
  */
 
 /** Returns the latest time for which this server knows the commit position, with that position. */
@@ -25,19 +27,23 @@ export function getHorizon(replica: Replica): Horizon | undefined {
   return { asOf: leadership.confirmedAt, upTo: commit };
 }
 
-/** Returns an upper bound on the horizon's age, allowing for clock drift. */
+/**
+ * Returns the maximum staleness of a read at the given commit position, allowing for clock drift.
+ */
 export const getStalenessMs = ({ timings }: Replica, { asOf }: Horizon, now: MonotonicMs): number =>
   extendForDrift(timings, Math.max(0, now - asOf));
 
-/** Discards the horizon after a suspend or a clock jump, because its age is then unknown. */
+/**
+ * Discards the staleness bound after a suspend or clock jump, since the elapsed time is unknown.
+ */
 export function invalidateHorizon(replica: Replica, now: MonotonicMs): void {
   replica.freshness.horizon = undefined;
   replica.freshness.clockTrustedSince = now;
 }
 
 /**
- * Adopts the horizon in a heartbeat reply if it is newer. Its time is our send time minus the
- * reported age.
+ * Updates our staleness bound from a heartbeat reply if the peer's bound is fresher. The peer's
+ * commit position was current `staleMs` before we sent the heartbeat.
  */
 export function learnHorizon(replica: Replica, { probeMs, staleMs, upTo }: HeartbeatReply): void {
   // Ignore replies to heartbeats sent before a clock jump: they may be older than they appear.

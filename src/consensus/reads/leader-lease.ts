@@ -13,11 +13,11 @@ import type { LogIndex, MonotonicMs, Term, Timings } from '../state/types.ts';
  * wait.
  */
 
-/** Lengthens a duration so that, when it ends locally, the original has ended on every clock. */
+/** Adds a clock drift margin, so that waiting this long covers `durationMs` on every clock. */
 export const extendForDrift = ({ clockDriftMax }: Timings, durationMs: number): number =>
   (durationMs * (1 + clockDriftMax)) / (1 - clockDriftMax);
 
-/** Shortens a duration so that it ends locally before the original ends on any clock. */
+/** Subtracts a clock drift margin, so that the result elapses before `durationMs` on any clock. */
 const shortenForDrift = ({ clockDriftMax }: Timings, durationMs: number): number =>
   (durationMs * (1 - clockDriftMax)) / (1 + clockDriftMax);
 
@@ -57,7 +57,7 @@ export const leaseReadRemainingMs = (
   now: MonotonicMs,
 ): number => (replica.term === read.term ? leaseRemainingMs(replica, now) : 0);
 
-/** Invalidates the lease until a round started after this call is confirmed. */
+/** Invalidates the leader lease until a quorum acknowledges a heartbeat sent after this call. */
 export function invalidateLease({ leadership }: Replica): void {
   if (leadership !== undefined) leadership.leaseFromRound = leadership.round + 1;
 }
@@ -90,7 +90,9 @@ export function shrinkPersistedLease(replica: Replica, step: StepContext): void 
   }
 }
 
-/** Persists the lease duration before any message acknowledges the round. */
+/**
+ * Persists the leader's lease duration before we acknowledge the heartbeat that renews the lease.
+ */
 function persistLeaseDuration(replica: Replica, step: StepContext, leaseOwedMs: number): void {
   replica.leases.persistedMs = leaseOwedMs;
   step.effects.push({ type: 'remember', what: { leaseOwedMs } });

@@ -34,7 +34,10 @@ export function startReadRound(replica: Replica, step: StepContext): void {
   broadcastHeartbeat(replica, step);
 }
 
-/** Releases the reads whose round is confirmed, once an entry of our own term is committed. */
+/**
+ * Releases pending reads once a quorum has confirmed our leadership for them and an entry of our
+ * term is committed.
+ */
 export function releaseReads(replica: Replica, step: StepContext): void {
   const { leadership, commit, term } = replica;
   assert(leadership !== undefined, 'only a leader serves reads');

@@ -29,13 +29,12 @@ export function beginRecovery(replica: Replica, step: StepContext, heldBefore: P
 }
 
 /**
- * Sets the recovery target from the leader's reply to a heartbeat of this boot. That heartbeat
- * superseded our acknowledgements from earlier boots, so every entry they helped to commit is at or
- * below the leader's commit position.
+ * Sets the log position that this server must reach to recover from log loss: the commit position
+ * in the leader's reply to a heartbeat sent since our restart. That heartbeat made the leader
+ * discard our earlier acknowledgements, so the position covers every entry they helped to commit.
  *
- * A relayed position is not enough, because the leader might still be counting our old
- * acknowledgement. The target comes from the leader's fact, not from `upTo`: after a clock jump,
- * `upTo` is a horizon learned from peers and can be lower.
+ * A relayed position is not enough, because the leader might still count those acknowledgements.
+ * The reply's `upTo` field is not used either, because it can be too low after a clock jump.
  */
 export function learnRecoveryTarget(
   replica: Replica,
@@ -66,14 +65,15 @@ export function advanceRecovery(replica: Replica, step: StepContext): void {
 }
 
 /**
- * Enters recovery if a peer's copy of our fact shows a durable position that our log lacks and no
- * truncation of ours explains. Compares positions, not indexes: an equally long log can end in an
- * older term.
+ * Enters recovery if a peer remembers us acknowledging an entry that we no longer have and did not
+ * deliberately truncate. Compares terms as well as indexes, because an equally long log can end in
+ * an older term.
  */
 export function detectLogLoss(replica: Replica, step: StepContext, { durable }: Fact): void {
   const { log, commit } = replica;
   const { removedFrom } = replica.recovery;
-  // At or below our commit index we have the committed entry, so any other entry there is obsolete.
+  // Nothing was lost if the remembered index is already committed here, or if our log is at least
+  // as up to date as the remembered position.
   if (durable.index <= commit.index || comparePositions(durable, lastPosition(log)) <= 0) return;
   const wasTruncated =
     removedFrom !== undefined &&
@@ -87,9 +87,9 @@ export function recordTruncation(replica: Replica, step: StepContext, fromIndex:
   const { term } = lastPosition(replica.log);
   const lastRetained = positionAt(replica.log, fromIndex - 1);
   const earlier = replica.recovery.removedFrom;
-  // If the remaining log ends in an older term than the previous truncation removed, a stale fact
-  // could still show those entries, so the record must cover both truncations. Merging in every
-  // case would let its index only decrease and hide real losses.
+  // Merge with the previous truncation record only if that truncation removed a later term than the
+  // log now ends in. Peers may still remember those entries, which would look like log loss. Always
+  // merging would make the recorded range grow until it hides real losses.
   replica.recovery.removedFrom =
     earlier !== undefined && earlier.term > lastRetained.term
       ? {

@@ -6,18 +6,19 @@ import type { Effect, Fact } from '../state/types.ts';
 
 /*
  * Detects a data directory that was rolled back to an older copy. Such a server has lost votes and
- * could vote twice in one term. It finds out when peers send it their copy of its own fact.
+ * could vote twice in one term. It detects the rollback when a peer sends back state that the
+ * server gossiped earlier but no longer has on disk.
  */
 
-/** Whether a peer's copy of our fact is more recent than our data directory. */
+/** Whether a peer remembers a newer state of this server than our data directory contains. */
 export function provesRollback(replica: Replica, fact: Fact): boolean {
   const { identity, term, vote } = replica;
   const { sequence } = replica.ownFact;
   const { incarnation } = identity;
   if (isNewer(fact, { incarnation, sequence }) || isDuplicateBoot(fact.incarnation, incarnation))
     return true;
-  // Restarts in isolation may have caught the incarnation up. But term and vote are persisted
-  // before they are sent, so only a rollback can lose them.
+  // The boot count alone can miss a rollback, because later restarts raise it again. Also compare
+  // the term and vote: they are persisted before they are sent, so only a rollback can lose them.
   return fact.term > term || (fact.term === term && fact.vote !== undefined && fact.vote !== vote);
 }
 

@@ -9,12 +9,15 @@ import type { Entry, Event, LogIndex, NodeId, WallMs } from '../state/types.ts';
 type Persisted = Extract<Event, { type: 'persisted' }>;
 type Content = Pick<Entry, 'kind' | 'payload'>;
 
-/** Appends entries to the log and queues them for the disk. Pullers can read them immediately. */
+/**
+ * Appends entries and queues them for the disk. Followers can pull them before they are durable.
+ */
 export function append(replica: Replica, step: StepContext, received: readonly Entry[]): void {
   const entries = compactPayloads(received);
   const lastTerm = entries.at(-1)?.term;
   if (lastTerm === undefined) return;
-  // Rule 3: otherwise we could lead an older term and append its entries after newer ones.
+  // Rule 3: if our term were below our last entry's, we could be elected in an older term and
+  // append entries whose terms go backward.
   assert(lastTerm <= replica.term, 'an appended entry must not have a term above the current term');
 
   const { log } = replica;

@@ -26,7 +26,10 @@ import { startFetch } from './install-snapshot.ts';
 import { recordBatchLatency } from './pull-timeout.ts';
 import { dropSource } from './sync-source.ts';
 
-/** Gives each boot its own range of pull IDs, so that replies to an earlier boot are ignored. */
+/**
+ * Each boot uses its own range of replication stream IDs of this size, so that replies to requests
+ * sent before a restart are ignored.
+ */
 const pullIdsPerIncarnation = 2 ** 22;
 
 /** Opens a pull stream that starts after `prev`, replacing the current stream. */
@@ -105,8 +108,8 @@ export function onPullBatch(
 ): void {
   const peer = replica.peers.get(from);
   if (peer !== undefined) recordBatchLatency(peer, batch, step.now);
-  // A batch of an older stream still shows that the source is alive. On a slow link those arrive
-  // first.
+  // Even a batch from a stream that we have replaced shows that the sync source is alive. On a slow
+  // link, the current stream's batches are queued behind such batches.
   const { stream } = replica.pulling;
   if (stream?.source === from) stream.heardAt = step.now;
   const pull = findPullStream(replica, from, batch.pullId);
@@ -265,7 +268,8 @@ function onDiverged(
     openPull(replica, step, pull.source, last);
     return;
   }
-  // A source without a later last term is itself behind or on an older branch.
+  // Backtrack only if the source's log ends in a later term than ours. Otherwise the source is the
+  // one that is behind or has obsolete entries.
   const isNewerLog = refused.sourceLast.term > last.term;
   if (!isNewerLog || refused.prev.index <= commit.index) {
     if (isNewerLog) haltOnDataLoss(step, pull.source, refused.prev.index);

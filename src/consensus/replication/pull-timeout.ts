@@ -13,7 +13,8 @@ import type { MonotonicMs, NodeId, PullBatch } from '../state/types.ts';
 const sampleLifetimeMs = 10_000;
 
 /**
- * Starts timing the source, unless already started. Call it when a peer is known to be ahead of us.
+ * Starts measuring how long the sync source takes to deliver entries, unless a measurement is
+ * already running. Call it when a peer is known to have entries that we lack.
  */
 export function expectEntries(replica: Replica, source: NodeId, now: MonotonicMs): void {
   const latency = replica.peers.get(source)?.latency;
@@ -31,8 +32,8 @@ export function recordBatchLatency(
   if (entries.length === 0 || latency.waitingSince === undefined) return;
   const latencyMs = now - latency.waitingSince;
   latency.waitingSince = undefined;
-  // Ignore much faster samples. Similar ones renew the estimate, so that it does not expire between
-  // two slow batches.
+  // Track the recent peak latency: ignore samples below half the current estimate until it expires.
+  // Other samples renew the estimate, so that it does not expire between two slow batches.
   if (latencyMs < latency.latencyMs / 2 && now - latency.sampledAt < sampleLifetimeMs) return;
   latency.latencyMs = latencyMs;
   latency.sampledAt = now;
@@ -48,8 +49,8 @@ export function getPullTimeoutMs(
   const peer = peers.get(source);
   if (peer === undefined || now - peer.confirmedAt >= linkTimeoutMs(timings)) return atLeastMs;
   const latencyMs = now - peer.latency.sampledAt > sampleLifetimeMs ? 0 : peer.latency.latencyMs;
-  // No answer comes sooner than a round trip. A follower whose log has diverged is first sent
-  // refusals, not entries: if it left before they came, it would never learn any source's pace.
+  // Allow at least a round trip. A follower with a diverged log receives only refusals at first, so
+  // it has no latency sample and would otherwise abandon every distant source too early.
   const expectedMs = Math.max(latencyMs, peer.roundTripMs);
   return Math.max(atLeastMs, Math.min(sampleLifetimeMs, 2 * expectedMs));
 }

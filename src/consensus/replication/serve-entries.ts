@@ -16,7 +16,7 @@ import type {
 
 type EntriesRead = Extract<Event, { type: 'entriesRead' }>;
 
-/** Election timeouts of silence after which a puller is dropped. */
+/** A follower's pull stream is closed after this many election timeouts without a request. */
 const pullerTimeouts = 4;
 
 /** Handles PullEntries on the sync source: opens a stream or updates its flow-control window. */
@@ -46,9 +46,9 @@ export function onPullEntries(
 }
 
 /**
- * Whether the puller is ahead only by entries that we are about to receive. Under load, followers
- * constantly overtake each other, so refusing such pulls would rule out even the nearest follower
- * as a source.
+ * Whether the requesting follower is ahead of us only by entries that we are about to receive.
+ * Under load, followers constantly overtake each other. If such requests were refused, followers
+ * could never replicate from one another.
  */
 function isPullerAhead({ log, leader, pulling }: Replica, from: NodeId, prev: Position): boolean {
   const { stream } = pulling;
@@ -56,7 +56,7 @@ function isPullerAhead({ log, leader, pulling }: Replica, from: NodeId, prev: Po
   return isFollowing && prev.index > log.lastIndex && prev.term === lastPosition(log).term;
 }
 
-/** Serves pullers that were ahead of us once we catch up, or refuses them at their deadline. */
+/** Serves pull requests that were waiting for our log to catch up, and refuses expired ones. */
 function serveEarlyPullers(replica: Replica, step: StepContext): void {
   for (const [id, { request, until }] of replica.earlyPullers) {
     if (request.prev.index > replica.log.lastIndex && step.now < until) continue;

@@ -15,9 +15,9 @@ import { expectEntries, getPullTimeoutMs } from './pull-timeout.ts';
  */
 
 /**
- * Hysteresis for switching sources: the minimum gain and the minimum interval. Round-trip times
- * vary by many milliseconds on a busy machine, so lower values make all followers leave the leader
- * for each other.
+ * Thresholds for switching sync sources: the minimum latency improvement and the minimum time
+ * between switches. With lower values, latency jitter on a busy machine makes followers replicate
+ * from each other instead of from the leader.
  */
 const hysteresisMs = 20;
 const hysteresisFraction = 0.3;
@@ -68,8 +68,8 @@ function isEligible(replica: Replica, fact: Fact, now: MonotonicMs): boolean {
 }
 
 /**
- * Whether gossip shows that the server pulls through us. The path in each batch is the definitive
- * check.
+ * Whether gossip shows that the server replicates from us, directly or indirectly. Pulling from it
+ * would form a cycle. Gossip can be stale, so each received batch is also checked for cycles.
  */
 function pullsThroughUs({ facts, identity }: Replica, fact: Fact): boolean {
   let { source } = fact;
@@ -141,8 +141,8 @@ export function reviewSource(replica: Replica, step: StepContext): void {
   const better = replica.facts.get(choice.source)?.fact;
   if (better === undefined) return;
   const isSourceCutOff = !receivesEntries(replica, fact) && receivesEntries(replica, better);
-  // Return to the leader as soon as it is reachable, so that two followers do not depend on one
-  // link.
+  // If we pull from a follower only because the leader was unreachable, switch back as soon as
+  // possible. Otherwise both followers would depend on a single link to the leader.
   const isDetourOver = replica.pulling.isDetour && choice.reason === 'leader';
   if (isSourceCutOff || isDetourOver || isWorthSwitching(replica, fact, better, step.now)) {
     dropSource(replica, step, choice.reason === 'leader' ? 'leader' : 'closer');

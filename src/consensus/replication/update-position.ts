@@ -21,8 +21,8 @@ export function reportPositions(replica: Replica, step: StepContext): void {
   replica.isReportDue = false;
   // Without this check, a report would circulate forever while sync sources form a cycle.
   if (!hasUnsentPositions(replica, peer)) return;
-  // On a high-latency link, keep one report in flight and batch later positions into the next. On a
-  // fast link the disk limits the rate, so a reply would be wasted work.
+  // On a high-latency link, wait for a reply before sending the next position report, which batches
+  // updates. On a fast link, request no reply: disk syncs already limit the report rate.
   const isNear = peer.roundTripMs < replica.timings.heartbeatIntervalMs / 4;
   const isOneWay = peer.isReachable && isNear;
   peer.reportedAt = isOneWay ? undefined : step.now;

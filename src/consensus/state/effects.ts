@@ -33,11 +33,11 @@ export type Effect =
   | {
       readonly type: 'truncate';
       readonly fromIndex: LogIndex;
-      /** The generation that starts with this truncation. */
+      /** The log's new generation number, which increases with every truncation. */
       readonly logGeneration: number;
     }
   | { readonly type: 'send'; readonly message: Message }
-  /** Reads entries from disk for a puller. The host responds with `entriesRead`. */
+  /** Reads entries from disk to send to a follower. The host responds with `entriesRead`. */
   | {
       readonly type: 'readEntries';
       readonly puller: NodeId;

@@ -26,7 +26,7 @@ export type Event =
     }
   /** The machine was suspended or its clock jumped, so running time measurements are unreliable. */
   | { readonly type: 'clockJumped' }
-  /** All entries up to `index` in the given log generation are durable. */
+  /** The log is on disk up to `index`. `logGeneration` reveals whether it was truncated since. */
   | { readonly type: 'persisted'; readonly logGeneration: number; readonly index: LogIndex }
   /**
    * The log is applied up to `index`. `commandLevel` is the cluster's feature level at that index.
@@ -46,7 +46,7 @@ export type Event =
    * failure.
    */
   | { readonly type: 'snapshotFetched'; readonly position: Position | undefined }
-  /** Sets the opaque data that the host gossips to other hosts in our fact. */
+  /** Sets opaque application data to include in this server's gossip. */
   | { readonly type: 'note'; readonly note: string | undefined }
   /** A connection to the peer was established. Earlier messages may have been lost. */
   | { readonly type: 'connected'; readonly peer: NodeId }

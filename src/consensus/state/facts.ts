@@ -72,9 +72,9 @@ export type Round = { readonly term: Term; readonly round: number };
 export type Fact = {
   readonly owner: NodeId;
   readonly directoryId: DirectoryId;
-  /** Increases each time the owner starts. Persisted before the first fact of that boot is sent. */
+  /** Identifies a boot of the server. It increases at each start and is persisted before use. */
   readonly incarnation: number;
-  /** The number of this fact within its incarnation. */
+  /** The version of this gossiped state. It increases with each update and resets on restart. */
   readonly sequence: number;
 
   /** The owner's current term. Persisted before the fact is sent. */
@@ -86,17 +86,17 @@ export type Fact = {
   /** The owner's pre-vote: the server it would vote for in `term + 1`. Not binding. */
   readonly support: NodeId | undefined;
 
-  /** The newest leader round that the owner has seen or, as the leader, started. */
+  /** The latest leader heartbeat round that the server has seen or, as the leader, started. */
   readonly seen: Round;
-  /** The age of the round `seen` when this fact was written, summed over all relays. */
+  /** Milliseconds from the start of the heartbeat round `seen` until this state was published. */
   readonly seenAgeMs: number;
   /**
-   * The lease duration configured on the leader of the round `seen`. Every server that sees the
-   * round must honour it.
+   * The lease duration of the leader that sent the heartbeat round `seen`. Every server that learns
+   * of that round must assume that the leader holds a lease for this long.
    */
   readonly seenLeaseMs: number;
 
-  /** The last entry that the owner has synced to disk. */
+  /** The last log entry that the server has synced to disk. */
   readonly durable: Position;
   readonly last: Position;
   readonly commit: Position;
@@ -104,14 +104,11 @@ export type Fact = {
   readonly firstIndex: LogIndex;
   readonly logGeneration: number;
 
-  /** The highest feature level that the owner supports. */
+  /** The highest feature level (version of the command set) that the server supports. */
   readonly commandLevel: number;
-  /** The largest memory quota that the owner accepts; 0 if unknown. */
+  /** The largest state machine memory quota that the server accepts; 0 if unknown. */
   readonly memoryBudgetBytes: number;
-  /**
-   * The ID of the owner's configuration. For a fresh server, the configuration it is waiting to
-   * join.
-   */
+  /** The ID of the server's membership configuration, or of the one it is waiting to join. */
   readonly configId: ConfigId;
   readonly source: NodeId | undefined;
   /** The number of hops to the root of the replication chain; 0 without a sync source. */
@@ -128,31 +125,34 @@ export type Fact = {
   /** How long a leader of an older term may still hold its lease, as far as the owner knows. */
   readonly olderLeaseMs: number;
   /**
-   * Set by a leader that has released its lease for a transfer: the server that should campaign.
+   * The target of a leadership transfer. The leader sets it after releasing its lease, to make the
+   * target start an election.
    */
   readonly transferee: NodeId | undefined;
   /** Set by a candidate if the previous leader released its lease to transfer leadership to it. */
   readonly isTransferee: boolean;
 
-  /** Opaque data from the owner's host, as a Latin-1 string. The consensus core only relays it. */
+  /** Opaque application data, as a Latin-1 string. The consensus core only relays it. */
   readonly note: string | undefined;
 
   /**
-   * Set only by a fresh server: the data directory of the bootstrap server that it has accepted.
+   * Set only before the server joins a cluster: the data directory ID of the peer that it has
+   * agreed may bootstrap the cluster.
    */
   readonly sponsor: DirectoryId | undefined;
-  /** Set only by a fresh server: a hash of the server list in its configuration file. */
+  /** Set only before the server joins a cluster: a hash of its configured server list. */
   readonly membersHash: string | undefined;
 };
 
-/** A fact in a message, with the total time it has spent on its owner and on relays. */
+/** A server's gossiped state as sent in a message. `ageMs` excludes time spent on the network. */
 export type GossipEntry = { readonly fact: Fact; readonly ageMs: number };
-/** A fact in the gossip map, with the estimated local time at which its owner wrote it. */
+/** A server's gossiped state, with the estimated time on our clock at which it was published. */
 export type KnownFact = { readonly fact: Fact; readonly writtenAt: MonotonicMs };
 export type GossipMap = Map<NodeId, KnownFact>;
 
 /**
- * Identifies the newest fact that the sender has from one owner, so that lost gossip can be resent.
+ * The version of one server's gossiped state that the sender has. The receiver uses it to detect
+ * and resend lost gossip.
  */
 export type DigestEntry = {
   readonly owner: NodeId;

@@ -23,7 +23,10 @@ export type Identity = {
   readonly membersHash: string;
   /** The highest feature level that this server supports. */
   readonly commandLevel: number;
-  /** The largest memory quota that this server accepts. Without one, it proposes no quota. */
+  /**
+   * The largest state machine memory quota that this server accepts. If undefined, the server
+   * proposes no quota for the cluster.
+   */
   readonly memoryBudgetBytes?: number;
 };
 export type Timings = Timing & {
@@ -40,6 +43,6 @@ export type Limits = {
   readonly tailMaxBytes: number;
   /** The maximum uncommitted bytes on the leader. Further proposals are refused (backpressure). */
   readonly uncommittedMaxBytes: number;
-  /** A replication chain longer than this is used only if there is no shorter one. */
+  /** The preferred maximum number of replication hops. Longer chains are a last resort. */
   readonly depthMax: number;
 };

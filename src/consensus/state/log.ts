@@ -24,7 +24,8 @@ export type Log = {
   tail: Entry[];
   tailBytes: number;
   /**
-   * Incremented on each truncation, because a position can be written, removed and written again.
+   * Counts truncations, so that disk writes and replies that predate one can be recognised as
+   * stale.
    */
   generation: number;
 };
@@ -114,7 +115,7 @@ export function appendToLog(log: Log, entries: readonly Entry[], tailMaxBytes: n
   trimTail(log, tailMaxBytes);
 }
 
-/** Trims the tail only when it reaches twice its limit, to amortize the cost. */
+/** Evicts old entries from the cache. Waits until it is twice its limit, to amortize the cost. */
 function trimTail(log: Log, tailMaxBytes: number): void {
   if (log.tailBytes <= 2 * tailMaxBytes) return;
   let count = 0;
@@ -172,7 +173,7 @@ export function readTail(log: Log, fromIndex: number, maxBytes: number): Entry[]
   return log.tail.slice(begin, findBatchEnd(log.tail, begin, maxBytes, sizeOf));
 }
 
-/** True when the entries could follow `prev` in some log. */
+/** Whether the entries follow `prev` with consecutive indexes and non-decreasing terms. */
 export function isContinuation(prev: Position, entries: readonly Entry[]): boolean {
   let { term, index } = prev;
   for (const entry of entries) {

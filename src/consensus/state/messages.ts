@@ -13,7 +13,7 @@ export type Envelope = {
   readonly fromDirectoryId: DirectoryId;
   readonly to: NodeId;
   readonly term: Term;
-  /** The sender's own fact, followed by the facts not yet sent to the receiver. */
+  /** Gossip: the sender's own state, then other servers' states not yet sent to the receiver. */
   readonly facts: readonly GossipEntry[];
   /** Present on heartbeats: the versions of all facts that the sender has, for anti-entropy. */
   readonly digest: readonly DigestEntry[] | undefined;
@@ -25,15 +25,19 @@ export type Heartbeat = { readonly type: 'heartbeat'; readonly probeMs: number }
 export type HeartbeatReply = {
   readonly type: 'heartbeatReply';
   readonly probeMs: number;
-  /** Every entry that was committed this long before the reply is at or below `upTo`. */
+  /**
+   * The age of the commit position `upTo`: it covers every entry that was committed at least this
+   * many milliseconds before the reply.
+   */
   readonly staleMs: number | undefined;
   readonly upTo: Position;
 };
 /**
- * Has no fields, because the candidate's role, term and last position are in the envelope's facts.
+ * Requests a vote. The candidate's role, term and last log position are in the gossip that
+ * accompanies every message, so the body needs no fields.
  */
 export type RequestVote = { readonly type: 'requestVote' };
-/** Has no fields, because the vote is in the envelope's facts. */
+/** The reply to RequestVote. The vote itself is in the gossip that accompanies every message. */
 export type RequestVoteReply = { readonly type: 'requestVoteReply' };
 export type PullEntries = {
   readonly type: 'pullEntries';
@@ -44,7 +48,10 @@ export type PullEntries = {
   readonly pullId: number;
   /** The entry after which a new stream starts; on an open stream, the puller's last entry. */
   readonly prev: Position;
-  /** The puller's log generation, which a refusal echoes (rule 6). */
+  /**
+   * The requester's log truncation counter. A refusal echoes it, so that the requester can ignore
+   * refusals that predate a truncation (rule 6).
+   */
   readonly logGeneration: number;
   /**
    * Total bytes received on this stream. It is cumulative, so lost or duplicate requests are
@@ -77,7 +84,7 @@ export type PullRefusedReason =
   | 'diverged'
   /** The source has compacted the requested entries. */
   | 'tooOld'
-  /** The source cannot serve now (it is fresh, or does not know the puller as a member). */
+  /** The sync source has not joined a cluster, or does not know the requester as a member. */
   | 'notServing'
   /** The source has truncated entries that it already sent on this stream. */
   | 'truncated';

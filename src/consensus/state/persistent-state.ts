@@ -1,7 +1,7 @@
 import type { DirectoryId, LogIndex, NodeId, Position, Term } from '../../common/types.ts';
 import type { Config, Entry } from './facts.ts';
 
-/** The newest known incarnation of a member. */
+/** A member's latest known boot, used to detect a rollback of its data directory. */
 export type KnownBoot = {
   readonly id: NodeId;
   readonly directoryId: DirectoryId;
@@ -11,8 +11,9 @@ export type KnownBoot = {
 /** State that is persisted in addition to the term, vote, configuration and log. */
 export type ReplicaMetadata = {
   /**
-   * The longest lease that a leader whose round this server saw may still hold. The server honours
-   * it after a restart. Undefined in older data directories.
+   * How long a leader's lease may still last because of heartbeats that this server acknowledged.
+   * After a restart, the server assumes a lease of this length. Undefined in older data
+   * directories.
    */
   readonly leaseOwedMs: number | undefined;
   /** Whether this server was removed and has confirmed that the cluster no longer needs it. */

@@ -17,10 +17,10 @@ import type {
 
 /* The components of a replica's state, grouped by the feature that owns them. */
 
-/** The state of the link to a peer. It is not counted toward any quorum. */
+/** The state of the connection to a peer. Votes and acknowledgements are tracked separately. */
 export type Peer = {
   readonly id: NodeId;
-  /** The newest fact from each owner that we have sent to the peer. */
+  /** For each server, the latest gossiped state that we have sent to this peer. */
   sentFacts: Map<NodeId, Fact>;
   /** Whether the peer's last message came from an ID or data directory that is not a member. */
   isOutsider: boolean;
@@ -34,8 +34,8 @@ export type Peer = {
   /** The last term in which we denied the peer a vote, so that each denial is logged once. */
   deniedTerm: Term;
   /**
-   * Whether the peer has sent an own fact at least as new as our copy. Until then we send it that
-   * copy.
+   * Whether the peer has reported a state at least as new as the one we remember for it. Until
+   * then, we send it the remembered state, so that it can detect a rollback of its data.
    */
   isRollbackChecked: boolean;
   /** Whether we have logged that the peer's timing settings differ from ours. */
@@ -74,8 +74,8 @@ export type PullStream = {
   readonly source: NodeId;
   readonly pullId: number;
   /**
-   * The requested position and our log's state at the time. A refusal applies only while they are
-   * unchanged (rule 6).
+   * The position we asked to pull from, and our log's state when we asked. If our log has changed
+   * since, a refusal from the source is ignored (rule 6).
    */
   readonly requestedPrev: Position;
   readonly lastAtRequest: Position;
@@ -91,7 +91,7 @@ export type PullStream = {
   readonly openedAt: MonotonicMs;
   /** Whether a batch was lost, so that the stream must be reopened. */
   hasGap: boolean;
-  /** The source, the server from which it pulls, and so on up to the root. */
+  /** The replication chain: our sync source, its own source, and so on, normally to the leader. */
   path: readonly NodeId[];
   /** Since when the source has sent no entries although some peer is ahead of us. */
   stalledAt: MonotonicMs | undefined;
@@ -102,16 +102,16 @@ export type WaitingRead = { readonly id: number; readonly round: number };
 /** State that exists only on the leader. */
 export type Leadership = {
   round: number;
-  /** Start times of the rounds since the newest confirmed one, oldest first. */
+  /** Start times of the heartbeat rounds since the last quorum-acknowledged one, oldest first. */
   rounds: { readonly round: number; readonly startedAt: MonotonicMs }[];
   confirmedRound: number;
-  /** Start of the newest round that a quorum has seen. */
+  /** When the latest heartbeat round acknowledged by a quorum was started. */
   confirmedAt: MonotonicMs;
   reads: WaitingRead[];
   /** The last index and size of each uncommitted append, oldest first. */
   uncommitted: { readonly lastIndex: LogIndex; readonly bytes: number }[];
   uncommittedBytes: number;
-  /** The first round whose confirmation establishes a lease. */
+  /** Only heartbeat rounds from this number on give the leader a lease when acknowledged. */
   leaseFromRound: number;
   /**
    * Whether the lease was released for a transfer. This lasts all term, because the transferee can
@@ -156,25 +156,25 @@ export type Horizon = { readonly asOf: MonotonicMs; readonly upTo: Position };
 
 /** This server's election state, as a candidate and as a voter. */
 export type ElectionState = {
-  /** When to start a pre-vote, unless a new leader round arrives first. */
+  /** When to start a pre-vote, unless a new leader heartbeat arrives first. */
   deadline: MonotonicMs;
   /** The number of elections we have lost by timeout since the last known leader. */
   lostCount: number;
   /** The servers that have granted us their vote or pre-vote in the current campaign. */
   readonly tally: Set<NodeId>;
-  /** The server that holds our pre-vote, which may be this one. */
+  /** The server that we have pre-voted for, possibly ourselves. */
   preVote: NodeId | undefined;
   preVotedAt: MonotonicMs;
   /**
-   * When each pre-candidate last timed out while holding our pre-vote. Cleared when a leader is
-   * known.
+   * For each server, when our pre-vote for it last expired without an election. Cleared when a
+   * leader is known.
    */
   readonly preVoteFailedAt: Map<NodeId, MonotonicMs>;
 };
 
 /** Evidence that the leader is alive (see rounds.ts). */
 export type LeaderEvidence = {
-  /** The newest leader round received, directly or through relays. */
+  /** The latest heartbeat round received from the leader, directly or through other servers. */
   seen: Round;
   /** The estimated local time at which the round `seen` started. */
   seenAt: MonotonicMs;
@@ -184,9 +184,9 @@ export type LeaderEvidence = {
 
 /** The leader leases that this server must honour (see leader-lease.ts). */
 export type LeaseState = {
-  /** The local time at which we last saw a new round from any leader. A restart counts as one. */
+  /** When we last saw a new heartbeat from any leader. A restart counts as seeing one. */
   seenAt: MonotonicMs;
-  /** The lease duration configured on the leader of the last round seen. */
+  /** The lease duration of the leader whose heartbeat we saw last. */
   seenMs: number;
   /** The persisted lease duration to honour after a restart. */
   persistedMs: number;
@@ -253,21 +253,24 @@ export type Recovery = {
   isMajorityLossReported: boolean;
 };
 
-/** State for publishing this server's own fact (see gossip.ts). */
+/** Bookkeeping for publishing this server's own state by gossip (see gossip.ts). */
 export type OwnFact = {
-  /** The number of facts published since startup. */
+  /** How many versions of its state this server has gossiped since startup. */
   sequence: number;
-  /** Forces a new fact before the next message, even if its content is unchanged. */
+  /** Forces the next message to carry a new version of our state, even if nothing has changed. */
   mustRepublish: boolean;
-  /** Opaque data that the host attaches to the fact. */
+  /** Opaque application data to include in this server's gossip. */
   note: string | undefined;
 };
 
 /** State used only while the server is waiting to bootstrap or join a cluster. */
 export type JoinState = {
-  /** The data directory of the bootstrap server that we have accepted. */
+  /** The data directory ID of the server that we have agreed may bootstrap the cluster. */
   sponsor: DirectoryId | undefined;
-  /** The newest configuration that added us as pending or removed us. We join only a later one. */
+  /**
+   * The newest configuration that lists this server as waiting to join, or that removed it. The
+   * server may join only a newer configuration.
+   */
   pendingConfigId: ConfigId;
   /**
    * The cluster that we are joining or were removed from. Messages from other clusters are dropped.

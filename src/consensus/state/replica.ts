@@ -50,13 +50,13 @@ export type Replica = {
   vote: NodeId | undefined;
   config: Config | undefined;
   readonly log: Log;
-  /** Whether the data directory was rolled back. If so, the replica only halts. */
+  /** Whether the data directory was restored from an older copy. If so, the server must halt. */
   isRolledBack: boolean;
   /** The newest known incarnation of each other member, kept across restarts. */
   readonly knownBoots: Map<NodeId, KnownBoot>;
 
   role: Role;
-  /** The leader of `term`, known once one of its rounds has been seen. */
+  /** The leader of the current term. Undefined until one of its heartbeats has been seen. */
   leader: NodeId | undefined;
   leadership: Leadership | undefined;
   /** When the next heartbeat and the other periodic work are due. */
@@ -74,7 +74,7 @@ export type Replica = {
   /** The index up to which the host has been asked to apply. */
   applyIndex: LogIndex;
 
-  /** The newest fact of every known server, our own included. */
+  /** The latest gossiped state of every known server, including this one. */
   readonly facts: GossipMap;
   readonly peers: Map<NodeId, Peer>;
   readonly pullers: Map<NodeId, Puller>;
@@ -82,7 +82,7 @@ export type Replica = {
   readonly earlyPullers: Map<NodeId, EarlyPuller>;
   /** Whether there may be durable positions, ours or relayed, to report to the leader. */
   isReportDue: boolean;
-  /** The number of rounds started only to confirm reads, since startup. */
+  /** The number of extra heartbeat rounds sent for ReadIndex reads since startup. */
   readRounds: number;
   /** When each rate-limited event type was last emitted. */
   readonly lastEmittedAt: Map<ClusterEvent['type'], MonotonicMs>;

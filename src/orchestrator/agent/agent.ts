@@ -24,13 +24,19 @@ export type AgentBackend = {
    * that has just restarted may have very stale state.
    */
   getAssignments(): Promise<Assignments | undefined>;
-  /** Registers the agent. Returns an epoch greater than that of every instance placed so far. */
+  /**
+   * Registers the agent with the cluster. Returns an epoch (a placement sequence number) greater
+   * than that of every instance placed so far.
+   */
   register(): Promise<number>;
   /**
    * Reports an instance's state. Settles once the report is committed or the attempt has failed.
    */
   report(report: Report): Promise<void>;
-  /** Reports that the agent registered at `epoch` has stopped all instances, so they can move. */
+  /**
+   * Reports that the agent has stopped all its instances, so that other nodes can run them. `epoch`
+   * is the value that `register` returned.
+   */
   leave(epoch: number): Promise<void>;
 };
 
@@ -64,14 +70,17 @@ export type AgentStateStore = {
 };
 
 const pollIntervalMs = 500;
-/** Time until a newly started instance is reflected in the machine's load. */
+/** How long a newly started instance takes to show up in the measured CPU and memory load. */
 const loadDelayMs = 2000;
 /** Caps each shutdown phase, even if a service has a longer stop grace period. */
 const closeMaxMs = 15_000;
 const closePollMs = 50;
 const registerTimeoutMs = 5000;
 const finalReportTimeoutMs = 1000;
-/** With less lease time left than this, a start might finish after the lease has expired. */
+/**
+ * The minimum remaining node lease needed to start an instance. With less, the instance might come
+ * up after the lease has expired.
+ */
 const leaseMinMs = 500;
 const stoppingStates: readonly InstanceState[] = ['stopping', 'overdue'];
 
@@ -86,13 +95,17 @@ const stoppingStates: readonly InstanceState[] = ['stopping', 'overdue'];
 export class Agent {
   readonly #options: AgentOptions;
   readonly #tasks = new Map<string, Task>();
-  /** Drivers that have not yet listed their running instances, so none can be reported missing. */
+  /**
+   * Drivers that have not yet listed their running instances. Until a driver has done so, the agent
+   * cannot conclude that one of its instances is gone.
+   */
   readonly #pendingDrivers: Set<Driver>;
-  /** Keys of the reports in flight. */
+  /** Identifies the instance state reports that are being sent, to avoid sending duplicates. */
   readonly #reportsInFlight = new Set<string>();
   /**
-   * Instances placed at or before this epoch are never started. The previous agent may already have
-   * run them, and its report that they ended may still be in flight.
+   * The epoch (placement sequence number) at which this agent registered. Instances placed up to
+   * then are never started: the previous agent may have run them, and its exit report may still be
+   * in flight.
    */
   #registeredEpoch = Number.POSITIVE_INFINITY;
   #assignments: readonly Assignment[] = [];
@@ -105,14 +118,17 @@ export class Agent {
   constructor(options: AgentOptions) {
     this.#options = options;
     const { boot, memory, now } = options;
-    // Monotonic time restarts at boot: a lease saved at ten days of uptime would last ten more
-    // days.
+    // Discard a lease saved before a reboot. The monotonic clock restarts at boot, so an expiry
+    // saved at ten days of uptime would lie ten days in the future.
     const isSameBoot = memory?.boot === boot;
     this.#state = isSameBoot ? memory : { boot, leaseEndsAtMs: now(), overlapping: [] };
     this.#pendingDrivers = new Set(options.drivers.values());
   }
 
-  /** The highest epoch whose instance is already reflected in the machine's load. */
+  /**
+   * The epoch (placement sequence number) of the newest instance that has run long enough to show
+   * up in the machine's measured load.
+   */
   get shownEpoch(): number {
     const cutoffMs = this.#options.now() - loadDelayMs;
     const warmTasks = [...this.#tasks.values()].filter(({ beganAtMs }) => beganAtMs <= cutoffMs);
@@ -185,7 +201,8 @@ export class Agent {
   }
 
   /**
-   * True while the agent accepts new placements. It gives up instances placed before it registered.
+   * Whether new instances may be placed on this node: the agent is registered and not shutting
+   * down. An instance placed before registration would never be started.
    */
   get isOpen(): boolean {
     return this.#isRegistered && !this.#isClosing;
@@ -208,7 +225,7 @@ export class Agent {
     };
     // Also wait for slow drivers that have not yet listed their instances.
     await waitUntil(closeMaxMs, () => !this.isBusy);
-    // Kill the rest: no agent will be here to stop them when their replacements start.
+    // Kill instances that are still running, or they would run alongside their replacements.
     for (const task of this.#tasks.values()) if (task.isAlive) task.kill();
     await waitUntil(closeMaxMs, () => this.instances.length === 0);
     // An agent started only to clean up after its predecessor may not have registered yet.
@@ -257,7 +274,7 @@ export class Agent {
     if (this.#isPolling) return;
     this.#isPolling = true;
     const sentAtMs = this.#options.now();
-    // A list requested before registration may be stale and would stop instances needlessly.
+    // Assignments requested before registration may be stale and could stop instances needlessly.
     const isRegistered = this.#isRegistered;
     const response = await this.#options.backend.getAssignments().catch(() => undefined);
     this.#isPolling = false;
@@ -340,7 +357,7 @@ export class Agent {
     task.start(driver, work).catch(() => undefined);
   }
 
-  /** Keys of the live tasks that may outlast the lease. */
+  /** Keys of the running tasks that are allowed to continue after the node's lease expires. */
   get #overlapping(): readonly string[] {
     return [...this.#tasks].flatMap(([key, task]) => (task.mayOverlap && task.isAlive ? key : []));
   }

@@ -75,7 +75,7 @@ export class Task implements RunId {
     this.#running.kill();
   }
 
-  /** Ends the task and marks it as given up, so that another node may run the instance. */
+  /** Stops or kills the task without counting it as failed, so that another node can run it. */
   giveUp(method: 'stop' | 'kill'): void {
     this.isGivenUp ||= this.isAlive;
     this[method]();

@@ -86,7 +86,7 @@ const collectSplitWarnings = (document: ComposeDocument): readonly string[] =>
           : `"services.${name}.depends_on" is ignored: x-split places each service independently`,
       );
 
-/** Returns true if the bytes parse as a document. Most truncated YAML documents also do. */
+/** Whether the bytes are valid YAML or JSON. This does not rule out a truncated YAML file. */
 export function isParsableDocument(source: Uint8Array): boolean {
   try {
     readDocument(decodeUtf8(source));

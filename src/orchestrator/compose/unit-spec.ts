@@ -5,14 +5,14 @@ import type { NamedService } from './groups.ts';
 import { listNamedVolumes } from './references.ts';
 import type { ComposeService } from './service-keys.ts';
 
-/* Converts a group of co-located services into the unit spec that drivers run. */
+/* Converts a group of co-located Compose services into the specification that a driver runs. */
 
 const conditions = {
   service_started: 'started',
   service_healthy: 'healthy',
   service_completed_successfully: 'completed',
 } as const;
-/** This shell runs inside the container, never on the host. */
+/** The shell for commands given as a string. It runs inside the container, never on the host. */
 const shell = ['/bin/sh', '-c'];
 const unique = <Value>(values: Iterable<Value>): Value[] => [...new Set(values)];
 
@@ -38,7 +38,8 @@ export function toUnitSpec(
 }
 
 /**
- * Puts grouped containers that list no networks on the default one, so they can reach each other.
+ * Returns a container's networks. A container that lists none but runs with other services joins
+ * the default network, so that the services can reach each other.
  */
 function resolveNetworks(
   { networks }: ComposeService,

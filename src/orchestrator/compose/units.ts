@@ -33,7 +33,7 @@ const restartPolicies = {
 const orders = { 'start-first': 'startFirst', 'stop-first': 'stopFirst' } as const;
 
 const defaultStartMs = 60_000;
-/** Start timeout for a unit that waits for an init service, whose duration is unknown. */
+/** Start timeout for services that wait for an init service to finish, which can take any time. */
 const longStartMs = 60 * 60 * 1000;
 const defaultDrainMs = 2000;
 
@@ -66,7 +66,7 @@ function toUnit(group: Group, document: ComposeDocument, reject: Reject): Unit {
     ['published ports', unit.publishes.length, publishedPortsMax],
     ['constraints', unit.constraints.length, constraintsMax],
   ] as const;
-  // The codecs for units and agent reports cannot encode more than these limits.
+  // Enforce the limits of the binary format in which deployments and status reports are stored.
   for (const [subject, count, max] of counts) {
     if (count > max) reject(['services', name], `has ${count} ${subject}: expected at most ${max}`);
   }
@@ -82,7 +82,10 @@ function resolveSharedSettings(
 ): Pick<Unit, 'replicas' | 'restart' | 'order' | 'drainMs' | 'mayOverlap'> {
   const explicit = <Value>(key: string, read: (service: ComposeService) => Value | undefined) =>
     requireSameValue(group, key, read, reject);
-  /** A service that omits the key gets the default; it does not inherit another service's value. */
+  /**
+   * Resolves a setting that all services in the group must agree on. A service that omits the key
+   * counts as having the default value.
+   */
   const withDefault = <Value>(
     key: string,
     fallback: Value,

@@ -3,7 +3,7 @@ import type { Read, ReadOptions } from '../../client/read/query.ts';
 import type { PublishedPorts } from '../proxy/published-ports.ts';
 
 const pollIntervalMs = 500;
-/** Retry delay for when the local server has not yet applied an announced change. */
+/** Delay before querying routes again if the local server has not applied the latest change yet. */
 const lagRetryMs = 10;
 const localTimeoutMs = 500;
 const fallbackTimeoutMs = 2000;
@@ -16,7 +16,7 @@ export class RouteFollower {
   readonly #node: string;
   readonly #ports: PublishedPorts;
   #isPolling = false;
-  /** The highest change counter passed to `wake`. */
+  /** The latest routing table version (a count of changes) announced through `wake`. */
   #announcedChanges = 0;
   #appliedChanges = -1;
   #seenIndex = 0;
@@ -30,7 +30,7 @@ export class RouteFollower {
     this.#timer = setInterval(() => this.#poll(), pollIntervalMs);
   }
 
-  /** Refreshes the routes until they reflect the given change counter. */
+  /** Reloads the routing table until its version (a count of changes) reaches `changes`. */
   wake(changes: number): void {
     this.#announcedChanges = Math.max(this.#announcedChanges, changes);
     this.#poll();
@@ -62,8 +62,8 @@ export class RouteFollower {
       targets: targets.flatMap(({ node, address }) => {
         if (node === this.#node) return { address, door: undefined };
         const agent = agents.get(node);
-        // Skip a node without an agent endpoint: dialled locally, its address would reach an
-        // unrelated process.
+        // Skip instances on a remote node that has no agent to tunnel through. Their addresses are
+        // local to that node and would reach an unrelated process here.
         return agent === undefined ? [] : { address, door: agent };
       }),
     }));

@@ -8,7 +8,7 @@ import { RouteFollower } from './route-follower.ts';
 
 type ServiceProxy = {
   status(): Pick<NodeStatus, 'door' | 'listensOn'>;
-  /** Refreshes the routes until they reflect the given change counter. */
+  /** Reloads the routing table until its version (a count of changes) reaches `changes`. */
   wake(changes: number): void;
   close(): void;
 };

@@ -10,7 +10,7 @@ import { bootId } from '../drivers/process/process-table.ts';
 
 /* Files in which an agent persists state for its successor. */
 
-/** A killed process closes its files shortly after it appears dead. */
+/** How long to wait for a killed agent's file lock, which is released shortly after it dies. */
 const lockTimeoutMs = 2000;
 
 type Owner = { readonly pid: number; readonly startedAt: string | undefined };
@@ -30,7 +30,10 @@ export async function takeOver(folder: string): Promise<void> {
   write({ pid: process.pid, startedAt: readStartTime(process.pid) });
 }
 
-/** An agent in another PID namespace can be neither seen nor killed, but its lock is visible. */
+/**
+ * Locks the agent's directory until this process exits. The lock also detects an agent in another
+ * PID namespace, which cannot be found by its PID.
+ */
 async function lockUntilExit(folder: string): Promise<void> {
   const deadlineMs = performance.now() + lockTimeoutMs;
   while (tryLock(folder, 'exclusive') === undefined) {

@@ -1,6 +1,6 @@
 import { closeSync, constants, fstatSync, openSync, writeSync } from 'node:fs';
 
-/** One page, so that later contents need no new disk space and are written in one step. */
+/** Files are padded to one page, so that overwriting them takes one write and no new disk space. */
 const paddedBytes = 4096;
 
 /**

@@ -133,7 +133,7 @@ export class ComposeDriver implements Driver {
       });
   }
 
-  /** Adopts a fully started project. A partially started one is removed. */
+  /** Takes over a previous agent's Compose project, or removes it if it was only partly started. */
   async #adopt(project: Project): Promise<readonly CliInstance[]> {
     const states = await listStates(project);
     const startedCount = states.filter(({ State }) => State !== 'created').length;
@@ -202,7 +202,7 @@ async function poll(
     ({ state }) => state === undefined || exitedStates.includes(state.State),
   );
   if (ended === undefined) return { problem: await checkHealth(states, addresses) };
-  // When one service exits, the rest of the unit stops too.
+  // The services of an instance run together, so stop the others when one exits.
   if (states.some(({ State }) => !exitedStates.includes(State))) await compose(project, ['stop']);
   mkdirSync(dirname(logFile), { recursive: true, mode: 0o700 });
   const logs = await compose(project, ['logs', '--no-color', '--tail', String(logTailLines)]);

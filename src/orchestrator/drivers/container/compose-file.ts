@@ -46,7 +46,7 @@ export function composeFile({ services, metadata, ...parts }: ComposeParts): str
   const escaped = JSON.stringify(file, (_, value) =>
     typeof value === 'string' ? value.replaceAll('$', '$$$$') : value,
   );
-  // Base64 protects the metadata from the same substitution.
+  // Encode the metadata as Base64, so that Compose does not substitute variables in it.
   const encoded = Buffer.from(JSON.stringify(metadata)).toString('base64');
   return JSON.stringify({ ...JSON.parse(escaped), 'x-gossip-raft': encoded });
 }

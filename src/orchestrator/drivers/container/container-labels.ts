@@ -43,7 +43,8 @@ export const instanceLabels = (owner: ResourceOwner, spec: InstanceSpec): Labels
 });
 
 /**
- * Stores the service spec needed to adopt a container, without the fields that may hold secrets.
+ * Returns labels that store the service's specification, so that a restarted agent can take over
+ * the container. Fields that may hold secrets are left out.
  */
 export const serviceLabels = (service: ServiceSpec, serviceCount: number): Labels => ({
   [name('service')]: JSON.stringify({ ...service, environment: {}, files: [], labels: {} }),

@@ -63,7 +63,7 @@ export function containerRequest(
     HostConfig: {
       ...toLimits(service),
       ...(network === undefined ? {} : { NetworkMode: network }),
-      // The engine picks a free host port. Binding one that is in use would hijack its traffic.
+      // Let the engine pick a free host port. A fixed port could take traffic from another process.
       PortBindings: Object.fromEntries(
         ports.map(port => [`${port}/tcp`, [{ HostIp: host, HostPort: '' }]]),
       ),

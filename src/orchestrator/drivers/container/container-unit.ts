@@ -67,7 +67,7 @@ export class ContainerUnit implements RunId, RunningInstance {
     const first = await Promise.race(
       this.#mainContainers.map(async ({ service, ended }) => ({ service, code: await ended })),
     );
-    // When one service exits, the rest of the unit stops too.
+    // The services of an instance run together, so stop the others when one exits.
     if (!this.#isStopping) await this.#stopAll();
     await Promise.all(this.#mainContainers.map(({ ended }) => ended));
     const reason = this.#isStopping

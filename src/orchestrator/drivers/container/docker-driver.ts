@@ -35,7 +35,8 @@ export class DockerDriver implements Driver {
   }
 
   /**
-   * Rejects if a previously used engine is unreachable, since it may still be running containers.
+   * Lists the running instances. Rejects if a previously used container engine is unreachable,
+   * since it may still be running containers.
    */
   async listRunning(): Promise<readonly (RunId & RunningInstance)[]> {
     if (!existsSync(this.#markerPath)) return [];
@@ -84,7 +85,10 @@ export class DockerDriver implements Driver {
     return join(this.#options.home.folder, 'containers');
   }
 
-  /** Undefined if no backend was recorded, or if a full disk left the marker file empty. */
+  /**
+   * The backend (engine API or Compose CLI) that started the existing containers. Undefined if none
+   * was recorded, or if a full disk left the marker file empty.
+   */
   get #recordedBackend(): string | undefined {
     try {
       return readFileSync(this.#markerPath, 'utf8').trim() || undefined;

@@ -33,7 +33,10 @@ type MonitoredService = {
 };
 
 const volumeCleanupIntervalMs = 60 * 60 * 1000;
-/** Cleanup is delayed because a removed deployment exists until its last exit report commits. */
+/**
+ * Delay before removing unused volumes. A deleted deployment stays in the cluster state until the
+ * exit of its last instance is committed, and its volumes are kept until then.
+ */
 const volumeCleanupDelayMs = 5000;
 
 /** Runs services as containers through the API of a local engine. */
@@ -104,7 +107,7 @@ export class EngineDriver implements Driver {
     }
   }
 
-  /** Adopts a fully started unit. A partially started one is removed. */
+  /** Takes over a previous agent's containers, or removes them if only some were started. */
   async #adopt(infos: readonly ContainerInfo[]): Promise<readonly ContainerUnit[]> {
     const { api } = this.#engine;
     const labelled = infos.flatMap(({ Id, Labels, State }) => {

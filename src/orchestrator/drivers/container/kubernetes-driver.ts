@@ -70,7 +70,8 @@ export class KubernetesDriver implements Driver {
   async start(spec: InstanceSpec, signal: AbortSignal): Promise<RunningInstance> {
     const manifest = buildManifest(spec, this.#options);
     const { name } = manifest.metadata;
-    // Delete earlier runs first: if their node was lost, they would otherwise run forever.
+    // Delete this instance's earlier Deployments. If the node that created them has failed, nothing
+    // else would stop them.
     await kubectl([
       'delete',
       'deployments',
@@ -133,7 +134,8 @@ async function monitor({ metadata, spec }: KubernetesDeployment): Promise<CliIns
   return new CliInstance(run, addresses, {
     poll: async () => {
       if (!(await hasMoved())) return poll(name);
-      // The new pod would be unreachable, because the cluster records a run's address only once.
+      // End the instance when its pod is replaced. The cluster records an instance's address only
+      // at startup, so the new pod would be unreachable.
       await end();
       return { end: { isSuccess: false, message: 'Kubernetes has replaced its pod' } };
     },

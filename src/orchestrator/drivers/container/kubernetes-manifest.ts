@@ -95,7 +95,10 @@ function toContainer(
   };
 }
 
-/** A failing readiness probe never restarts the container, so no start period is needed. */
+/**
+ * Converts a health check to a readiness probe. The start period is omitted, because a failing
+ * readiness probe never restarts the container.
+ */
 const toReadinessProbe = ({ health }: ServiceSpec): object =>
   health === undefined
     ? {}

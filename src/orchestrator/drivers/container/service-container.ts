@@ -85,7 +85,10 @@ export class ServiceContainer {
     }
   }
 
-  /** Returns true if no retry is needed. An error response means the container is not running. */
+  /**
+   * Signals the container. Returns false if the engine did not respond, so the caller can retry. An
+   * error response means that the container is not running.
+   */
   async #trySignal(signal: string): Promise<boolean> {
     try {
       await this.#container.kill({ signal });
@@ -96,7 +99,8 @@ export class ServiceContainer {
   }
 
   /**
-   * The end of the log stream is the earliest and most reliable sign that a container has exited.
+   * Waits for the container to exit and returns its exit code. Follows the log stream, whose end is
+   * the earliest and most reliable sign of an exit.
    */
   async #waitForExit(): Promise<number | undefined> {
     for (;;) {

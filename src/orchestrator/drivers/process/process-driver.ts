@@ -230,7 +230,7 @@ function createWorkingDir(home: string, workingDir = '.'): string {
   return folder;
 }
 
-/** Rebuilds a unit from the process records of a previous agent. */
+/** Takes over the processes of an instance that a previous agent started and recorded on disk. */
 function adopt(records: readonly ProcessRecord[], folder: string): ProcessUnit {
   const [{ instance = '', epoch = 0, lasting: mainServices = [] } = {}] = records;
   const addresses = records.flatMap(record => record.addresses);
