@@ -1,5 +1,7 @@
+import type { ServerResponse } from 'node:http';
 import { RequestProblem } from '../../api/core/problem.ts';
-import type { Exchange } from '../http/exchange.ts';
+
+type StreamRequest = { readonly res: ServerResponse; set(name: string, value: string): void };
 
 /** Limits the responses that stay open indefinitely: watches, job events and followed logs. */
 export class StreamLimiter {
@@ -15,7 +17,7 @@ export class StreamLimiter {
   }
 
   /** Counts the response until it closes. Throws `tooManyConnections` at the limit. */
-  admit(ctx: Exchange): void {
+  admit(ctx: StreamRequest): void {
     if (ctx.res.closed) return;
     if (this.#count >= this.max) {
       // Rejected clients must not use up the connections that are left for other requests.

@@ -18,9 +18,9 @@ function startListening() {
   const open = new Set<string>(['127.0.0.1:1']);
   const grpc = {
     listen: (endpoint: Endpoint) => Promise.resolve(void open.add(encodeAddress(endpoint))),
-    leave: (endpoint: Endpoint) => void open.delete(encodeAddress(endpoint)),
+    stopListening: (endpoint: Endpoint) => void open.delete(encodeAddress(endpoint)),
   };
-  const addresses = new ListenAddresses(nodeId('n0'), { say: () => undefined } as never);
+  const addresses = new ListenAddresses(nodeId('n0'), { log: () => undefined } as never);
   const server = view(replica());
   addresses.start(server, grpc as never, { host: '127.0.0.1', port: 1 });
   const moveTo = async (address: string): Promise<void> => {

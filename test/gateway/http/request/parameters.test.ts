@@ -395,6 +395,6 @@ test('a watch from a future revision ends with an error event', async t => {
   t.is(response.status, 200);
   t.regex(
     await response.text(),
-    /event:end\ndata:\{"code":"future","detail":"revision 99999998 is/,
+    /event:end\ndata:\{"code":"future","detail":"revision 99999998 does not exist yet/,
   );
 });
