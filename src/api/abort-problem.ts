@@ -113,6 +113,15 @@ const problems: Readonly<Record<string, ProblemText>> = {
 
 /** Abort reasons that carry an argument after a space, such as `lowPort 80`. */
 const problemsWithArgument: Readonly<Record<string, (detail: string) => ProblemText>> = {
+  userNotFound: detail => ['userNotFound', detail, 'List the users with GET /v1/auth/users.'],
+  roleNotFound: detail => ['roleNotFound', detail, 'List the roles with GET /v1/auth/roles.'],
+  tokenNotFound: detail => ['tokenNotFound', detail, 'List the tokens with GET /v1/auth/tokens.'],
+  userExists: detail => ['userExists', detail, 'Choose another name, or change the existing user.'],
+  roleInUse: detail => ['roleInUse', detail, 'Remove the role from its users first.'],
+  builtInRole: detail => ['builtInRole', detail, 'Create a role with another name.'],
+  notGranted: detail => ['notGranted', detail, 'Check the spelling. Nothing was changed.'],
+  lastAdmin: detail => ['lastAdmin', detail, 'Create another admin with a token first.'],
+  authLimit: detail => ['authLimit', detail, 'Remove those that are no longer used.'],
   nowhereToGo: reasons => [
     'cannotMove',
     `the instance cannot be moved: ${reasons}`,

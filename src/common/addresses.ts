@@ -60,8 +60,8 @@ export function parseGatewayUrl(text: string): string | undefined {
 }
 
 /** Formats the URL at which a client reaches an HTTP listener. */
-export const formatUrl = ({ host, port }: Endpoint): string =>
-  `http://${formatAddress({ host: connectableHost(host), port })}`;
+export const formatUrl = ({ host, port }: Endpoint, scheme: 'http' | 'https' = 'http'): string =>
+  `${scheme}://${formatAddress({ host: connectableHost(host), port })}`;
 
 /** Returns one spelling per host, for comparisons. Does not resolve names. */
 export const canonicalHost = (host: string): string =>

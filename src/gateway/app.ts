@@ -1,6 +1,7 @@
 import type { RequestListener } from 'node:http';
 import Router from '@koa/router';
 import Koa from 'koa';
+import { identifyCaller } from './http/access.ts';
 import type { GatewayContext } from './http/context.ts';
 import { createFastPath } from './http/fast-path.ts';
 import { rejectUnmatched } from './http/not-found.ts';
@@ -45,7 +46,10 @@ export function createKoaApp(context: GatewayContext): RequestListener {
       routeName: () => (ctx as { _matchedRoute?: string })._matchedRoute ?? 'none',
     }),
   );
-  app.use(ctx => rejectUnmatched(ctx, router.stack));
+  app.use(ctx => {
+    identifyCaller(ctx as never, context);
+    rejectUnmatched(ctx, router.stack);
+  });
   // Koa would otherwise log socket errors caused by clients.
   app.silent = true;
   const handle = app.callback();

@@ -1,5 +1,9 @@
 /* All route groups. They are registered in the alphabetical order of their export names. */
 
+export { auditRoutes } from './auth/audit-routes.ts';
+export { roleRoutes } from './auth/role-routes.ts';
+export { tokenRoutes } from './auth/token-routes.ts';
+export { userRoutes } from './auth/user-routes.ts';
 export { healthRoutes } from './cluster/health-routes.ts';
 export { memberRoutes } from './cluster/member-routes.ts';
 export { clusterRoutes } from './cluster/status-routes.ts';

@@ -18,14 +18,18 @@ import { StartupError } from '../common/errors/startup-error.ts';
 import { loadedConfigurationSchema } from '../config/configuration-argument.ts';
 import type { LoadedConfiguration } from '../config/load-configuration.ts';
 import { watchConfiguration } from '../config/watch-configuration.ts';
+import { CredentialStore } from '../security/credential-store.ts';
+import type { ExpectedIdentity } from '../security/identity.ts';
 import type { Door } from '../transport/generated/gossipraft/Door.ts';
 import { createApp } from './app.ts';
+import type { GatewayContext } from './http/context.ts';
 import { ConcurrencyLimiter } from './http/guards/concurrency-limiter.ts';
 import {
   extractHostNames,
   getExposureWarning,
   parseAllowedHost,
 } from './http/guards/host-check.ts';
+import { acceptHttps } from './http/https.ts';
 import { GatewayMetrics } from './http/metrics/metrics.ts';
 import { createHttpServer, defaultHttpLimits } from './http/server.ts';
 import { StreamLimiter } from './watch/stream-limiter.ts';
@@ -48,7 +52,7 @@ export type GatewayOptions = {
    * the network. Omit for a standalone gateway.
    */
   readonly ownServer?: string;
-  /** Receives warnings about the listen address and allowed hosts. By default they are dropped. */
+  /** Receives warnings about addresses, certificates and handshakes. By default they are dropped. */
   readonly onWarning?: (message: string) => void;
   /** Receives internal errors with their request ID. By default they become process warnings. */
   readonly onError?: (request: string, error: Error) => void;
@@ -56,22 +60,29 @@ export type GatewayOptions = {
 
 const gatewayOptionsSchema = optionsSchema({
   configuration: loadedConfigurationSchema,
-  host: stringSchema,
+  // JavaScript callers may omit both, to listen on all IPv4 addresses and a free port.
+  host: stringSchema.optional(),
   // Node.js also accepts a numeric string, such as `process.env.PORT`.
-  port: z.custom(
-    port => /^\d+$/.test(String(port)) && Number(port) <= 65_535,
-    'expected a port from 0 to 65535',
-  ),
+  port: z
+    .custom(
+      port => /^\d+$/.test(String(port)) && Number(port) <= 65_535,
+      'expected a port from 0 to 65535',
+    )
+    .optional(),
   allowedHosts: z.array(stringSchema).optional(),
   ownServer: stringSchema.optional(),
   onWarning: functionSchema.optional(),
   onError: functionSchema.optional(),
 } satisfies Record<keyof GatewayOptions, z.ZodType>);
 
+type Scheme = 'http' | 'https';
+
 export type RunningGateway = {
   /** The port on which the gateway is listening. */
   readonly port: number;
-  /** The gateway's cluster client, which `stop` closes. */
+  /** `https` unless security is off. It follows the configuration file. */
+  readonly scheme: Scheme;
+  /** The gateway's client, which `stop` closes. On a secured cluster, use `withToken` for data. */
   readonly client: ClusterClient;
   /** Stops listening and gives requests in flight 2 s to finish. */
   stop(): Promise<void>;
@@ -84,13 +95,89 @@ const defaultStreamsMax = 10_000;
 /** Starts the HTTP gateway. Throws a StartupError if it cannot listen. */
 export async function runGateway(options: GatewayOptions): Promise<RunningGateway> {
   assertArgument('runGateway', 'options', gatewayOptionsSchema, options);
-  const { configuration, port } = options;
-  const host = parseHost(options.host) ?? options.host;
+  const { configuration, port = 0, host: givenHost = '0.0.0.0' } = options;
+  const host = parseHost(givenHost) ?? givenHost;
   const { limits } = configuration;
-  const publicClient = createCheckedClient(configuration, { connectsAtOnce: false });
+  const { credentials, publicClient } = connectAsGateway(options);
   const client = uncheckedClient(publicClient);
+  const context = createContext({ ...options, host }, client);
+  const { streams, claims } = context;
+  const followMode = (): void => {
+    const { mode } = credentials.current;
+    context.securityMode = mode === 'off' ? undefined : mode;
+  };
+  const getScheme = (): Scheme => (context.securityMode === undefined ? 'http' : 'https');
+  followMode();
+  credentials.onChange(followMode);
+  const handle = createApp(context);
+  const connectionsMax = limits.httpConnectionsMax;
+  const server = createHttpServer(handle, { ...defaultHttpLimits, connectionsMax }, streams);
+  const acceptor = acceptHttps(server, credentials, options.onWarning);
+  const address = await listen(server, { host, port, backlog: connectionsMax }).catch(error => {
+    acceptor.close();
+    credentials.close();
+    client.close();
+    throw error;
+  });
+  const announce = (): void => {
+    client.registerGateway(getAdvertisedEndpoint({ ...options, host }, address.port, getScheme()));
+    const warning = context.securityMode === 'require' ? undefined : getExposureWarning(host);
+    if (warning !== undefined) options.onWarning?.(warning);
+  };
+  announce();
+  warnAboutHosts(options);
+  credentials.onChange((current, previous) => {
+    if (current.mode !== previous.mode) announce();
+  });
+  const unwatch = watchConfiguration(configuration.path, {
+    changed: changed =>
+      client.setSeedServers(listSeedServers({ ...configuration, nodes: changed.nodes })),
+    // The servers report an invalid configuration. The gateway keeps the last valid server list.
+    invalid: () => undefined,
+  });
+  return {
+    port: address.port,
+    get scheme() {
+      return getScheme();
+    },
+    client: publicClient,
+    stop: async () => {
+      unwatch();
+      acceptor.close();
+      credentials.close();
+      // End pending claims so that workers can switch to another gateway immediately.
+      claims.rejectAll();
+      await close(server);
+      await claims.drain(drainMs);
+      client.close();
+    },
+  };
+}
+
+/** An embedded gateway presents its server's certificate, but claims only a gateway's rights. */
+function connectAsGateway({ configuration, ownServer, onWarning }: GatewayOptions) {
+  const identity: ExpectedIdentity =
+    ownServer === undefined ? { kind: 'gateway' } : { kind: 'server', name: ownServer };
+  const credentials = new CredentialStore(configuration, {
+    identity,
+    servesHttps: true,
+    warn: onWarning,
+  });
+  const publicClient = createCheckedClient(configuration, {
+    connectsAtOnce: false,
+    identity,
+    isGateway: true,
+  });
+  // The client must be able to forward tokens as soon as the listener accepts them.
+  credentials.onChange(() => publicClient.credentials?.reload());
+  return { credentials, publicClient };
+}
+
+function createContext(options: GatewayOptions, client: ClusterClient): GatewayContext {
+  const { configuration, host } = options;
+  const { limits } = configuration;
   const streams = new StreamLimiter(resolveStreamsMax(limits));
-  const watches = new WatchHub(client, streams);
+  const watches = new WatchHub(streams);
   const lockWaiters = new LockWaiters(client);
   const claims = new JobClaims(client);
   const limiter = new ConcurrencyLimiter({
@@ -98,8 +185,10 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
     bytesMax: limits.uncommittedMaxBytes,
     hasLeader: () => client.leader !== undefined,
   });
-  const handle = createApp({
-    client,
+  return {
+    client: client.withToken(undefined),
+    gatewayClient: client,
+    securityMode: 'require',
     metrics: new GatewayMetrics({ client, watches, lockWaiters, claims, limiter }),
     watches,
     streams,
@@ -118,46 +207,13 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
     nodes: configuration.nodes,
     ownServer: options.ownServer,
     onError: options.onError ?? ((_, error) => process.emitWarning(error)),
-  });
-  const connectionsMax = limits.httpConnectionsMax;
-  const server = createHttpServer(handle, { ...defaultHttpLimits, connectionsMax }, streams);
-  const address = await listen(server, { host, port, backlog: connectionsMax }).catch(error => {
-    client.close();
-    throw error;
-  });
-  client.registerGateway(getAdvertisedEndpoint({ ...options, host }, address.port));
-  warnAboutHosts({ ...options, host });
-  const unwatch = watchConfiguration(configuration.path, {
-    changed: changed =>
-      client.setSeedServers(listSeedServers({ ...configuration, nodes: changed.nodes })),
-    // The servers report an invalid configuration. The gateway keeps the last valid server list.
-    invalid: () => undefined,
-  });
-  return {
-    port: address.port,
-    client: publicClient,
-    stop: async () => {
-      unwatch();
-      // End pending claims so that workers can switch to another gateway immediately.
-      claims.rejectAll();
-      await close(server);
-      await claims.drain(drainMs);
-      client.close();
-    },
   };
 }
 
 const resolveStreamsMax = (limits: LoadedConfiguration['limits']): number =>
   limits.httpStreamsMax ?? Math.max(defaultStreamsMax, limits.httpConnectionsMax);
 
-function warnAboutHosts({
-  configuration,
-  host,
-  allowedHosts = [],
-  onWarning,
-}: GatewayOptions): void {
-  const warning = getExposureWarning(host);
-  if (warning !== undefined) onWarning?.(warning);
+function warnAboutHosts({ configuration, allowedHosts = [], onWarning }: GatewayOptions): void {
   for (const entry of [...configuration.allowedHosts, ...allowedHosts]) {
     if (parseAllowedHost(entry) !== undefined) continue;
     onWarning?.(`allowed host ${JSON.stringify(entry)} is ignored: use a host name or a URL`);
@@ -168,9 +224,13 @@ function warnAboutHosts({
 function getAdvertisedEndpoint(
   { configuration, host, ownServer }: GatewayOptions,
   port: number,
+  scheme: Scheme,
 ): Door {
   const candidates = [host, configuration.nodes[ownServer ?? '']?.host ?? host];
-  const url = formatUrl({ host: candidates.find(name => !isWildcard(name)) ?? hostname(), port });
+  const url = formatUrl(
+    { host: candidates.find(name => !isWildcard(name)) ?? hostname(), port },
+    scheme,
+  );
   return ownServer === undefined ? { url } : { url, server: ownServer };
 }
 

@@ -48,6 +48,7 @@ export class InMemoryGateway {
     } as unknown as ClusterClient;
     this.listener = create({
       client,
+      gatewayClient: client,
       jobWaiters: new CompletionWaiters(client),
       claims: {
         waitingCount: 0,

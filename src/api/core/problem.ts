@@ -46,6 +46,15 @@ export const requestProblems = {
   aborted: { status: 409, title: 'Transaction aborted' },
   notANumber: { status: 409, title: 'Not an integer' },
   preconditionFailed: { status: 412, title: 'Precondition failed' },
+  userNotFound: { status: 404, title: 'No such user' },
+  roleNotFound: { status: 404, title: 'No such role' },
+  tokenNotFound: { status: 404, title: 'No such token' },
+  userExists: { status: 409, title: 'User already exists' },
+  roleInUse: { status: 409, title: 'Role in use' },
+  builtInRole: { status: 409, title: 'Built-in role' },
+  notGranted: { status: 409, title: 'Role or grant not held' },
+  lastAdmin: { status: 409, title: 'Last admin' },
+  authLimit: { status: 409, title: 'Too many users, roles, grants or tokens' },
   tooManyConnections: { status: 503, title: 'Too many connections' },
   tooLarge: { status: 413, title: 'Body too large' },
   wrongContentType: { status: 415, title: 'Wrong content type' },
@@ -53,6 +62,9 @@ export const requestProblems = {
 } as const;
 export type RequestProblemCode = keyof typeof requestProblems;
 export type ProblemCode = RequestProblemCode | ClusterErrorCode | 'internal';
+
+/** The whole response body for plaintext HTTP in security mode `require`. */
+export const httpsRequiredMessage = 'This port requires TLS: use https:// instead of http://.\n';
 
 /** An error that rejects a request. The gateway sends it as an RFC 9457 problem response. */
 export class RequestProblem extends Error {

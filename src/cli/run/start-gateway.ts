@@ -27,6 +27,9 @@ export async function startGateway(options: {
     onWarning: message => log('warn', message),
     onError: (request, error) => log('error', `request ${request}: ${error.stack}`),
   });
-  log('info', `listens on http://${formatAddress({ host: flags.host, port: gateway.port })}`);
+  log(
+    'info',
+    `listens on ${gateway.scheme}://${formatAddress({ host: flags.host, port: gateway.port })}`,
+  );
   return gateway;
 }

@@ -9,14 +9,16 @@ export const healthRoutes: readonly Route[] = [
   route({
     method: 'get',
     path: '/livez',
+    permission: 'public',
     handle(ctx) {
       ctx.body = { status: 'alive' };
     },
   }),
-  route({ method: 'get', path: '/readyz', handle: showReadiness }),
+  route({ method: 'get', path: '/readyz', permission: 'public', handle: showReadiness }),
   route({
     method: 'get',
     path: '/metrics',
+    permission: 'cluster:monitor',
     async handle(ctx, { client, metrics }) {
       metrics.observeCluster(await fetchClusterView(client, { wantsQueues: true }));
       ctx.type = metrics.contentType;
@@ -26,8 +28,11 @@ export const healthRoutes: readonly Route[] = [
 ];
 
 /** Reports readiness, using the same health assessment as `/v1/cluster`. */
-async function showReadiness(ctx: Exchange, { client, ownServer }: GatewayContext): Promise<void> {
-  const view = await fetchClusterView(client);
+async function showReadiness(
+  ctx: Exchange,
+  { gatewayClient, ownServer }: GatewayContext,
+): Promise<void> {
+  const view = await fetchClusterView(gatewayClient);
   assertReady(view, ownServer);
   const { health, reason, survives, leader } = view;
   ctx.body = { status: 'ready', health, reason, survives, leader };

@@ -48,6 +48,7 @@ export const memberRoutes: readonly Route[] = [
   route({
     method: 'put',
     path: '/v1/members/:id',
+    permission: 'cluster:admin',
     params,
     retryHint,
     body: jsonBody(memberSchema, '{"address":"localhost:50054"}'),
@@ -57,6 +58,7 @@ export const memberRoutes: readonly Route[] = [
   route({
     method: 'delete',
     path: '/v1/members/:id',
+    permission: 'cluster:admin',
     params,
     retryHint,
     async handle(ctx, context, { params: { id }, deadlineMs }) {
@@ -68,6 +70,7 @@ export const memberRoutes: readonly Route[] = [
   route({
     method: 'post',
     path: '/v1/members/:id/replace',
+    permission: 'cluster:admin',
     params,
     retryHint,
     body: optionalJsonBody(replaceSchema, '{"with":"n4","address":"localhost:50055"}'),

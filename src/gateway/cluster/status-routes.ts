@@ -21,6 +21,7 @@ const transferSchema = z.strictObject({
 const transferLeadership = route({
   method: 'post',
   path: '/v1/leader/transfer',
+  permission: 'cluster:admin',
   body: optionalJsonBody(transferSchema, '{"to":"n2"}'),
   retryHint: 'Check the current leader with GET /v1/cluster.',
   async handle(ctx, { client }, { body, deadlineMs }) {
@@ -33,6 +34,7 @@ const transferLeadership = route({
 const showGossip = route({
   method: 'get',
   path: '/v1/gossip',
+  permission: 'cluster:monitor',
   query: z.strictObject({ server: z.string().optional() }),
   async handle(ctx, { client }, { query, deadlineMs }) {
     const { server } = query;
@@ -53,7 +55,7 @@ const showGossip = route({
 
 /** Cluster status, the gossip map and leadership transfer. */
 export const clusterRoutes: readonly Route[] = [
-  route({ method: 'get', path: '/v1/cluster', handle: showCluster }),
+  route({ method: 'get', path: '/v1/cluster', permission: 'cluster:monitor', handle: showCluster }),
   showGossip,
   transferLeadership,
 ];

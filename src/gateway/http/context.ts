@@ -3,6 +3,7 @@ import type { JobClaims } from '../../client/jobs/claims.ts';
 import type { CompletionWaiters } from '../../client/jobs/completion-waiters.ts';
 import type { LockWaiters } from '../../client/kv/lock-waiters.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
+import type { SecurityMode } from '../../config/security-settings.ts';
 import type { StreamLimiter } from '../watch/stream-limiter.ts';
 import type { WatchHub } from '../watch/watch-hub.ts';
 import type { ConcurrencyLimiter } from './guards/concurrency-limiter.ts';
@@ -10,7 +11,12 @@ import type { GatewayMetrics } from './metrics/metrics.ts';
 
 /** Dependencies shared by all route handlers. */
 export type GatewayContext = {
+  /** Acts as the caller: with the request's token, or else anonymously. */
   readonly client: ClusterClient;
+  /** Acts as the gateway, which may describe the cluster but has no access to data. */
+  readonly gatewayClient: ClusterClient;
+  /** Follows the configuration file. Undefined while security is off. */
+  securityMode: Exclude<SecurityMode, 'off'> | undefined;
   readonly metrics: GatewayMetrics;
   readonly watches: WatchHub;
   readonly streams: StreamLimiter;

@@ -1,3 +1,4 @@
+import { TLSSocket } from 'node:tls';
 import type { Context } from 'koa';
 import type { GatewayState } from './request-state.ts';
 
@@ -24,3 +25,5 @@ export type Exchange = Pick<
   /** Path parameter values, still percent-encoded. */
   captures?: readonly string[];
 };
+
+export const isHttps = ({ req }: Exchange): boolean => req.socket instanceof TLSSocket;

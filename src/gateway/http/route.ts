@@ -1,6 +1,7 @@
 import type Router from '@koa/router';
 import { z } from 'zod';
 import type { Idempotency } from '../../machines/runtime/command.ts';
+import { confirmAccess, identifyCaller, type RoutePermission, upfrontNeeds } from './access.ts';
 import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { arrivedAtMs } from './guards/request-scheduler.ts';
@@ -13,6 +14,7 @@ import { requireTimeLeftMs } from './request-state.ts';
 export type Route = {
   readonly method: 'get' | 'post' | 'put' | 'patch' | 'delete';
   readonly path: string;
+  readonly permission: RoutePermission;
   readonly params: z.ZodObject;
   readonly query: z.ZodObject;
   readonly headers: z.ZodObject;
@@ -54,7 +56,7 @@ export function route<
   Headers extends ObjectSchema = EmptySchema,
   Body = undefined,
 >(
-  fields: Pick<Route, 'method' | 'path'> & {
+  fields: Pick<Route, 'method' | 'path' | 'permission'> & {
     /** The path parameters. Their order must match the path. */
     readonly params?: Params;
     readonly query?: Query;
@@ -69,7 +71,7 @@ export function route<
     ) => Promise<void> | void;
   },
 ): Route {
-  const { method, path, handle, retryHint, isWrite = false } = fields;
+  const { method, path, permission, handle, retryHint, isWrite = false } = fields;
   const params = (fields.params ?? emptySchema) as Params;
   const query = (fields.query ?? emptySchema) as Query;
   const headers = (fields.headers ?? emptySchema) as Headers;
@@ -97,11 +99,38 @@ export function route<
       idempotency,
     });
   };
-  const runWithLimits = (ctx: Exchange, context: GatewayContext): Promise<void> => {
-    ctx.state.endsAtMs = arrivedAtMs(ctx.req) + readDeadlineMs(ctx);
-    return isWrite ? context.limiter.run(ctx, () => run(ctx, context)) : run(ctx, context);
+  const declaration = {
+    method,
+    path,
+    permission,
+    params,
+    query,
+    headers,
+    body,
+    isWrite,
+    retryHint,
   };
-  return { method, path, params, query, headers, body, isWrite, retryHint, run: runWithLimits };
+  return { ...declaration, run: withAdmission(declaration, run) };
+}
+
+/** Adds the caller's identity, the deadline and the concurrency limit. The fast path runs it too. */
+function withAdmission(
+  { permission, isWrite }: Omit<Route, 'run'>,
+  run: Route['run'],
+): Route['run'] {
+  const need = upfrontNeeds[permission];
+  const runWithLimit: Route['run'] = isWrite
+    ? (ctx, context) => context.limiter.run(ctx, () => run(ctx, context))
+    : run;
+  return (ctx, shared) => {
+    const context = permission === 'public' ? shared : identifyCaller(ctx, shared);
+    ctx.state.endsAtMs = arrivedAtMs(ctx.req) + readDeadlineMs(ctx);
+    if (need === undefined) return runWithLimit(ctx, context);
+    const confirmed = confirmAccess(context, caller =>
+      caller.authorize(need, requireTimeLeftMs(ctx)),
+    );
+    return confirmed.then(() => runWithLimit(ctx, context));
+  };
 }
 
 /** Formats a route path in documentation style: `/v1/locks/{name}`. */

@@ -6,6 +6,7 @@ import {
   RequestProblem,
 } from '../../api/core/problem.ts';
 import { ClusterError, clusterErrors } from '../../common/errors/cluster-error.ts';
+import { formatChallenge } from './access.ts';
 import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { checkHostAndOrigin, setSecurityHeaders } from './guards/origin-check.ts';
@@ -33,7 +34,8 @@ export async function serveRequest(
   ctx.set('X-Request-Id', ctx.state.requestId);
   const recordDuration = context.metrics.begin(arrivedAtMs(ctx.req));
   try {
-    checkHostAndOrigin(ctx, context.allowedHosts);
+    // DNS rebinding gains nothing once every request needs a token.
+    checkHostAndOrigin(ctx, context.securityMode === 'require' ? 'any' : context.allowedHosts);
     await route.run();
   } catch (error) {
     const problem = toProblem(error, ctx.state);
@@ -70,6 +72,7 @@ function sendProblem(ctx: Exchange, problem: Problem): void {
   ctx.status = problem.status;
   ctx.type = 'application/problem+json';
   ctx.body = JSON.stringify(problem);
+  if (problem.status === 401) ctx.set('WWW-Authenticate', formatChallenge(ctx));
   // Close the connection, or Node.js would keep waiting for the rest of the body.
   if (problem.code === 'requestTimeout') ctx.set('Connection', 'close');
   // Send Retry-After only for transient errors. A full queue is unlikely to clear within a second.

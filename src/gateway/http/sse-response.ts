@@ -41,7 +41,7 @@ export class SseResponse implements WatchReader {
   end(code: string, detail: string, extra: object = {}): void {
     const response = this.#response;
     if (response.writableEnded) return;
-    response.end(`event:end\ndata:${JSON.stringify({ code, detail, ...extra })}\n\n`);
+    response.end(formatEndEvent(code, detail, extra));
     const timer = setTimeout(() => response.destroy(), closeGraceMs);
     response.once('close', () => clearTimeout(timer));
   }
@@ -50,3 +50,7 @@ export class SseResponse implements WatchReader {
     this.#response.once('drain', run);
   }
 }
+
+/** Formats the last event of a stream that ends with an error. */
+export const formatEndEvent = (code: string, detail: string, extra: object = {}): string =>
+  `event:end\ndata:${JSON.stringify({ code, detail, ...extra })}\n\n`;

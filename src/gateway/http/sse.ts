@@ -1,11 +1,16 @@
 import { formatEvent, formatProgress } from '../../api/watch-events.ts';
+import type { ClusterClient } from '../../client/cluster-client.ts';
+import type { ReadOptions } from '../../client/read/query.ts';
+import { isAccessError } from '../../common/errors/cluster-error.ts';
 import type { WatchName } from '../../machines/runtime/registry.ts';
 import type { WatchSubject } from '../watch/shared-watch.ts';
+import { confirmAccess } from './access.ts';
 import type { GatewayContext } from './context.ts';
 import type { Exchange } from './exchange.ts';
 import { SseResponse } from './sse-response.ts';
 
 const retryMs = 1000;
+const leaderCheckTimeoutMs = 1000;
 /** Well below the idle timeout of common proxies (60 s in nginx). */
 export const pingMs = 10_000;
 /** Without X-Accel-Buffering, nginx holds a response back until its buffer is full. */
@@ -21,10 +26,17 @@ type EventStream<Name extends WatchName> = {
   readonly initialEvents?: string;
 };
 
+/** A read that requires the same grant as a watch. */
+export type AccessProbe = (
+  caller: ClusterClient,
+  options: ReadOptions,
+  timeoutMs: number,
+) => Promise<unknown>;
+
 /** Streams server-sent events until the connection closes. */
 export async function streamEvents<Name extends WatchName>(
   ctx: Exchange,
-  { watches }: GatewayContext,
+  { watches, client }: GatewayContext,
   { subject, after, sendsProgress, initialEvents = '' }: EventStream<Name>,
 ): Promise<SseResponse> {
   ctx.respond = false;
@@ -47,7 +59,7 @@ export async function streamEvents<Name extends WatchName>(
     clearInterval(pingTimer);
     unsubscribe?.();
   });
-  unsubscribe = await watches.join(subject, reader);
+  unsubscribe = await watches.join(client, subject, reader);
   if (res.closed) unsubscribe();
   return reader;
 }
@@ -56,16 +68,32 @@ export async function streamEvents<Name extends WatchName>(
 export async function streamEventsFrom<Name extends WatchName>(
   ctx: Exchange,
   context: GatewayContext,
-  stream: Omit<EventStream<Name>, 'after'>,
+  { probe, ...stream }: Omit<EventStream<Name>, 'after'> & { readonly probe: AccessProbe },
   { seen, deadlineMs }: { readonly seen: number | undefined; readonly deadlineMs: number },
 ): Promise<void> {
+  // The servers check the watch itself, but only after the status and buffered events are sent.
+  await confirmAccess(context, caller => runProbe(caller, probe, deadlineMs));
   context.streams.admit(ctx);
-  const newest = context.watches.newestRevision(stream.subject.machine, deadlineMs);
+  const newest = context.watches.newestRevision(context.client, stream.subject.machine, deadlineMs);
   // A resuming client does not need the current revision, so it can reconnect without a leader.
   const newestIfKnown = newest.catch(() => undefined);
   const after = seen ?? (await newest);
   const reader = await streamEvents(ctx, context, { ...stream, after });
   endIfFutureRevision(reader, seen, await newestIfKnown);
+}
+
+/** Prefers the leader, which knows the latest rights, but lets a stream resume without one. */
+async function runProbe(
+  caller: ClusterClient,
+  probe: AccessProbe,
+  timeoutMs: number,
+): Promise<void> {
+  try {
+    await probe(caller, { consistency: 'lease' }, Math.min(timeoutMs, leaderCheckTimeoutMs));
+  } catch (error) {
+    if (isAccessError(error)) throw error;
+    await probe(caller, { consistency: 'local' }, timeoutMs);
+  }
 }
 
 /**

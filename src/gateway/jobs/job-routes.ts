@@ -36,6 +36,7 @@ const firstPosition: JobCursor = { line: 0, place: 0 };
 const add = route({
   method: 'post',
   path,
+  permission: 'queues:submit',
   body: jobsBody,
   isWrite: true,
   retryHint:
@@ -50,6 +51,7 @@ const add = route({
 const list = route({
   method: 'get',
   path,
+  permission: 'queues:read',
   query: z
     .strictObject({
       queue: queueName.optional(),
@@ -74,6 +76,7 @@ const list = route({
 const show = route({
   method: 'get',
   path: jobPath,
+  permission: 'queues:read',
   params,
   query: z
     .strictObject({
@@ -100,6 +103,7 @@ const show = route({
 const parents = route({
   method: 'get',
   path: `${jobPath}/after`,
+  permission: 'queues:read',
   params,
   query: z
     .strictObject({
@@ -123,12 +127,12 @@ const parents = route({
 
 function waitUntilFinished(
   ctx: Exchange,
-  { jobWaiters }: GatewayContext,
+  { jobWaiters, client }: GatewayContext,
   id: string,
   waitMs: number,
 ): Promise<unknown> {
   const signal = AbortSignal.any([disconnectSignal(ctx, waitMs), AbortSignal.timeout(waitMs)]);
-  return jobWaiters.wait(id, signal);
+  return jobWaiters.wait(id, signal, client);
 }
 
 /** Creates the route that cancels, retries or promotes a single job. */
@@ -136,6 +140,7 @@ const jobActionRoute = (method: 'post' | 'delete', path: string, action: AdminAc
   route({
     method,
     path,
+    permission: 'queues:manage',
     params,
     isWrite: true,
     retryHint: "Check the job's state with GET /v1/jobs/{id}.",
@@ -170,6 +175,7 @@ type BulkRequest = z.output<typeof bulkSchema>;
 const bulkAction = route({
   method: 'post',
   path: '/v1/jobs/bulk',
+  permission: 'queues:manage',
   body: jsonBody(bulkSchema, '{"action":"retry","queue":"mail","state":"dead"}'),
   retryHint: 'The request is safe to retry: jobs already processed have left the selected state.',
   async handle(ctx, context, { body, deadlineMs }) {

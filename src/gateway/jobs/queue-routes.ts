@@ -12,7 +12,7 @@ import type { ServerDescription } from '../../client/cluster-client.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
-import { streamEventsFrom } from '../http/sse.ts';
+import { type AccessProbe, streamEventsFrom } from '../http/sse.ts';
 import { runOperation } from '../http/transact.ts';
 import { checkReadOptions, readOptionFields } from '../kv/key-parameters.ts';
 
@@ -24,13 +24,15 @@ const query = z.strictObject(readOptionFields).superRefine(checkReadOptions);
 const queues = route({
   method: 'get',
   path: '/v1/queues',
+  permission: 'queues:read',
   query,
-  async handle(ctx, { client }, { query, deadlineMs }) {
+  async handle(ctx, { client, gatewayClient }, { query, deadlineMs }) {
     const all = { queue: undefined };
     const { answer, view } = await client.query('jobs.queues', all, query, deadlineMs);
     setReadHeaders(ctx, view);
     // Rates are best-effort: the queues are still listed if this call fails.
-    const description = await client
+    // The query above has shown that the caller may see every queue.
+    const description = await gatewayClient
       .describe(view.server, deadlineMs, { wantsQueues: true })
       .catch(() => undefined);
     ctx.body = {
@@ -59,6 +61,7 @@ function toActivityBody(activity: QueueActivity | undefined) {
 const workers = route({
   method: 'get',
   path: '/v1/workers',
+  permission: 'queues:read',
   query,
   async handle(ctx, { client, claims }, { query, deadlineMs }) {
     const { answer, view } = await client.query('jobs.workers', {}, query, deadlineMs);
@@ -74,6 +77,7 @@ const params = z.strictObject({ queue: queueName });
 const showQueue = route({
   method: 'get',
   path: '/v1/queues/:queue',
+  permission: 'queues:read',
   params,
   query,
   async handle(ctx, { client }, { params: { queue }, query, deadlineMs }) {
@@ -86,6 +90,7 @@ const showQueue = route({
 const configure = route({
   method: 'patch',
   path: '/v1/queues/:queue',
+  permission: 'queues:manage',
   params,
   body: jsonBody(queueSettingsSchema, '{"paused":true}'),
   isWrite: true,
@@ -105,6 +110,7 @@ const configure = route({
 const events = route({
   method: 'get',
   path: '/v1/jobs/events',
+  permission: 'queues:read',
   query: z.strictObject({
     queue: queueName.optional(),
     id: jobId.optional(),
@@ -119,10 +125,14 @@ const events = route({
     } as const;
     // EventSource reconnects with the original URL, so Last-Event-ID takes precedence.
     const lastSeen = headers['Last-Event-ID'] ?? after;
+    const filter = { queue, state: undefined, type: undefined, worker: undefined };
+    const firstJob = { ...filter, limit: 1, from: { line: 0, place: 0 } };
+    const probe: AccessProbe = (caller, ...options) =>
+      caller.query('jobs.list', firstJob, ...options);
     await streamEventsFrom(
       ctx,
       context,
-      { subject, sendsProgress: false },
+      { subject, probe, sendsProgress: false },
       { seen: lastSeen, deadlineMs },
     );
   },

@@ -16,6 +16,7 @@ const params = z.strictObject({ id: scheduleName });
 const put = route({
   method: 'put',
   path: schedulePath,
+  permission: 'queues:manage',
   params,
   body: jsonBody(scheduleSchema, '{"cron":"0 8 * * *","payload":{"report":"daily"}}', {
     isLarge: true,
@@ -33,6 +34,7 @@ const put = route({
 const show = route({
   method: 'get',
   path: schedulePath,
+  permission: 'queues:read',
   params,
   query: z.strictObject(readOptionFields).superRefine(checkReadOptions),
   async handle(ctx, { client }, { params: { id }, query, deadlineMs }) {
@@ -47,6 +49,7 @@ const show = route({
 const list = route({
   method: 'get',
   path,
+  permission: 'queues:read',
   query: z
     .strictObject({
       start: scheduleName.optional(),
@@ -68,6 +71,7 @@ const list = route({
 const remove = route({
   method: 'delete',
   path: schedulePath,
+  permission: 'queues:manage',
   params,
   isWrite: true,
   retryHint: 'Retry the request. A 404 means that the schedule is already deleted.',

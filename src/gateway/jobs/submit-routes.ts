@@ -7,6 +7,7 @@ import { parseNewJobs } from '../../api/jobs/new-jobs.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { formatAddress } from '../../common/addresses.ts';
 import { customIdMaxBytes } from '../../machines/jobs/job.ts';
+import { confirmAccess } from '../http/access.ts';
 import type { GatewayContext } from '../http/context.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
@@ -23,6 +24,7 @@ const command = anyJson.refine(value => value !== undefined, { error: 'expected 
 const submit = route({
   method: 'post',
   path: '/submit',
+  permission: 'queues:submit',
   headers: z.strictObject({ 'X-No-Forward': flag().optional() }),
   body: jsonBody(z.strictObject({ id, command }), '{"id":1,"command":"SET x 1"}', {
     isLarge: true,
@@ -44,7 +46,8 @@ const submit = route({
 
 /** Throws `notLeader` with the leader's address unless the server in this process is the leader. */
 async function requireLeader(context: GatewayContext, timeoutMs: number): Promise<void> {
-  const { client, ownServer } = context;
+  await confirmAccess(context, caller => caller.authorize('authenticated', timeoutMs));
+  const { gatewayClient: client, ownServer } = context;
   const leader = await findLeader(client, ownServer, timeoutMs);
   if (leader !== undefined && leader === ownServer) return;
   const gateway =
@@ -84,9 +87,10 @@ async function findGatewayUrl(
 const hello = route({
   method: 'get',
   path: '/hello',
-  async handle(ctx, { client, ownServer }, { deadlineMs }) {
+  permission: 'authenticated',
+  async handle(ctx, { gatewayClient, ownServer }, { deadlineMs }) {
     const server = ownServer ?? null;
-    const leader = (await findLeader(client, ownServer, deadlineMs)) ?? null;
+    const leader = (await findLeader(gatewayClient, ownServer, deadlineMs)) ?? null;
     ctx.body = { msg: `Hello from ${ownServer ?? 'the client server'}`, server, leader };
   },
 });

@@ -50,11 +50,12 @@ const claimSchema = z.strictObject({
 const claim = route({
   method: 'post',
   path: '/v1/jobs/claim',
+  permission: 'queues:work',
   body: jsonBody(claimSchema, '{"worker":"w1","queues":["mail"],"waitMs":30000}'),
   retryHint: 'Claim again. Undelivered jobs are requeued, at the latest when their leases expire.',
-  async handle(ctx, { claims }, { body: { waitMs, leaseMs, ...request } }) {
+  async handle(ctx, { claims, client }, { body: { waitMs, leaseMs, ...request } }) {
     const signal = disconnectSignal(ctx, waitMs);
-    const claim = await claims.claim({ ...request, leaseMs }, { waitMs, signal });
+    const claim = await claims.claim({ ...request, leaseMs }, { waitMs, signal, client });
     if (claim.length > 0) releaseOnDisconnect(ctx, claims, claim);
     ctx.type = 'application/json';
     ctx.body = `{"jobs":[${claim.map(serializeClaimedJob).join(',')}]}`;
@@ -81,6 +82,7 @@ const settleRoute = (action: WorkerAction, retryHint: string): Route =>
   route({
     method: 'post',
     path: `/v1/jobs/:id/${action}`,
+    permission: 'queues:work',
     params: z.strictObject({ id: jobId }),
     body: jsonBody<z.ZodType>(settleSchemas[action], '{"token":9}', { isLarge: true }),
     isWrite: true,
@@ -106,6 +108,7 @@ const unknownJob: Outcome = { type: 'notFound', state: undefined };
 const settle = route({
   method: 'post',
   path: '/v1/jobs/settle',
+  permission: 'queues:work',
   body: jsonBody(
     z.strictObject({ jobs: z.array(settleRequestSchema).min(1).max(jobsPerClaimMax) }),
     '{"jobs":[{"id":"j-17","token":18,"action":"complete"}]}',
@@ -135,6 +138,7 @@ const settle = route({
 const checkHeld = route({
   method: 'post',
   path: '/v1/jobs/held',
+  permission: 'queues:work',
   body: jsonBody(
     z.strictObject({
       jobs: z

@@ -13,6 +13,7 @@ const batchIdMaxLength = 64;
 const readEntries = route({
   method: 'get',
   path: '/v1/entries',
+  permission: 'journal:read',
   query: z.strictObject({
     from: integerParam({ min: 1, max: Number.MAX_SAFE_INTEGER }).default(1),
     limit: integerParam({ min: 1, max: limitMax }).default(defaultLimit),
@@ -51,6 +52,7 @@ function serializePage(page: JournalPage, from: number, isLocal: boolean): strin
 const readBatch = route({
   method: 'get',
   path: '/v1/batches/:uuid',
+  permission: 'journal:read',
   params: z.strictObject({ uuid: z.string().max(batchIdMaxLength) }),
   async handle(ctx, { client }, { params, deadlineMs }) {
     const { uuid: batch } = params;

@@ -13,6 +13,7 @@ const putRoute = (path: string, body: BodyReader<Batch>): Route =>
   route({
     method: 'post',
     path,
+    permission: 'journal:write',
     isWrite: true,
     body,
     retryHint:

@@ -44,6 +44,7 @@ const writeParams = z.strictObject({ key: writableKeyField() });
 const getKey = route({
   method: 'get',
   path,
+  permission: 'keys:read',
   params,
   query: z
     .strictObject({ ...readOptionFields, revision: revisionField().optional() })
@@ -93,6 +94,7 @@ const toPrevField = (isRequested: boolean, previous: Item | undefined): object =
 const putKey = route({
   method: 'put',
   path,
+  permission: 'keys:write',
   params: writeParams,
   query: z
     .strictObject({
@@ -136,6 +138,7 @@ const putKey = route({
 const deleteKey = route({
   method: 'delete',
   path,
+  permission: 'keys:write',
   params,
   query: z.strictObject(previousField),
   headers: writeHeaders,
@@ -159,6 +162,7 @@ const deleteKey = route({
 const incrementKey = route({
   method: 'post',
   path: `${path}/incr`,
+  permission: 'keys:write',
   params: writeParams,
   query: z.strictObject({
     by: integerParam({ min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER }).default(1),

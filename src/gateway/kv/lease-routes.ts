@@ -25,6 +25,7 @@ const leaseRead = { consistency: 'lease' } as const;
 const grant = route({
   method: 'post',
   path: '/v1/leases',
+  permission: 'keys:write',
   body: jsonBody(z.strictObject({ ttlMs }), '{"ttlMs":10000}'),
   isWrite: true,
   retryHint: 'Grant another lease. An unused lease expires on its own.',
@@ -47,6 +48,7 @@ const grant = route({
 const keepAliveMany = route({
   method: 'post',
   path: '/v1/leases/keepalive',
+  permission: 'keys:write',
   body: jsonBody(
     z.strictObject({ leases: z.array(leaseField).min(1).max(leasesPerOperationMax) }),
     '{"leases":[7]}',
@@ -75,6 +77,7 @@ const getRenewedTtls = ({ leases }: QueryResult<'leases.keepAlive'>): ReadonlyMa
 const keepAlive = route({
   method: 'post',
   path: '/v1/leases/:id/keepalive',
+  permission: 'keys:write',
   params,
   retryHint: 'The keep-alive is safe to retry.',
   async handle(ctx, { client }, { params: { id: lease }, deadlineMs }) {
@@ -98,6 +101,7 @@ const toLeaseBody = ({ lease, ttlMs, remainingMs, isPrivate }: LeaseInfo) => ({
 const list = route({
   method: 'get',
   path: '/v1/leases',
+  permission: 'keys:read',
   query: z.strictObject({ start: leaseId.default(1), limit }),
   async handle(ctx, { client }, { query, deadlineMs }) {
     const { answer, view } = await client.query('leases.list', query, leaseRead, deadlineMs);
@@ -112,6 +116,7 @@ const firstPage = '' as ByteString;
 const show = route({
   method: 'get',
   path: '/v1/leases/:id',
+  permission: 'keys:read',
   params,
   query: z.strictObject({
     cursor: customParam(parseLeaseCursor, 'the cursor returned with the previous page').default(
@@ -142,6 +147,7 @@ const pickNewerView = (first: ReadView, second: ReadView): ReadView =>
 const revoke = route({
   method: 'delete',
   path: '/v1/leases/:id',
+  permission: 'keys:write',
   params,
   isWrite: true,
   retryHint: 'Retry the request. "revoked": false means that the lease has already ended.',

@@ -27,6 +27,7 @@ const toLockBody = ({ holder, token, lease, remainingMs, revision, waiting }: He
 const list = route({
   method: 'get',
   path: '/v1/locks',
+  permission: 'locks:read',
   query: z.strictObject({ start: lockName.optional(), limit }),
   async handle(ctx, { client }, { query: { start = '', limit }, deadlineMs }) {
     const args = { start, limit };
@@ -43,6 +44,7 @@ const list = route({
 const show = route({
   method: 'get',
   path: '/v1/locks/:name',
+  permission: 'locks:read',
   params,
   query: z.strictObject({ limit }),
   async handle(ctx, { client }, { params: { name: lock }, query, deadlineMs }) {
@@ -67,6 +69,7 @@ const show = route({
 const watch = route({
   method: 'get',
   path: '/v1/locks/:name/watch',
+  permission: 'locks:read',
   params,
   headers: z.strictObject({
     'Last-Event-ID': integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER }).optional(),
@@ -74,7 +77,7 @@ const watch = route({
   async handle(ctx, context, { params: { name: lock }, headers, deadlineMs }) {
     context.streams.admit(ctx);
     // Read the revision first, so a change between the two reads is sent twice rather than lost.
-    const newest = await context.watches.newestRevision('keys', deadlineMs);
+    const newest = await context.watches.newestRevision(context.client, 'keys', deadlineMs);
     const args = { lock, limit: 1 };
     const { answer } = await context.client.query('keys.lock', args, leaseRead, deadlineMs);
     const { found } = answer;

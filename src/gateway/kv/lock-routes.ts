@@ -35,6 +35,7 @@ const acquireSchema = z
 const acquire = route({
   method: 'post',
   path: '/v1/locks/:name/acquire',
+  permission: 'locks:write',
   params,
   body: jsonBody(acquireSchema, '{"holder":"me","ttl":10}'),
   isWrite: true,
@@ -57,7 +58,11 @@ const acquire = route({
       const remainingMs = Math.max(1, untilMs - Date.now());
       const outcome = hasToken(answer)
         ? answer
-        : await context.lockWaiters.wait(waiter, { waitMs: remainingMs, signal: disconnect });
+        : await context.lockWaiters.wait(waiter, {
+            waitMs: remainingMs,
+            signal: disconnect,
+            client: context.client,
+          });
       if ('token' in outcome) {
         const { token, revision } = outcome;
         ctx.body = { lock, token, ttl_ms: ttlMs, lease: outcome.lease, revision, leader };
@@ -92,6 +97,7 @@ function notAcquiredError(
 const renew = route({
   method: 'post',
   path: '/v1/locks/:name/renew',
+  permission: 'locks:write',
   params,
   body: jsonBody(z.strictObject({ token, ttl: lockTtl }), '{"token":9,"ttl":10}'),
   isWrite: true,
@@ -139,6 +145,7 @@ async function keepAlive(
 const release = route({
   method: 'post',
   path: '/v1/locks/:name/release',
+  permission: 'locks:write',
   params,
   body: jsonBody(z.strictObject({ token }), '{"token":9}'),
   isWrite: true,

@@ -86,6 +86,7 @@ function toRangeQuery(query: ListQuery): KeyRangeQuery {
 const listKeys = route({
   method: 'get',
   path: '/v1/kv',
+  permission: 'keys:read',
   query: listSchema,
   async handle(ctx, { client }, { query, deadlineMs }) {
     const { consistency, maxStalenessMs, minIndex, server } = query;
@@ -110,6 +111,7 @@ const listKeys = route({
 const deleteRange = route({
   method: 'delete',
   path: '/v1/kv',
+  permission: 'keys:write',
   query: z
     .strictObject({ ...rangeFields, prev: flag().default(false) })
     .superRefine(checkRange)
@@ -147,6 +149,7 @@ const revision = z
 const compact = route({
   method: 'post',
   path: '/v1/kv/compact',
+  permission: 'cluster:admin',
   body: jsonBody(z.strictObject({ revision }), '{"revision":17}'),
   isWrite: true,
   retryHint: 'Compaction is safe to retry.',

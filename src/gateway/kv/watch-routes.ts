@@ -1,8 +1,9 @@
 import { z } from 'zod';
 import { flag, integerParam } from '../../api/core/fields.ts';
 import { createKeySerializer } from '../../api/watch-events.ts';
+import { keyRange } from '../../machines/kv/key-range.ts';
 import { type Route, route } from '../http/route.ts';
-import { streamEventsFrom } from '../http/sse.ts';
+import { type AccessProbe, streamEventsFrom } from '../http/sse.ts';
 import { keyField } from './key-parameters.ts';
 import { checkRange, rangeFields, toKeyBounds } from './key-range.ts';
 
@@ -32,6 +33,7 @@ export const watchRoutes: readonly Route[] = [
   route({
     method: 'get',
     path: '/v1/watch',
+    permission: 'keys:read',
     query: watchSchema,
     headers,
     async handle(ctx, context, { query, headers, deadlineMs }) {
@@ -45,7 +47,10 @@ export const watchRoutes: readonly Route[] = [
         filter: { ...toKeyBounds(query), ...eventOptions },
         serialize: createKeySerializer({ withPrevious }),
       } as const;
-      const stream = { subject, sendsProgress: query.progress };
+      const range = keyRange({ ...toKeyBounds(query), limit: 1, countOnly: true });
+      const probe: AccessProbe = (caller, ...options) =>
+        caller.query('keys.range', range, ...options);
+      const stream = { subject, probe, sendsProgress: query.progress };
       await streamEventsFrom(ctx, context, stream, { seen, deadlineMs });
     },
   }),

@@ -28,6 +28,7 @@ const checkFirstHint = 'Check GET /v1/deployments/{name} before retrying.';
 const deploy = route({
   method: 'post',
   path,
+  permission: 'services:deploy',
   query: z.strictObject({ plan: flag().default(false), name: z.string().optional() }),
   body: composeBody,
   isWrite: true,
@@ -60,6 +61,7 @@ const deploy = route({
 const list = route({
   method: 'get',
   path,
+  permission: 'services:read',
   query: z
     .strictObject({
       start: deploymentName.optional(),
@@ -83,6 +85,7 @@ const list = route({
 const show = route({
   method: 'get',
   path: deploymentPath,
+  permission: 'services:read',
   params,
   query: readOptionsSchema,
   async handle(ctx, { client }, { params: { name }, query, deadlineMs }) {
@@ -104,6 +107,7 @@ const show = route({
 const scale = route({
   method: 'patch',
   path: deploymentPath,
+  permission: 'services:deploy',
   params,
   body: jsonBody(
     z.strictObject({ services: z.record(serviceName, z.strictObject({ replicas })) }),
@@ -123,6 +127,7 @@ const scale = route({
 const remove = route({
   method: 'delete',
   path: deploymentPath,
+  permission: 'services:deploy',
   params,
   isWrite: true,
   retryHint,
@@ -136,6 +141,7 @@ const remove = route({
 const restart = route({
   method: 'post',
   path: `${deploymentPath}/restart`,
+  permission: 'services:deploy',
   params,
   body: optionalJsonBody(z.strictObject({ service: serviceName.optional() }), '{"service":"web"}'),
   isWrite: true,
@@ -150,6 +156,7 @@ const restart = route({
 const rollBack = route({
   method: 'post',
   path: `${deploymentPath}/rollback`,
+  permission: 'services:deploy',
   params,
   isWrite: true,
   retryHint: checkFirstHint,
@@ -163,6 +170,7 @@ const rollBack = route({
 const migrate = route({
   method: 'post',
   path: `${deploymentPath}/migrate`,
+  permission: 'services:deploy',
   params,
   body: jsonBody(
     z.strictObject({ instance: instanceName, to: serviceName.optional() }),

@@ -12,6 +12,7 @@ export const serviceLogRoutes: readonly Route[] = [
   route({
     method: 'get',
     path: '/v1/deployments/:name/logs',
+    permission: 'services:read',
     params: z.strictObject({ name: deploymentName }),
     query: z.strictObject({
       service: serviceName.optional(),

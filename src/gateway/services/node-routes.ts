@@ -12,6 +12,7 @@ import { deploymentName, instanceName, serviceName } from './deployment-fields.t
 const list = route({
   method: 'get',
   path: '/v1/nodes',
+  permission: 'services:read',
   query: z.strictObject(readOptionFields).superRefine(checkReadOptions),
   async handle(ctx, { client }, { query, deadlineMs }) {
     const [{ answer, view }, running] = await Promise.all([
@@ -29,6 +30,7 @@ const nodeActionRoutes = (Object.keys(states) as (keyof typeof states)[]).map(ac
   route({
     method: 'post',
     path: `/v1/nodes/:node/${action}`,
+    permission: 'cluster:admin',
     params: z.strictObject({ node: serviceName }),
     isWrite: true,
     retryHint: 'Check GET /v1/nodes. The request is safe to retry.',
@@ -68,6 +70,7 @@ async function sendDecisions(
 const placements = route({
   method: 'get',
   path: '/v1/placements',
+  permission: 'services:read',
   query: decisionsQuery,
   handle: (ctx, context, args) => sendDecisions(ctx, context, undefined, args),
 });
@@ -75,6 +78,7 @@ const placements = route({
 const deploymentPlacements = route({
   method: 'get',
   path: '/v1/placements/:name',
+  permission: 'services:read',
   params: z.strictObject({ name: deploymentName }),
   query: decisionsQuery,
   handle: (ctx, context, { params: { name }, ...args }) => sendDecisions(ctx, context, name, args),

@@ -18,6 +18,7 @@ const toPolicyBody = ({ settlesAtMs: _, ...settings }: Policy): object => settin
 const show = route({
   method: 'get',
   path,
+  permission: 'services:read',
   query: z.strictObject(readOptionFields).superRefine(checkReadOptions),
   async handle(ctx, { client }, { query, deadlineMs }) {
     const { answer, view } = await client.query('services.nodes', {}, query, deadlineMs);
@@ -29,6 +30,7 @@ const show = route({
 const change = route({
   method: 'patch',
   path,
+  permission: 'cluster:admin',
   body: jsonBody(
     z.strictObject({
       fenceMs: durationMs.optional(),

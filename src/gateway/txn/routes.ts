@@ -16,6 +16,7 @@ export const transactionRoutes: readonly Route[] = [
   route({
     method: 'post',
     path: '/v1/txn',
+    permission: 'perOperation',
     body: jsonBody(transactionSchema, example, { isLarge: true }),
     isWrite: true,
     retryHint:

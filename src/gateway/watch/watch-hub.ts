@@ -1,6 +1,6 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { ReadOptions } from '../../client/read/query.ts';
-import { keyRange } from '../../machines/kv/key-range.ts';
+import { revisionProbe } from '../../machines/kv/key-range.ts';
 import type { WatchName } from '../../machines/runtime/registry.ts';
 import { SharedWatch, type WatchReader, type WatchSubject } from './shared-watch.ts';
 import type { StreamLimiter } from './stream-limiter.ts';
@@ -12,16 +12,14 @@ const replayBuffersMax = 16;
 /** A shared watch on any state machine. */
 type AnyWatch = Pick<SharedWatch<WatchName>, 'join' | 'leave' | 'upstreamCount'>;
 
-/** Manages the gateway's watches. Clients with the same filter share one upstream watch. */
+/** Manages the gateway's watches. Callers with the same token and filter share an upstream watch. */
 export class WatchHub {
-  readonly #client: ClusterClient;
   readonly #streams: StreamLimiter;
-  /** Keyed by state machine and filter. */
+  /** Keyed by token, state machine and filter. */
   readonly #watches = new Map<string, AnyWatch>();
 
-  constructor(client: ClusterClient, streams: StreamLimiter) {
+  constructor(streams: StreamLimiter) {
     this.#streams = streams;
-    this.#client = client;
   }
 
   /** The number of open upstream watches. */
@@ -30,20 +28,22 @@ export class WatchHub {
   }
 
   /** Returns the state machine's current revision, using a linearizable read. */
-  newestRevision(machine: WatchName, timeoutMs: number): Promise<number> {
-    return this.#readRevision(machine, { consistency: 'lease' }, timeoutMs);
+  newestRevision(caller: ClusterClient, machine: WatchName, timeoutMs: number): Promise<number> {
+    return this.#readRevision(caller, machine, { consistency: 'lease' }, timeoutMs);
   }
 
   /** Subscribes the reader to changes after `reader.seen`. Returns a function that unsubscribes. */
   async join<Name extends WatchName>(
+    caller: ClusterClient,
     subject: WatchSubject<Name>,
     reader: WatchReader,
   ): Promise<() => void> {
-    const name = JSON.stringify([subject.machine, subject.filter]);
+    // A watch shared between tokens would outlive the revocation of all but the first.
+    const name = JSON.stringify([caller.token, subject.machine, subject.filter]);
     if (!this.#watches.has(name)) {
-      const after = await this.#getStartRevision(subject.machine, reader.seen);
+      const after = await this.#getStartRevision(caller, subject.machine, reader.seen);
       // Another request may have opened the watch during the await.
-      if (!this.#watches.has(name)) this.#openShared(name, subject, after);
+      if (!this.#watches.has(name)) this.#openShared(caller, name, subject, after);
     }
     const watch = this.#watches.get(name);
     watch?.join(reader);
@@ -51,12 +51,13 @@ export class WatchHub {
   }
 
   #openShared<Name extends WatchName>(
+    caller: ClusterClient,
     name: string,
     subject: WatchSubject<Name>,
     after: number,
   ): void {
     const watch: SharedWatch<Name> = new SharedWatch({
-      open: options => this.#client.watch(options),
+      open: options => caller.watch(options),
       subject,
       after,
       bufferShare: readers => (replayBuffersMax * readers) / Math.max(1, this.#streams.count),
@@ -71,22 +72,22 @@ export class WatchHub {
    * Picks the starting revision of a shared watch: the current revision on any server. Starting at
    * the first reader's revision would delay later readers if it were far in the past or future.
    */
-  #getStartRevision(machine: WatchName, seen: number): Promise<number> {
+  #getStartRevision(caller: ClusterClient, machine: WatchName, seen: number): Promise<number> {
     const readOptions = { consistency: 'local' } as const;
-    return this.#readRevision(machine, readOptions, revisionTimeoutMs).catch(() => seen);
+    return this.#readRevision(caller, machine, readOptions, revisionTimeoutMs).catch(() => seen);
   }
 
   async #readRevision(
+    caller: ClusterClient,
     machine: WatchName,
     readOptions: ReadOptions,
     timeoutMs: number,
   ): Promise<number> {
     if (machine === 'jobs') {
-      const { answer } = await this.#client.query('jobs.newest', {}, readOptions, timeoutMs);
+      const { answer } = await caller.query('jobs.newest', {}, readOptions, timeoutMs);
       return answer.revision;
     }
-    const query = keyRange({ limit: 1, countOnly: true });
-    const { answer } = await this.#client.query('keys.range', query, readOptions, timeoutMs);
+    const { answer } = await caller.query('keys.range', revisionProbe, readOptions, timeoutMs);
     return answer.revision;
   }
 }

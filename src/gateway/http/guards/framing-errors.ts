@@ -49,7 +49,7 @@ function toProblem({ code = '', reason, message }: FramingError): Problem {
   const [name, detail, hint] = problemsByCode[code] ?? [
     'badRequest',
     `the request is not valid HTTP (${reason ?? message})`,
-    'Use plain HTTP/1.1. The gateway does not support HTTPS.',
+    'Use HTTP/1.1. HTTPS requires a "security" section in the configuration.',
   ];
   return createProblem({ code: name, detail, hint, outcome: 'rejected', request: randomUUID() });
 }

@@ -25,7 +25,8 @@ export function getExposureWarning(host: string): string | undefined {
   const where = isWildcard(host) ? 'all addresses of this machine' : host;
   return (
     `listens on ${where} without authentication: anyone who can reach the port can read ` +
-    'and change all data and the membership; use a trusted network or 127.0.0.1'
+    'and change all data and the membership; use a trusted network or 127.0.0.1, or ' +
+    'security mode "require" (see "gossip-raft security init")'
   );
 }
 

@@ -1,5 +1,5 @@
 import { RequestProblem } from '../../../api/core/problem.ts';
-import type { Exchange } from '../exchange.ts';
+import { type Exchange, isHttps } from '../exchange.ts';
 import { isAllowedHost } from './host-check.ts';
 
 /*
@@ -33,12 +33,12 @@ export function setSecurityHeaders(ctx: Exchange): void {
 }
 
 /** Rejects cross-origin requests and requests whose Host header is not allowed. */
-export function checkHostAndOrigin(ctx: Exchange, allowedHosts: readonly string[]): void {
+export function checkHostAndOrigin(ctx: Exchange, allowedHosts: readonly string[] | 'any'): void {
   requireHost(ctx);
   const isPublicRead = (ctx.method === 'GET' || ctx.method === 'HEAD') && publicPaths.has(ctx.path);
   // Probes and metrics scrapers use whichever name service discovery gave them.
   if (isPublicRead) return;
-  requireAllowedHost(ctx, allowedHosts);
+  if (allowedHosts !== 'any') requireAllowedHost(ctx, allowedHosts);
   requireSameOrigin(ctx);
 }
 
@@ -127,6 +127,6 @@ export function getMediaType(ctx: Exchange): string {
 /** Formats a curl command for the corrected request, for use in a hint. */
 function formatCurl(ctx: Exchange, flags: string): string {
   const { host = 'localhost' } = ctx.req.headers;
-  const url = `http://${host}${ctx.url}`.replaceAll("'", '%27');
+  const url = `${isHttps(ctx) ? 'https' : 'http'}://${host}${ctx.url}`.replaceAll("'", '%27');
   return `curl -X ${ctx.method} '${url}' ${flags}`;
 }
