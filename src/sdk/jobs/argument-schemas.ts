@@ -20,6 +20,9 @@ const checkedLater = z.unknown().optional();
 const allowNames = (fields: object): Record<string, typeof checkedLater> =>
   Object.fromEntries(Object.keys(fields).map(name => [name, checkedLater]));
 
+/** Checked by `resolveAccess`, because a schema's message would quote the token. */
+const accessFields = { token: checkedLater, ca: checkedLater };
+
 const limitMs = z
   .custom(value => typeof value === 'number' && value >= 0, {
     error: 'expected milliseconds (0 or more, or Infinity)',
@@ -36,13 +39,13 @@ export const clusterSchema = z.custom(
 );
 
 export const queueOptionsSchema = optionsSchema(
-  { requestTimeoutMs: limitMs, patienceMs: limitMs },
+  { requestTimeoutMs: limitMs, patienceMs: limitMs, ...accessFields },
   { ...queueAdvice, timeoutMs: 'use "requestTimeoutMs"' },
 ).refine(options => options.requestTimeoutMs === undefined || options.patienceMs === undefined, {
   path: ['patienceMs'],
   error: 'but "requestTimeoutMs" is also set; remove "patienceMs"',
 });
-export const queueEventsOptionsSchema = optionsSchema({}, queueEventsAdvice).optional();
+export const queueEventsOptionsSchema = optionsSchema(accessFields, queueEventsAdvice).optional();
 export const finishedOptionsSchema = optionsSchema({
   // A wait computed from a deadline that has passed is negative, and means "do not wait".
   waitMs: z
@@ -58,6 +61,7 @@ export const workerOptionsSchema = optionsSchema(
     name: checkedLater,
     leaseMs: checkedLater,
     abortGraceMs: timeoutSchema.optional(),
+    ...accessFields,
   },
   workerAdvice,
 );

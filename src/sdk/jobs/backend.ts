@@ -5,6 +5,7 @@ import type { SettleRequest } from '../../api/jobs/settle-request.ts';
 import type { ClusterClientOptions } from '../../client/cluster-client.ts';
 import type { AdminAction } from '../../machines/jobs/admin-operations.ts';
 import type { JobState } from '../../machines/jobs/job.ts';
+import type { AccessOptions } from './access-options.ts';
 
 export type AddedJob = ReturnType<typeof toAddedJobs>[number];
 export type QueueBody = ReturnType<typeof toQueueBody>;
@@ -28,7 +29,7 @@ export type JobReadLimits = {
   readonly limitMs: number;
 };
 
-export type BackendOptions = {
+export type BackendOptions = AccessOptions & {
   readonly requestTimeoutMs?: number;
   /** Cancels HTTP requests. gRPC requests end when their client is closed. */
   readonly signal?: AbortSignal;
@@ -54,7 +55,7 @@ export type QueueEvent = {
 };
 export type EventListener = {
   readonly onEvent: (event: QueueEvent) => void;
-  /** Called when events may have been missed. The watch reconnects by itself. */
+  /** Called when events may have been missed. The watch reconnects unless access is denied. */
   readonly onError: (error: Error) => void;
 };
 
@@ -88,7 +89,7 @@ export type JobBackend = {
 
 export type BackendAddress =
   | { readonly type: 'cluster'; readonly options: ClusterClientOptions }
-  | { readonly type: 'http'; readonly url: string };
+  | { readonly type: 'http'; readonly url: string; readonly access?: AccessOptions };
 
 /** Default time limit for a request, including retries. */
 export const defaultRequestTimeoutMs = 30_000;

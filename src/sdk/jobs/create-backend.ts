@@ -6,13 +6,25 @@ import { HttpBackend } from './http-backend.ts';
 /** A client from `connect()`, or a gateway URL such as `http://127.0.0.1:8000`. */
 export type Cluster = ClusterClient | string;
 
-export const createBackend = (cluster: Cluster, options: BackendOptions = {}): JobBackend =>
-  typeof cluster === 'string'
-    ? new HttpBackend(cluster, options)
-    : new GrpcBackend(uncheckedClient(cluster), options);
+export function createBackend(cluster: Cluster, options: BackendOptions = {}): JobBackend {
+  if (typeof cluster === 'string') return new HttpBackend(cluster, options);
+  const { token, ca } = options;
+  if (token === undefined && ca === undefined)
+    return new GrpcBackend(uncheckedClient(cluster), options);
+  // Connections are authenticated as a whole, and the given client may have no credentials at all.
+  const security = { ...cluster.options.security, ...(token && { token }), ...(ca && { ca }) };
+  const { servers } = cluster;
+  const client = new ClusterClient({
+    ...cluster.options,
+    servers,
+    security,
+    connectsAtOnce: false,
+  });
+  return new GrpcBackend(uncheckedClient(client), { ...options, ownsClient: true });
+}
 
 /** Creates a backend with its own connections from the address of another backend. */
 export const reopenBackend = (address: BackendAddress): JobBackend =>
   address.type === 'http'
-    ? new HttpBackend(address.url)
+    ? new HttpBackend(address.url, address.access)
     : new GrpcBackend(uncheckedClient(new ClusterClient(address.options)), { ownsClient: true });

@@ -18,7 +18,7 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import { JobClaims } from '../../client/jobs/claims.ts';
 import { CompletionWaiters, type FoundJob } from '../../client/jobs/completion-waiters.ts';
 import { readStoredJson } from '../../common/codec/stored-json.ts';
-import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { ClusterError, isAccessError } from '../../common/errors/cluster-error.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import type { AdminAction } from '../../machines/jobs/admin-operations.ts';
 import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
@@ -209,7 +209,7 @@ export class GrpcBackend implements JobBackend {
     const retry = (error: ClusterError): void => {
       if (isClosed) return;
       onError(error);
-      setTimeout(() => open().catch(retry), reopenDelayMs);
+      if (!isAccessError(error)) setTimeout(() => open().catch(retry), reopenDelayMs);
     };
     open().catch(retry);
     return () => {

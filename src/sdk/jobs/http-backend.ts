@@ -1,17 +1,14 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as wait } from 'node:timers/promises';
-import { type Problem, RequestProblem, type RequestProblemCode } from '../../api/core/problem.ts';
+import { RequestProblem } from '../../api/core/problem.ts';
 import type { ClaimedBody, JobBody } from '../../api/jobs/job-body.ts';
 import type { JobInput } from '../../api/jobs/new-jobs.ts';
 import type { QueueSettingsInput } from '../../api/jobs/queue-settings.ts';
 import type { SettleRequest } from '../../api/jobs/settle-request.ts';
 import { parseGatewayUrl } from '../../common/addresses.ts';
-import {
-  ClusterError,
-  type ClusterErrorCode,
-  clusterErrors,
-} from '../../common/errors/cluster-error.ts';
+import { ClusterError, type ClusterErrorCode } from '../../common/errors/cluster-error.ts';
 import type { AdminAction } from '../../machines/jobs/admin-operations.ts';
+import type { AccessOptions } from './access-options.ts';
 import {
   type AddedJob,
   type BackendAddress,
@@ -26,6 +23,8 @@ import {
   type QueueBody,
   type SettleResult,
 } from './backend.ts';
+import { createGatewayFetch, type GatewayFetch } from './gateway-fetch.ts';
+import { toError } from './http-error.ts';
 import { HttpEvents } from './http-events.ts';
 import { exchange } from './http-exchange.ts';
 
@@ -59,20 +58,24 @@ type GatewayRequest = {
 /** Job backend that connects to a gateway over HTTP. */
 export class HttpBackend implements JobBackend {
   readonly #url: string;
+  readonly #access: AccessOptions;
+  readonly #fetch: GatewayFetch;
   readonly #requestTimeoutMs: number;
   readonly #signal: AbortSignal | undefined;
 
   constructor(
     url: string,
-    { requestTimeoutMs = defaultRequestTimeoutMs, signal }: BackendOptions = {},
+    { requestTimeoutMs = defaultRequestTimeoutMs, signal, token, ca }: BackendOptions = {},
   ) {
+    this.#access = { token, ca };
+    this.#fetch = createGatewayFetch(this.#access);
     this.#signal = signal;
     this.#requestTimeoutMs = requestTimeoutMs;
     this.#url = parseGatewayUrl(url) ?? url;
   }
 
   get address(): BackendAddress {
-    return { type: 'http', url: this.#url };
+    return { type: 'http', url: this.#url, access: this.#access };
   }
 
   async add(jobs: readonly JobInput[]): Promise<readonly AddedJob[]> {
@@ -146,7 +149,7 @@ export class HttpBackend implements JobBackend {
 
   watch(queue: string, listener: EventListener): () => void {
     const path = `/v1/jobs/events?queue=${encodeURIComponent(queue)}`;
-    const events = new HttpEvents(`${this.#url}${path}`, listener);
+    const events = new HttpEvents(`${this.#url}${path}`, listener, { send: this.#fetch });
     return () => events.close();
   }
 
@@ -202,6 +205,7 @@ export class HttpBackend implements JobBackend {
       body: body === undefined ? null : JSON.stringify(body),
       timeoutMs: waitMs + responseMs,
       signal: this.#signal,
+      send: this.#fetch,
     });
     if (status >= 300) throw toError(status, text);
     return JSON.parse(text);
@@ -218,24 +222,3 @@ const retryableCodes: ReadonlySet<ClusterErrorCode> = new Set([
 const createIdempotencyHeader = ({ method }: GatewayRequest): Record<string, string> =>
   method === 'GET' ? {} : { 'idempotency-key': randomUUID() };
 const jobPath = (id: string): string => `/v1/jobs/${encodeURIComponent(id)}`;
-
-/** Converts a gateway's error response to the error that the gRPC backend would throw. */
-function toError(status: number, text: string): Error {
-  const { code = '', detail = '', hint = '' } = parseProblem(text) ?? {};
-  if (Object.hasOwn(clusterErrors, code)) return new ClusterError(code as ClusterErrorCode, detail);
-  // These statuses can come from a proxy or a connection limit, so the outcome is unknown.
-  if (status >= 500 || status === 408) {
-    const message = detail || text.slice(0, 200);
-    return new ClusterError('outcomeUnknown', `request failed with HTTP ${status}: ${message}`);
-  }
-  if (code !== '') return new RequestProblem(code as RequestProblemCode, detail, hint);
-  return new Error(`the response does not come from a gateway: ${text.slice(0, 200)}`);
-}
-
-function parseProblem(text: string): Partial<Problem> | undefined {
-  try {
-    return JSON.parse(text) as Partial<Problem>;
-  } catch {
-    return undefined;
-  }
-}

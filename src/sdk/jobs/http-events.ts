@@ -1,7 +1,9 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { EventSourceParserStream } from 'eventsource-parser/stream';
-import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { ClusterError, isAccessError } from '../../common/errors/cluster-error.ts';
 import type { EventListener, QueueEvent } from './backend.ts';
+import type { GatewayFetch } from './gateway-fetch.ts';
+import { toError } from './http-error.ts';
 
 const retryMs = 200;
 /** The gateway sends a keep-alive comment every 10 s. */
@@ -9,16 +11,24 @@ const defaultIdleTimeoutMs = 25_000;
 /** Stream control events, which do not describe a job. */
 const controlEvents: ReadonlySet<string> = new Set(['start', 'progress']);
 
+type Options = { readonly idleTimeoutMs?: number; readonly send?: GatewayFetch };
+
 /** Reads a queue's server-sent events and reconnects when the connection fails. */
 export class HttpEvents {
   readonly #url: string;
+  readonly #send: GatewayFetch;
   readonly #listener: EventListener;
   readonly #idleTimeoutMs: number;
   readonly #closed = new AbortController();
   /** The next connection resumes after this event ID. */
   #lastEventId: string | undefined;
 
-  constructor(url: string, listener: EventListener, idleTimeoutMs = defaultIdleTimeoutMs) {
+  constructor(
+    url: string,
+    listener: EventListener,
+    { idleTimeoutMs = defaultIdleTimeoutMs, send = fetch }: Options = {},
+  ) {
+    this.#send = send;
     this.#idleTimeoutMs = idleTimeoutMs;
     this.#url = url;
     this.#listener = listener;
@@ -34,6 +44,7 @@ export class HttpEvents {
     while (!signal.aborted) {
       await this.#connect().catch((error: Error) => {
         if (!signal.aborted) this.#listener.onError(error);
+        if (isAccessError(error)) this.close();
       });
       await wait(retryMs);
     }
@@ -57,8 +68,9 @@ export class HttpEvents {
 
   async #read(signal: AbortSignal, onActivity: () => void): Promise<void> {
     const headers = this.#lastEventId === undefined ? {} : { 'last-event-id': this.#lastEventId };
-    const response = await fetch(this.#url, { headers, signal });
-    if (!response.ok || response.body === null) throw new Error(await response.text());
+    const response = await this.#send(this.#url, { headers, signal });
+    if (!response.ok || response.body === null)
+      throw toError(response.status, await response.text());
     const events = response.body
       .pipeThrough(new TextDecoderStream())
       .pipeThrough(new EventSourceParserStream({ onComment: onActivity }));
@@ -66,7 +78,8 @@ export class HttpEvents {
       onActivity();
       if (state === 'end') {
         this.#lastEventId = undefined;
-        throw new Error(`events were missed: ${data}`);
+        const error = toError(response.status, data);
+        throw isAccessError(error) ? error : new Error(`events were missed: ${data}`);
       }
       this.#lastEventId = id ?? this.#lastEventId;
       if (!controlEvents.has(state))

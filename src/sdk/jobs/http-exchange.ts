@@ -1,4 +1,5 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { GatewayFetch } from './gateway-fetch.ts';
 
 export type HttpAttempt = {
   readonly method: string;
@@ -8,6 +9,7 @@ export type HttpAttempt = {
   /** Covers connecting, sending, and reading the whole response. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
+  readonly send: GatewayFetch;
 };
 
 /**
@@ -16,7 +18,7 @@ export type HttpAttempt = {
  */
 export async function exchange(
   url: string,
-  { path, timeoutMs, signal, ...request }: HttpAttempt,
+  { path, timeoutMs, signal, send, ...request }: HttpAttempt,
 ): Promise<{ readonly status: number; readonly text: string }> {
   const controller = new AbortController();
   const cancel = (): void => controller.abort(new Error('the request was cancelled'));
@@ -27,9 +29,10 @@ export async function exchange(
   signal?.addEventListener('abort', cancel);
   if (signal?.aborted) cancel();
   try {
-    const response = await fetch(`${url}${path}`, { ...request, signal: controller.signal });
+    const response = await send(`${url}${path}`, { ...request, signal: controller.signal });
     return { status: response.status, text: await response.text() };
   } catch (error) {
+    if (error instanceof ClusterError) throw error;
     const cause = ((error as Error).cause ?? error) as NodeJS.ErrnoException;
     const hasNoEffect = request.method === 'GET' || isConnectFailure(cause);
     const message = `no response from the gateway at ${url} (${cause.message || cause.code})`;

@@ -4,6 +4,7 @@ import type { JobInput } from '../../api/jobs/new-jobs.ts';
 import type { QueueSettingsInput } from '../../api/jobs/queue-settings.ts';
 import { assertArgument } from '../../common/errors/arguments.ts';
 import { isTerminal, type JobState } from '../../machines/jobs/job.ts';
+import { type AccessOptions, resolveAccess } from './access-options.ts';
 import {
   assertJobId,
   assertQueueSettings,
@@ -30,7 +31,7 @@ export type JobOptions = Omit<JobInput, 'queue' | 'type' | 'payload' | 'runAt'> 
 };
 export type BulkJob<Data> = JobOptions & { readonly type: string; readonly data: Data };
 
-export type QueueOptions = {
+export type QueueOptions = AccessOptions & {
   /** Time limit in milliseconds for each request, including retries. Defaults to 30000. */
   readonly requestTimeoutMs?: number;
   /** @deprecated Use `requestTimeoutMs`. */
@@ -53,7 +54,8 @@ export class Queue<Data = unknown> {
     this.name = name;
     const requestTimeoutMs =
       options.requestTimeoutMs ?? options.patienceMs ?? defaultRequestTimeoutMs;
-    this.#backend = createBackend(cluster, { requestTimeoutMs });
+    const access = resolveAccess('new Queue', cluster, options);
+    this.#backend = createBackend(cluster, { ...access, requestTimeoutMs });
   }
 
   /** Adds a job. Resolves once a majority of the servers has it on disk. */

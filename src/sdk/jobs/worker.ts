@@ -6,6 +6,7 @@ import { assertArgument, functionSchema } from '../../common/errors/arguments.ts
 import { ClusterError, clusterErrors } from '../../common/errors/cluster-error.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/worker-operations.ts';
+import { type AccessOptions, resolveAccess } from './access-options.ts';
 import {
   closeOptionsSchema,
   clusterSchema,
@@ -39,7 +40,7 @@ export type Handler<Data, Result> = (
   context: HandlerContext,
 ) => Promise<Result> | Result;
 
-export type WorkerOptions = {
+export type WorkerOptions = AccessOptions & {
   /** Maximum number of jobs processed at the same time, from 1 to 100,000. Defaults to 1. */
   readonly concurrency?: number;
   /** Name shown in worker lists and in a job's attempts. Defaults to `hostname/pid`. */
@@ -129,7 +130,8 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     validateWorkerOptions({ queues, concurrency, name, leaseMs });
     this.name = name;
     setMaxListeners(0, this.#closed.signal);
-    this.#backend = createBackend(cluster, { signal: this.#closed.signal });
+    const access = resolveAccess('new Worker', cluster, options);
+    this.#backend = createBackend(cluster, { ...access, signal: this.#closed.signal });
     this.#queues = typeof queues === 'string' ? [queues] : queues;
     this.#handler = handler;
     this.#concurrency = concurrency;

@@ -37,7 +37,7 @@ test('an event stream that goes silent is reported and resumed after its last ev
       const events = new HttpEvents(
         url,
         { onEvent: () => t.fail(), onError: error => errors.push(error) },
-        500,
+        { idleTimeoutMs: 500 },
       );
       t.teardown(() => events.close());
       t.is(await until('a reconnect', () => resumedAfter), '7');
