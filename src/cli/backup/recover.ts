@@ -12,6 +12,7 @@ import { createDataDirectory } from '../../storage/directory/data-directory.ts';
 import { finishInstall, isPendingInstall } from '../../storage/directory/install-state.ts';
 import { lockDirectory, lockDirectoryForReading } from '../../storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
+import { listAuthWarnings } from './auth-warnings.ts';
 import { type DirectoryContent, replaceState } from './create-data-directory.ts';
 import {
   assertDataDirectory,
@@ -99,6 +100,7 @@ async function formatReport(inspection: Inspection, nodeId: string, path: string
       'only those servers can show whether there are any',
     `  - ${tail}`,
     '  - client sessions end, and watches fail because their history is compacted',
+    ...listAuthWarnings(sources.state).map(warning => `  - ${warning}`),
     ...problems.map(problem => `  - ${problem}`),
   ].join('\n');
 }

@@ -16,6 +16,7 @@ import {
   readBackup,
   readBackupHeader,
 } from '../../storage/snapshot/backup-file.ts';
+import { listAuthWarnings } from './auth-warnings.ts';
 import {
   assertNoServerState,
   type DirectoryContent,
@@ -61,6 +62,9 @@ export async function restoreBackup(file: string, options: Options): Promise<voi
     const entries = Math.max(0, header.lastSeq - header.firstSeq + 1);
     const text = `${header.keys} keys and ${entries} entries, backed up at ${header.madeAt}`;
     process.stdout.write(`restored ${names.join(', ')} in ${root}: ${text}\n`);
+    for (const warning of listAuthWarnings(content.state)) {
+      process.stderr.write(`warning: ${warning}\n`);
+    }
   } finally {
     bar.stop();
   }
@@ -109,6 +113,7 @@ async function loadBackup(path: string): Promise<LoadedBackup> {
 
 /** The [machine, metric] pairs that count user data. */
 const userDataMetrics = [
+  ['auth', 'users'],
   ['keys', 'keys'],
   ['leases', 'leases'],
   ['jobs', 'jobs'],
