@@ -43,7 +43,10 @@ export function findAddressError(text: string): string | undefined {
   return `expected an address like "localhost:50054", got ${JSON.stringify(text.slice(0, 64))}`;
 }
 
-/** Converts any valid address to its stored form. Returns invalid input unchanged. */
+/**
+ * Converts a valid address to the `host:port` form of `encodeAddress`. Returns invalid input
+ * unchanged.
+ */
 export const normalizeAddress = (text: string): string =>
   findAddressError(text) === undefined ? encodeAddress(parseAddress(text)) : text;
 
@@ -80,7 +83,7 @@ export const isLoopback = (host: string): boolean =>
 export const isWildcard = (host: string): boolean =>
   ['0.0.0.0', '::'].includes(canonicalHost(host));
 
-/** As a destination, a wildcard means this machine. */
+/** Returns the host to connect to. A wildcard listen address such as 0.0.0.0 becomes loopback. */
 export function connectableHost(host: string): string {
   if (!isWildcard(host)) return host;
   return isIPv6(host) ? '::1' : '127.0.0.1';

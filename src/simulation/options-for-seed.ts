@@ -15,7 +15,7 @@ export const targetsLeaderLeases = (seed: number): boolean =>
   optionsForSeed(seed).faultKinds[0] === 'changeSides';
 
 export function optionsForSeed(seed: number): SimulationOptions {
-  // Separate random streams let an option be added without changing the rest of a seed's options.
+  // Options use separate random generators, so adding one leaves a seed's other options unchanged.
   const extraRandom = new Random(mix(seed, 8));
   const options = baseOptions(seed, extraRandom);
   const base = extraRandom.chance(0.3) ? tuneForLeaderLeases(options, extraRandom) : options;
@@ -32,7 +32,10 @@ export function optionsForSeed(seed: number): SimulationOptions {
   );
 }
 
-/** Chooses the base options. Reordering the random calls would change every seed. */
+/**
+ * Picks the basic options for a seed. Keep the random calls in this order, or recorded seeds would
+ * no longer reproduce the same runs.
+ */
 function baseOptions(seed: number, extraRandom: Random): SimulationOptions {
   const random = new Random(mix(seed, 1));
   const electionTimeoutMs = random.pick([150, 300, 1000] as const);
@@ -105,17 +108,20 @@ function chooseWorkload(seed: number, electionTimeoutMs: number): Workload {
   };
 }
 
-/** Sometimes enables log loss. Membership must be fixed, or a majority could be lost. */
+/**
+ * Enables the log loss fault for some seeds. Seeds with membership changes are excluded, because
+ * the combination could leave the cluster without a majority.
+ */
 function withLogLoss(options: SimulationOptions): SimulationOptions {
   const isChosen = options.spareCount === 0 && new Random(mix(options.seed, 18)).chance(0.25);
   return isChosen ? { ...options, faultKinds: [...options.faultKinds, 'loseLog'] } : options;
 }
 
-/** Sometimes enables one data directory rollback, after which that server is replaced. */
+/** For some seeds, enables a fault that restores one server's data directory from an old copy. */
 function withDiskRollback(options: SimulationOptions): SimulationOptions {
   const { spareCount, neighbour, serverCount, faultKinds: kinds } = options;
   const isIncompatible = spareCount > 0 || neighbour !== 'none' || serverCount < 3;
-  // The stream number is chosen so that regression seeds are not selected.
+  // The salt 75 was picked so that the seeds used in regression tests do not get this fault.
   const isChosen = new Random(mix(options.seed, 75)).chance(0.12);
   if (isIncompatible || kinds.includes('wipe') || !isChosen) return options;
   return { ...options, faultKinds: [...kinds, 'olderDisk'] };
@@ -135,7 +141,7 @@ function withUpgrades(options: SimulationOptions): SimulationOptions {
  * Sometimes enables the multi-key linearizability workload, which replaces all other key writes.
  */
 function withStore(options: SimulationOptions): SimulationOptions {
-  // The stream number is chosen so that regression seeds are not selected.
+  // The salt 223 was picked so that the seeds used in regression tests do not get this workload.
   const isChosen = new Random(mix(options.seed, 223)).chance(0.15);
   if (!isChosen) return options;
   const { workload, timings } = options;
@@ -146,7 +152,7 @@ function withStore(options: SimulationOptions): SimulationOptions {
 
 /** Sometimes enables jobs. Seeds up to 500 are excluded because mutation tests depend on them. */
 function withJobs(options: SimulationOptions): SimulationOptions {
-  // The stream number is chosen so that regression seeds are not selected.
+  // The salt 319 was picked so that the seeds used in regression tests do not get this workload.
   const isChosen = options.seed > 500 && new Random(mix(options.seed, 319)).chance(0.25);
   if (!isChosen) return options;
   const { workload, timings } = options;
@@ -155,17 +161,18 @@ function withJobs(options: SimulationOptions): SimulationOptions {
 }
 
 /**
- * Sometimes enables services. Node failover takes seconds, so these runs are longer and lighter.
+ * Enables the services workload for some seeds. Moving services off a failed node takes seconds, so
+ * these simulations run longer, with less client traffic.
  */
 function withServices(options: SimulationOptions): SimulationOptions {
   const { workload, seed, spareCount, neighbour } = options;
-  // The stream number is chosen so that regression seeds are not selected.
+  // The salt 82 was picked so that the seeds used in regression tests do not get this workload.
   const isChosen = seed > 2000 && new Random(mix(seed, 82)).chance(0.25);
   const isIncompatible =
     workload.hasJobs || workload.hasStore || spareCount > 0 || neighbour !== 'none';
   if (isIncompatible || !isChosen) return options;
   const electionTimeoutMs = 1000;
-  // Favour faults that make a server unreachable for longer than the grace period.
+  // Favour faults that make a server unreachable for long enough that its services are moved.
   const others = options.faultKinds.filter(kind => !['wipe', 'olderDisk', 'sleep'].includes(kind));
   const kinds = [...others.slice(0, 3), ...(['isolateLeader', 'partition', 'kill'] as const)];
   const timings = { ...options.timings, electionTimeoutMs, heartbeatIntervalMs: 100 };
@@ -194,7 +201,10 @@ function withLostSnapshots(options: SimulationOptions): SimulationOptions {
   return { ...options, faultKinds: [...kinds, 'loseSnapshot'] };
 }
 
-/** Sometimes adds a foreign cluster with the same names, if the membership is fixed. */
+/**
+ * For some seeds without membership changes, adds a second cluster with the same cluster and server
+ * names, to test misrouted messages.
+ */
 function withForeignCluster(options: SimulationOptions): SimulationOptions {
   const random = new Random(mix(options.seed, 19));
   if (options.spareCount > 0 || !random.chance(0.15)) return options;

@@ -351,7 +351,8 @@ export class World {
 
   /** Checks that the feature level rises once all members are upgraded. */
   async #assertLevelRises(): Promise<void> {
-    // A wiped server that has not rejoined never reports its supported level.
+    // Skip the check if a server has lost its data. Until it rejoins, it cannot report which
+    // feature level it supports, so the cluster's level cannot rise.
     const areAllIntact = this.#servers.every(({ hasLostData }) => !hasLostData);
     if (this.#options.upgradesAtMs.length === 0 || !areAllIntact) return;
     const timeoutMs = 5000 + 20 * this.#options.timings.electionTimeoutMs;

@@ -19,7 +19,7 @@ export type LogStore = {
   readonly lastIndex: LogIndex;
   /** Entries must continue the log: the first index is `lastIndex + 1`. */
   append(entries: readonly Entry[], logGeneration: number): void;
-  /** Removes all entries from `fromIndex` on and starts a new generation. */
+  /** Removes all entries from `fromIndex` on. Later `persisted` calls report `logGeneration`. */
   truncate(fromIndex: LogIndex, logGeneration: number): void;
   /** Removes all entries; the next one follows `base`, which is in a durable snapshot. */
   reset(base: Position, logGeneration: number): void;

@@ -50,8 +50,8 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
     );
     const open = async () => {
       const loaded = await options.load(path);
-      // The archive does not use the reserve: entries that cannot be archived simply stay in the
-      // log.
+      // The archive may not use the reserved disk space. On a full disk, entries stay in the log
+      // until they can be archived.
       const archive = await JournalArchive.open(disk, path, directory.metadata);
       const opened = await WriteAheadLog.open({
         directory: path,
@@ -87,7 +87,8 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
 }
 
 /**
- * A term is persisted before any entry of that term, so a lower term means that votes were lost.
+ * Throws if the metadata's term is below the last log entry's term. A term is persisted before its
+ * entries, so such metadata is outdated and may be missing a vote.
  */
 function assertMetadataCurrent({ term }: Metadata, { runs }: RecoveredLog, path: string): void {
   const lastLogTerm = runs.at(-1)?.term ?? 0;

@@ -12,7 +12,7 @@ const conditions = {
   service_healthy: 'healthy',
   service_completed_successfully: 'completed',
 } as const;
-/** The shell for commands given as a string. It runs inside the container, never on the host. */
+/** The shell for `CMD-SHELL` health checks. It runs inside the container, never on the host. */
 const shell = ['/bin/sh', '-c'];
 const unique = <Value>(values: Iterable<Value>): Value[] => [...new Set(values)];
 

@@ -5,7 +5,7 @@ type HealthPolicy = Pick<
   NonNullable<ServiceSpec['health']>,
   'intervalMs' | 'retries' | 'startMs'
 > & {
-  /** A shorter probe interval used until the first success, because dependents are waiting. */
+  /** The probe interval until the first success. Keep it short, because dependent services wait. */
   readonly startIntervalMs?: number;
 };
 
@@ -43,7 +43,8 @@ export class ServiceHealth {
   }
 
   /**
-   * Probes if one is due. Returns '' if healthy, undefined if unknown, or else the failure reason.
+   * Runs the health probe if it is due. Returns '' if the service is healthy, undefined if its
+   * health is unknown, or else the failure reason.
    */
   async check(): Promise<string | undefined> {
     const { intervalMs, startIntervalMs = defaultStartIntervalMs } = this.#policy;

@@ -1,6 +1,6 @@
 import type { ServiceSpec } from '../spec/unit-spec.ts';
 
-/* Dependency ordering for the services of one unit. */
+/* Determines the order in which the services of an instance start, from their dependencies. */
 
 type Dependent = Pick<ServiceSpec, 'name' | 'after'>;
 
@@ -26,9 +26,8 @@ export function startOrder<Service extends Dependent>(
 }
 
 /**
- * Returns true if another service waits for this one to complete. An init service ends the unit
- * only if it fails. Any other service ends the unit even with exit code 0, or its absence would go
- * unnoticed.
+ * Whether this is an init service, meaning that another service waits for it to complete. An init
+ * service may exit successfully. Any other service that exits stops the whole instance.
  */
 export const isInitService = (services: readonly Dependent[], name: string): boolean =>
   services.some(({ after }) =>

@@ -41,7 +41,7 @@ export class InstanceLogs {
     }
   }
 
-  /** Wraps a driver so that every instance it starts is recorded. */
+  /** Wraps a driver to record the deployment of each instance it starts, so logs can be found. */
   wrapDriver(driver: Driver): Driver {
     return {
       checkAvailability: () => driver.checkAvailability(),
@@ -100,7 +100,7 @@ export class InstanceLogs {
     try {
       discard(path, this.#folder);
     } catch {
-      // The path is missing, or the service left it without permission to rename.
+      // The rename failed because the path is missing or not writable, so delete it in place.
       removeLater(path);
     }
   }
@@ -142,8 +142,8 @@ function readRecords(folder: string): LogOwner[] {
   return names.flatMap(name => {
     try {
       const record = recordSchema.parse(JSON.parse(readFileSync(join(folder, name), 'utf8')));
-      // Services can write here too, and `instance` decides which directory is deleted later, so it
-      // must match the file name.
+      // Require the instance ID to match the file name. Services can write to this directory, and a
+      // forged ID could make the agent delete another directory.
       return name === `${record.instance}.output.json` ? [record] : [];
     } catch {
       // Skip a record that was only partly written, for example on a full disk.

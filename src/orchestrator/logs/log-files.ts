@@ -16,7 +16,7 @@ import { mebibyte } from '../../common/types.ts';
 /* Rotation and reading of service log files. */
 
 const fileMaxBytes = 2 * mebibyte;
-/** A log grows past this between rotations only if the service floods it. */
+/** The most bytes kept when a log is rotated. Only a service that logs very heavily exceeds it. */
 const copyMaxBytes = 4 * mebibyte;
 const filesMax = 5;
 const tailBytes = 8 * 1024;
@@ -24,13 +24,13 @@ const tailLines = 20;
 
 /**
  * Rotates a full log by copying and truncating it, because the service keeps the file open. Lines
- * written between the two steps are lost, as is all but the last `copyMaxBytes` of a flood.
+ * written between the two steps are lost. At most the last `copyMaxBytes` are kept.
  */
 export function rotate(path: string): void {
   try {
     const { size = 0 } = statSync(path, { throwIfNoEntry: false }) ?? {};
     if (size < fileMaxBytes) return;
-    // If the disk has no space for a copy, let the log grow, but truncate a flood regardless.
+    // If the copy fails, for example on a full disk, keep the log until it exceeds `copyMaxBytes`.
     if (tryArchiveTail(path) || size > copyMaxBytes) truncateSync(path);
   } catch {
     // The file was removed externally.

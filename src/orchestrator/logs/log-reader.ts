@@ -71,7 +71,8 @@ export class LogReader {
 
 /** The length of `bytes` without an incomplete UTF-8 character at the end. */
 function completeLength(bytes: Buffer): number {
-  // The smallest lead bytes of characters longer than one, two and three bytes.
+  // Look in the last three bytes for a UTF-8 lead byte whose character runs past the end. 0xc0,
+  // 0xe0 and 0xf0 are the lowest lead bytes of two-, three- and four-byte characters.
   const index = [0xc0, 0xe0, 0xf0].findIndex((lead, back) => (bytes.at(-1 - back) ?? 0) >= lead);
   return bytes.length - (index + 1);
 }

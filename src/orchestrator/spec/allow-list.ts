@@ -18,7 +18,7 @@ export function isImageAllowed(image: string, allowed: readonly string[]): boole
 /** Engines treat `nginx` and `docker.io/library/nginx` as the same image. */
 const withoutRegistry = (image: string): string => image.replace(/^docker\.io\/(library\/)?/, '');
 
-/** Requires an exact match: listing a directory does not allow the paths inside it. */
+/** Whether the exact path is on the allow list. A listed directory does not allow its contents. */
 export const isPathListed = (path: string, allowed: readonly string[]): boolean =>
   allowed.some(entry => resolve(entry) === resolve(path));
 

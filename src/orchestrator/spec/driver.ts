@@ -2,7 +2,7 @@ import type { Instance } from '../../machines/services/instance.ts';
 
 /* The driver interface. A driver runs services on one machine as processes, containers or mocks. */
 
-/** Identifies one run of an instance. Every restart has a new epoch. */
+/** Identifies one run of a service instance. `epoch` is a number that increases on each restart. */
 export type RunId = { readonly instance: string; readonly epoch: number };
 
 /** Everything a driver needs to start an instance. */
@@ -10,7 +10,7 @@ export type InstanceSpec = RunId & {
   readonly deployment: string;
   readonly unit: string;
   readonly replica: number;
-  /** The unit spec as JSON. The agent passes it through without parsing it. */
+  /** The specification of the instance's services, as JSON. Only the driver parses it. */
   readonly content: string;
 };
 

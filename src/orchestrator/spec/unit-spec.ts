@@ -1,9 +1,9 @@
 import { z } from 'zod';
 
 /*
- * The unit spec that drivers receive. It is self-contained: it lists every volume, network and file
- * its services use, and `after` refers only to services in the same unit. Specs are stored as JSON
- * in the replicated state, so these keys must not be renamed.
+ * The specification of a unit: a group of services that a driver runs together on one machine. It
+ * lists every volume, network and file that the services use, and dependencies never refer to other
+ * units. It is stored as JSON in the replicated state, so its keys must not be renamed.
  */
 
 const name = z.string().min(1);

@@ -160,8 +160,8 @@ export class InvariantChecker {
     const removedVoter = getVoters(config).find(({ directoryId }) => {
       const removedIn =
         directoryId === undefined ? undefined : this.#removedDirectories.get(directoryId);
-      // A late winner of an older term cannot commit, because a majority is already in a later
-      // term.
+      // Allow a removed voter in terms before its removal. A leader elected late in such a term
+      // cannot commit, because a majority has already moved to a later term.
       return removedIn !== undefined && term >= removedIn.term;
     });
     assertInvariant(

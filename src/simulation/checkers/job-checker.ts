@@ -66,7 +66,8 @@ export class JobChecker {
     for (const job of previous.values()) {
       const change: JobChange = { previous: job, current: current.get(job.number) };
       if (change.current === job) continue;
-      // A completed job's record may still change to notify dependent jobs, but its run must not.
+      // A completed job's record may change to notify dependent jobs, but its attempts and result
+      // must stay the same.
       const isRunUnchanged = change.current === undefined || change.current.run === job.run;
       assertInvariant(
         job.state !== 'done' || isRunUnchanged,

@@ -45,7 +45,10 @@ export class LeaseChecker {
     this.#checkDeadlines(after, appendedAtMs);
   }
 
-  /** A leader elected right after this entry must not be able to end any lease early. */
+  /**
+   * Checks that no replicated lease deadline is earlier than the expiry promised to its holder.
+   * Otherwise a newly elected leader could expire the lease too soon.
+   */
   #checkDeadlines(state: ModelStep['after'], appendedAtMs: number): void {
     for (const [lease, deadlineMs] of readDeadlines(state) ?? []) {
       const endMs = this.#earliestExpiry(appendedAtMs, Math.max(0, deadlineMs - state.at.nowMs));

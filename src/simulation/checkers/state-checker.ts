@@ -31,7 +31,7 @@ export type ObservedRead = {
   readonly value: ByteString | undefined;
   readonly index: number;
   readonly lastSeq: number;
-  /** Identifies the server and its incarnation. */
+  /** Identifies the server process that served the read. It changes when the server restarts. */
   readonly by: string;
 };
 
@@ -67,7 +67,7 @@ export class StateChecker {
   readonly #keysByRevision: ReadonlyMap<string, KeyData>[] = [new Map()];
   /** The commit time of each entry, by log index. */
   readonly #committedAtMs: number[] = [];
-  /** The highest applied index that each server incarnation has exposed to a reader. */
+  /** The highest applied index at which each server process has served a read. */
   readonly #lastReadIndexes = new Map<string, number>();
   /** All journal entries, in order. */
   readonly #journal: string[] = [];
@@ -90,7 +90,10 @@ export class StateChecker {
     return this.#log.level;
   }
 
-  /** Applies a committed entry. Must be called in log order, with drift-free times. */
+  /**
+   * Applies a committed entry to the reference models. Call it in log order, with times from the
+   * simulator's global clock.
+   */
   applyCommitted(entry: Entry, appendedAtMs: number, committedAtMs: number): void {
     const { applied, steps } = this.#log.apply(entry);
     this.#applied[entry.index] = serializeResults(applied);
@@ -129,7 +132,7 @@ export class StateChecker {
     return getJournalData(this.latest).batches.get(batchId);
   }
 
-  /** Returns the highest applied index that a server incarnation has exposed to a reader. */
+  /** Returns the highest applied index at which the given server process has served a read. */
   lastReadIndex(serverName: string): number {
     return this.#lastReadIndexes.get(serverName) ?? 0;
   }
@@ -273,7 +276,8 @@ export class StateChecker {
   }
 
   /**
-   * Returns the next change under `prefix`, starting at a history offset, and the offset after it.
+   * Returns the first committed change to a key under `prefix` at or after `offset` in the change
+   * history, and the offset at which to continue.
    */
   nextChange(prefix: string, offset: number): { change: KeyChange; offset: number } | undefined {
     for (let next = offset; next < this.#changes.length; next += 1) {

@@ -50,7 +50,8 @@ export class DiskHealth {
   }
 
   /**
-   * Requires the server to detect the rollback and halt after every start. Its peers are reachable.
+   * Fails the simulation unless a server that starts from a rolled-back disk detects the rollback
+   * and halts in time. The fault injector keeps its peers reachable meanwhile.
    */
   onStart(): void {
     if (!this.isUnusable) return;

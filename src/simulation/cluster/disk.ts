@@ -230,7 +230,8 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
   }
 
   /**
-   * Mimics real log recovery, where only the snapshot has the term that precedes the first entry.
+   * Builds the log state at startup. As with the real log, the term of the last compacted entry is
+   * known only if the snapshot records it.
    */
   #recoverLog(): RecoveredLog {
     const recovered = toRecoveredLog(this.log);
@@ -276,7 +277,10 @@ export class SimulatedDisk implements MetadataStore, DiskContent {
     this.#copies = [copy, ...this.#copies].slice(0, copiesMax);
   }
 
-  /** Returns whether a bootstrapped copy of this directory exists from `boots` starts ago. */
+  /**
+   * Whether a copy of this data directory was saved `boots` restarts ago, after the server had
+   * joined a cluster.
+   */
   hasCopy(boots: number): boolean {
     const copy = this.#copies[boots - 1];
     return copy?.directoryId === this.directoryId && copy.facts.config !== undefined;

@@ -13,14 +13,16 @@ export type Environment = {
   readonly network: Network;
   readonly checker: InvariantChecker;
   readonly coverage: Coverage;
-  /** Prefix for directory IDs. It is empty except in the foreign cluster. */
+  /**
+   * Prefix for data directory IDs. Set only in the second cluster that tests misrouted messages.
+   */
   readonly directoryPrefix: string;
   now(): number;
   /** Returns the snapshot and archive of a server, or undefined if the server is down. */
   getPeerData(id: NodeId): DiskContent | undefined;
   /**
-   * Starts misrouting a server's messages to and from the foreign cluster. Returns an undo
-   * function.
+   * Simulates an address mix-up in which a server also exchanges messages with a second, unrelated
+   * cluster. Returns a function that ends the mix-up.
    */
   misroute(id: NodeId): (() => void) | undefined;
   /** Reports a power loss, which stops everything on the server's machine. */

@@ -47,7 +47,10 @@ export type ProcessOwner = {
 const entryBytes = 150;
 /** The number of entries between checks of the job table, which are slow. */
 const jobCheckInterval = 16;
-/** Possible numbers of entries to apply before yielding. The real server uses a time limit. */
+/**
+ * Random choices for how many entries a simulated server applies before it yields to the event
+ * loop. The real server uses a time limit instead.
+ */
 const sliceLengths = [1, 3, 1000] as const;
 const untracedEffects = new Set<Effect['type']>([
   ...(['send', 'tell', 'append', 'truncate', 'resetLog', 'apply', 'persistVote'] as const),
@@ -66,7 +69,7 @@ export class SimulatedProcess implements ProcessLifetime {
   hasExited = false;
   readonly #readBarrier: ReadBarrier;
   readonly #options: ProcessOptions;
-  /** A separate random stream, so that these choices do not affect the main stream of a seed. */
+  /** A second random generator. Using it leaves the main generator's sequence for a seed intact. */
   readonly #extraRandom: Random;
   #deferred: (() => void)[] = [];
   /** The process is stalled and handles no events until this time. */
@@ -124,8 +127,8 @@ export class SimulatedProcess implements ProcessLifetime {
   }
 
   /**
-   * Crashes the process partway through the next step that does more than send messages or log.
-   * `chance`, in [0, 1), selects the crash point; undefined cancels the crash.
+   * Schedules a crash between two effects of the next consensus step, ignoring steps that only send
+   * messages or log. `chance`, in [0, 1), selects the crash point; undefined cancels it.
    */
   scheduleCrash(chance: number | undefined): void {
     this.#crashAfter = chance;
@@ -159,7 +162,7 @@ export class SimulatedProcess implements ProcessLifetime {
       reply(answer);
     });
     if (consistency.consistency !== 'bounded' || isAnswered) return;
-    // Use a process timer and twice the bound, to allow for pauses and a slow clock.
+    // Wait twice the staleness limit on the server's own timer, to allow for pauses and drift.
     this.after(2 * consistency.maxStalenessMs + 1, () => {
       const { id, env } = this.#options;
       if (!isAnswered) env.fail(`${id} did not respond to a bounded-staleness read in time`);
@@ -223,7 +226,8 @@ export class SimulatedProcess implements ProcessLifetime {
       snapshot: { position: disk.snapshotPosition, sizeBytes: 0 },
       clock,
       timers: this.#createTimers(),
-      // Every cron pattern fires ten times a second.
+      // In the simulation, every cron pattern fires every 100 ms, so that short runs test
+      // schedules.
       calendar: { next: (_pattern, _timezone, afterMs) => 100 * Math.floor(afterMs / 100 + 1) },
       log: new SimulatedLog(this.store, {
         lifetime: this,

@@ -25,7 +25,10 @@ import type {
   WatchStream,
 } from './replies.ts';
 
-/** The probability that a lease read stalls the process. A higher rate would starve other work. */
+/**
+ * The probability of injecting an event-loop stall during a lease read. It is low so that the
+ * server still gets other work done.
+ */
 const readStallProbability = 0.02;
 
 /** These limits are tiny so that simulated watches reach them. */
@@ -42,7 +45,10 @@ type EndpointServer = {
 export class ServerEndpoint {
   readonly #server: EndpointServer;
   readonly #env: Environment;
-  /** Random streams that select which reads stall and which commands bypass admission control. */
+  /**
+   * Random generators. `long` picks the reads that stall, and `unseen` picks the commands that
+   * bypass admission control.
+   */
   readonly #randoms: { readonly long: Random; readonly unseen: Random };
 
   constructor(
@@ -104,8 +110,8 @@ export class ServerEndpoint {
       const command = decodeCommand(payload);
       const isTransact = command.type === 'transact';
       const { reason } = (isTransact && checkAdmission(host, [command])) || {};
-      // Snapshots omit state above the cluster's feature level, so such commands must not be
-      // appended.
+      // Drop commands that need a higher feature level than the cluster has enabled. Snapshots
+      // would omit the state that they create.
       if (reason === 'level' || reason === 'raising') return;
       host.dispatcher.propose([payload], [command], () => undefined);
     });

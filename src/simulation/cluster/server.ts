@@ -32,10 +32,10 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
   #process: SimulatedProcess | undefined;
   #hasLeft = false;
   #hasPower = true;
-  /** Starts at or after this time run the upgraded server version. */
+  /** The simulated time of this server's upgrade. From then on, a restart runs the new version. */
   readonly #upgradedAtMs: number;
   readonly diskHealth: DiskHealth;
-  /** Supplies the random digits of incarnation numbers. */
+  /** Generates the random suffix of the ID (incarnation) that each boot of this server gets. */
   readonly #incarnationRandom: Random;
   /** The API that simulated clients call. */
   readonly endpoint: ServerEndpoint;
@@ -106,7 +106,7 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
   }
 
   get isWiped(): boolean {
-    // A server that bootstraps the cluster again with its new disk is an ordinary member.
+    // A server stops counting as wiped once it has joined or bootstrapped a cluster again.
     return this.#disk.wipeCount > 0 && !this.hasJoined;
   }
 
@@ -222,14 +222,14 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
     return this.#disk.hasCopy(boots);
   }
 
-  /** Returns whether this server has received gossip from the peer's current incarnation. */
+  /** Whether this server has received gossip that the peer published since its last restart. */
   knowsIncarnationOf({ id, directoryId, replica }: SimulatedServer): boolean {
     const fact = this.replica?.facts.get(id)?.fact;
     const isSame = fact?.directoryId === directoryId;
     return isSame && fact.incarnation === replica?.identity.incarnation;
   }
 
-  /** Kills the process and rolls its data directory back by `boots` starts. */
+  /** Kills the process and restores its data directory to the state of `boots` restarts ago. */
   rollBack(boots: number): void {
     this.crash(true);
     this.#disk.rollBack(boots);

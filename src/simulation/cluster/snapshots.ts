@@ -22,7 +22,9 @@ export class SimulatedSnapshots implements SnapshotStore {
     this.#options = options;
   }
 
-  /** Writes the captured records after a random delay, during which the state keeps changing. */
+  /**
+   * Writes the snapshot after a random delay, to test that later state changes do not affect it.
+   */
   save(
     position: Position,
     records: Iterable<Uint8Array>,
@@ -33,7 +35,7 @@ export class SimulatedSnapshots implements SnapshotStore {
     return this.#lifetime.resolveAfter(random.between(0, 20), () => {
       if (isStopped()) return undefined;
       disk.save(position, records);
-      // Report size 0, because a snapshot larger than the log would postpone the next one.
+      // Report a size of 0 to keep snapshots frequent: servers take large snapshots less often.
       return { sizeBytes: 0 };
     });
   }

@@ -2,7 +2,10 @@ import type { MonotonicMs, WallMs } from '../../consensus/state/types.ts';
 import type { Random } from './random.ts';
 
 const dayMs = 24 * 60 * 60 * 1000;
-/** A shorter suspend cannot be distinguished from the delay between two clock readings. */
+/**
+ * The shortest simulated system suspend. A server could not tell a shorter one from the normal
+ * delay between reading its two clocks.
+ */
 const minSuspendMs = 15;
 
 /** A machine's monotonic and wall clocks, with random offsets and drift. */
@@ -14,7 +17,8 @@ export class SimulatedClock {
   #suspendedAtMs: number | undefined;
 
   /**
-   * Wall-clock offsets and reboots use the second random stream, so they do not affect the first.
+   * Creates a clock. `random` picks its drift and initial monotonic offset. `offsetRandom` picks
+   * wall-clock offsets and the offsets after reboots.
    */
   constructor(driftMax: number, random: Random, offsetRandom: Random) {
     // Prefer the maximum drift, which is the most likely to expose bugs.

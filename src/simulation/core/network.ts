@@ -27,7 +27,10 @@ export type NetworkNode = {
   connectionRefused(peer: NodeId): void;
 };
 
-/** Maximum loss rate in the liveness phase. It models resets, the only way gRPC loses messages. */
+/**
+ * The maximum message loss rate while liveness is being checked. It is low because gRPC loses
+ * messages only when a connection is reset.
+ */
 const stableLossMax = 0.02;
 
 /** The probability that a message may overtake earlier ones when reordering is enabled. */

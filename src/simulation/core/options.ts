@@ -36,7 +36,10 @@ export const faultKinds = [
 export type FaultKind = (typeof faultKinds)[number];
 
 export const clockKinds: readonly FaultKind[] = ['sleep', 'setClock'];
-/** Fault kinds enabled by separate random streams, so that they do not affect the other options. */
+/**
+ * Fault kinds that are each enabled by a separate random generator, so that they do not change the
+ * other options chosen for a seed.
+ */
 export const independentKinds: readonly FaultKind[] = [
   ...(['changeMembers', 'loseLog', 'mixUp', 'olderDisk', 'loseSnapshot'] as const),
   ...clockKinds,
@@ -121,7 +124,7 @@ export type SimulationOptions = {
   };
 };
 
-/** Returns the options that a server is configured with for the given start. */
+/** Returns a server's configuration, which may vary between servers and between restarts. */
 export function getServerOptions(
   options: SimulationOptions,
   id: NodeId,

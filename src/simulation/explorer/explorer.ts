@@ -73,7 +73,8 @@ export function explore(bounds: ExplorerBounds, start: readonly string[] = []): 
 }
 
 /**
- * Returns the state after the named actions, without using budget. Throws if one is not enabled.
+ * Runs the named actions from the initial state and returns the result. They do not count toward
+ * the exploration limits. Throws if an action is not possible in its state.
  */
 function replay(names: readonly string[], bounds: ExplorerBounds): Visited {
   const ampleBudget = { timeouts: 9, proposals: 9, crashes: 9, gossips: 9 };
@@ -134,7 +135,10 @@ function attempt(
   }
 }
 
-/** Heartbeats are separate actions. If kept in flight, they would displace the other messages. */
+/**
+ * Whether the explorer omits this message type from its bounded set of in-flight messages.
+ * Heartbeats would crowd out other messages, so they are explored as separate actions.
+ */
 const isHeartbeatTraffic = (type: Message['body']['type']): boolean =>
   type === 'heartbeat' || type === 'heartbeatReply' || type === 'updatePositionReply';
 

@@ -15,7 +15,8 @@ export class FaultInjector {
   readonly #repairs = new Set<() => void>();
   #suspendedUntilMs = 0;
   /**
-   * Whether a data directory was made unusable. Replacing it needs all other disks to stay intact.
+   * Whether a fault has made a data directory unusable. No other server may then lose data, because
+   * the cluster needs them all to replace that directory.
    */
   #hasUnusableDisk = false;
 
@@ -164,7 +165,8 @@ export class FaultInjector {
       }
       this.#env.coverage.increment('disk rolled back');
       server.rollBack(boots);
-      // Peers must remember the server's latest incarnation across their own restarts.
+      // Sometimes restart the peers too, to test that they can still reveal the rollback
+      // afterwards.
       const restartsPeers = (10 * chance) % 1 < 0.5;
       if (restartsPeers) for (const other of this.#others(server)) other.crash(true);
       server.start();

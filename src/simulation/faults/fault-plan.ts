@@ -30,7 +30,8 @@ export function createFaultPlan(options: SimulationOptions): Fault[] {
 }
 
 /**
- * Schedules four attempts at a fault that needs a healthy cluster, using a separate random stream.
+ * Schedules a rare fault four times, because it is skipped whenever the cluster is unhealthy. Uses
+ * its own random generator, so that the rest of the fault plan is unaffected.
  */
 function planAttempts(kind: FaultKind, options: SimulationOptions): Fault[] {
   const random = new Random(mix(options.seed, 21 + rareKinds.indexOf(kind)));

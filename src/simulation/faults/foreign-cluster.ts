@@ -17,7 +17,8 @@ export class ForeignCluster {
   readonly #deliverToMain: (message: Message) => void;
   readonly #misrouted = new Map<NodeId, number>();
   /**
-   * Whether the cluster is decommissioned, so that only one of its servers comes back at a time.
+   * Whether this cluster simulates a decommissioned one. Its servers are then down, except for one
+   * at a time that is restarted by mistake.
    */
   readonly #isDead: boolean;
 

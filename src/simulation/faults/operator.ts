@@ -75,11 +75,11 @@ export class SimulatedOperator {
     if (leader?.config === undefined) return;
     const member = findMember(leader.config, server.id);
     if (server.hasLeft) {
-      // The server reported its removal, so wiping is safe. Some operators restart it anyway.
+      // The server has confirmed its removal. Either wipe it, or restart it as an operator might.
       if (this.#random.chance(0.5)) this.#wipe(server);
       else server.start();
     } else if (server.diskHealth.isDetected) {
-      // The server reported an unusable directory. Some operators restart it anyway.
+      // The server reported an unusable directory. Either wipe it, or test a mistaken restart.
       if (this.#random.chance(0.7)) this.#wipe(server);
       else server.start();
     } else if (this.#isOrphaned(server, leader)) {
@@ -135,8 +135,8 @@ export class SimulatedOperator {
 
   #wipe(server: SimulatedServer): void {
     this.#env.coverage.increment('disk wiped by the operator');
-    // List all servers in its configuration. With only empty servers listed, it would bootstrap a
-    // second cluster.
+    // Configure the wiped server with the full server list. If it listed only servers without data,
+    // they would bootstrap a second cluster.
     server.wipe(this.#servers.map(({ id }) => id));
     server.start();
   }

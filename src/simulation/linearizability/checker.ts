@@ -1,7 +1,10 @@
 /** A client operation with its call and return times. */
 export type Timed<Operation> = {
   readonly calledAt: number;
-  /** Undefined if it never returned: it may take effect at any time after the call, or never. */
+  /**
+   * When the client got the response. If undefined, the operation may have taken effect at any time
+   * after the call, or never.
+   */
   readonly returnedAt: number | undefined;
   readonly operation: Operation;
 };
@@ -78,7 +81,10 @@ type Choice<State> = { readonly stateBefore: State } & (
        */
       readonly isReadOnly: boolean;
     }
-  /** A spontaneous transition, identified by its index in the specification's list. */
+  /**
+   * A state change without a client operation, such as a lease expiry. `index` is its position in
+   * the result of `spontaneousSteps`.
+   */
   | { readonly type: 'spontaneous'; readonly index: number }
 );
 
@@ -127,7 +133,8 @@ class Search<State, Operation> {
         node = this.#tryLinearize(node) ? this.#restartScan() : node.next;
         continue;
       }
-      // No pending call can go next. Try a spontaneous transition, and otherwise backtrack.
+      // No pending operation can be linearized next. Try a state change that needs no client, such
+      // as a lease expiry, and otherwise backtrack.
       this.#recordProgress(node);
       if (this.#trySpontaneous(0)) {
         node = this.#restartScan();
@@ -192,7 +199,10 @@ class Search<State, Operation> {
     return true;
   }
 
-  /** Takes the first untried spontaneous transition at or after index `from`. */
+  /**
+   * Applies the next untried state change that needs no client operation, such as a lease expiry.
+   * `from` is the first candidate to try.
+   */
   #trySpontaneous(from: number): boolean {
     const all = this.#spec.spontaneousSteps(this.#state, this.#beforeMs);
     for (let index = from; index < all.length; index += 1) {

@@ -15,11 +15,11 @@ export type StoreStep =
   | {
       readonly type: 'put';
       readonly key: string;
-      /** Must be unique across all puts. */
+      /** The value to write. It must be unique, so that a read identifies the put that wrote it. */
       readonly value: string;
       /** The lease to attach the key to. */
       readonly lease?: number | undefined;
-      /** The TTL of a private lease to create for the key. */
+      /** The key's TTL. It is implemented by a lease that belongs to this key alone. */
       readonly ttlMs?: number | undefined;
     }
   | ({ readonly type: 'delete' } & StoreRange)
@@ -36,7 +36,7 @@ export type ObservedResult =
        * The store revision after the transaction, or undefined if the response did not include it.
        */
       readonly revision: number | undefined;
-      /** The result of each step: the sum, or the number of deleted keys or revoked leases. */
+      /** The result of each step: the new value for an add, or the count for a delete or revoke. */
       readonly found: readonly (string | number | undefined)[];
     }
   /** The transaction had no effect because its lease does not exist. */
@@ -46,9 +46,9 @@ export type ObservedResult =
 export type StoreTransaction = {
   readonly type: 'transaction';
   readonly when: readonly { readonly key: string; readonly revision: number }[];
-  /** The steps may refer to at most one lease. */
+  /** The transaction's operations. Together they may refer to at most one lease. */
   readonly steps: readonly StoreStep[];
-  /** Undefined until the client receives a response. */
+  /** The result that the client received. Undefined while there is no response. */
   readonly told: ObservedResult | undefined;
 };
 

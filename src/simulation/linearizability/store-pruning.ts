@@ -47,7 +47,10 @@ export class SearchPruner {
     return true;
   }
 
-  /** Returns whether moving to the next revision agrees with all responses about both revisions. */
+  /**
+   * Whether the step from `before` to the next revision is consistent with everything that clients
+   * observed at either revision.
+   */
   allowsTransition(before: StoreState, after: StoreState, hasRevision: boolean): boolean {
     const { revision } = after;
     if (!hasRevision && this.#ackedRevisions.has(revision)) return false;

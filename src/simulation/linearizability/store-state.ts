@@ -3,7 +3,9 @@ import type { StoreRange, StoreRow } from './store-operations.ts';
 type Key = {
   readonly value: string;
   readonly revision: number;
-  /** The lease ID: 0 for no lease, negative for a private lease. */
+  /**
+   * The key's lease ID: 0 for none, or negative for a lease created implicitly by a put with TTL.
+   */
   readonly lease: number;
 };
 type Lease = {
@@ -16,7 +18,7 @@ type Lease = {
 
 /** The state of all keys and leases between two operations. */
 export type StoreState = {
-  /** The number of change sets so far. */
+  /** The store's revision, which increases by one with each atomic change. */
   readonly revision: number;
   readonly keys: ReadonlyMap<string, Key>;
   /** The live leases, by ID. */
@@ -30,7 +32,8 @@ export type StoreState = {
   /** The number of non-writing operations that reported this revision as current. */
   readonly looks: number;
   /**
-   * The memoization key. It omits times and counts, which follow from the linearized operations.
+   * This state as a string, used to skip states that the search has already visited. It omits times
+   * and counters, which are determined by the set of linearized operations.
    */
   readonly text: string;
 };
@@ -66,7 +69,7 @@ export function listKeys(
   return [...state.keys].filter(([key]) => key >= start && (end === '' || key < end)).sort(byName);
 }
 
-/** Returns whether the range contains exactly these rows. */
+/** Whether the entries in the key range match the result of a range read exactly. */
 export function hasRows(state: StoreState, bounds: StoreRange, rows: readonly StoreRow[]): boolean {
   const entries = listKeys(state, bounds);
   const isSame = (row: StoreRow, [key, { value, revision, lease }]: [string, Key]): boolean =>
@@ -92,7 +95,7 @@ export const markRevisionRead = (state: StoreState): StoreState => ({
   looks: state.looks + 1,
 });
 
-/** Records that a client observed the state, so that further expiries need a new revision. */
+/** Records that a client observed this revision, so later lease expiries must create a new one. */
 export const markObserved = (state: StoreState): StoreState =>
   state.ended === undefined ? state : createState({ ...state, ended: undefined });
 

@@ -16,7 +16,9 @@ const grants: readonly [Grant, ...Grant[]] = [
 
 export const randomTokenId = (random: Random): string => `t${random.below(12)}`;
 
-/** Generates an operation on a few names, so that operations often conflict. */
+/**
+ * Generates a random auth operation. It uses only a few names, so that operations often conflict.
+ */
 export function randomAuthOperation(random: Random): Operation {
   const some = <Item>(items: readonly [Item, ...Item[]], max: number): Item[] =>
     Array.from({ length: random.below(max + 1) }, () => random.pick(items));

@@ -27,7 +27,10 @@ const table = <Name extends keyof Rows>(
 const rows = <Name extends keyof Rows>(draft: ModelDraft, name: Name): Rows[Name][] =>
   [...table(draft, name)].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, row]) => row);
 
-/** Writes or deletes a row. No write may remove the last valid admin token. */
+/**
+ * Stores a record in an auth table, or deletes the record if `row` is omitted. Aborts the
+ * transaction if that would leave no valid admin token.
+ */
 function write<Name extends keyof Rows>(
   draft: ModelDraft,
   name: Name,
@@ -91,7 +94,10 @@ function addAdminToken(draft: ModelDraft, id: string, label: string) {
 const revoke = (draft: ModelDraft, id: string) =>
   write(draft, 'tokens', id, { revokedAtMs: draft.at.wallMs, ...find(draft, 'tokens', id) });
 
-/** Aborts carry only their code. Limits, input validation and the audit trail are not modelled. */
+/**
+ * The reference model of the auth state machine. It predicts error codes but not messages, and does
+ * not model limits, input validation or the audit trail.
+ */
 export const authModel: MachineModel<'auth'> = {
   name: 'auth',
   create: (): Tables => ({

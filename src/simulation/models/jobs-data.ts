@@ -7,7 +7,10 @@ export type JobsData = {
   readonly jobs: ReadonlyMap<number, JobRecord>;
   readonly bytesMax: number;
   readonly queues: ReadonlyMap<string, QueueConfig>;
-  /** The token of each group's latest claim, keyed by `queue/group`. */
+  /**
+   * The fencing token of each job group's latest claim, keyed by `queue/group`. Tokens increase, so
+   * they show which group was served least recently.
+   */
   readonly lastServed: ReadonlyMap<string, number>;
 };
 

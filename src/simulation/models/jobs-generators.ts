@@ -13,7 +13,7 @@ type NewJob = OperationOf<'jobs.add'>['jobs'][number];
 type SettleRequest = OperationOf<'jobs.settle'>['words'][number];
 
 export const queues = ['red', 'blue'] as const;
-/** There are few job names, so that duplicates occur. */
+/** Generated jobs use only a few names, so that duplicates are tested. */
 const names = ['one', 'two', 'three'] as const;
 const toJsonBytes = (value: string): ByteString => encodeUtf8(JSON.stringify(value));
 

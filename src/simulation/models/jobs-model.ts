@@ -211,7 +211,8 @@ function applySettle(draft: ModelDraft, job: JobRecord, request: SettleRequest):
 }
 
 /**
- * Returns the outcome for a claim that has ended. Only a repeat of its final request is accepted.
+ * Returns the response to a worker that reports on a job it no longer holds. The report is accepted
+ * only if it is a retry of the request that ended the attempt.
  */
 function settleEndedClaim(
   job: JobRecord,

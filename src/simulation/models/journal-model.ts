@@ -11,7 +11,10 @@ type BatchData = {
 };
 type JournalData = {
   readonly lastSeq: number;
-  /** All batches, including later ones, because all versions of the state share this map. */
+  /**
+   * Journal batches by ID. All versions of the state share this map, so readers must ignore batches
+   * beyond `lastSeq`.
+   */
   readonly batches: Map<string, BatchData>;
   /** The batches appended by the current transaction. */
   readonly appended: readonly { readonly batch: BatchData; readonly objects: readonly string[] }[];

@@ -91,7 +91,7 @@ export const listRows = (keys: ReadonlyMap<string, KeyData>, { start, end }: Bou
     .filter(([key]) => key >= start && (end === '' || key < end))
     .sort(([a], [b]) => (a < b ? -1 : 1));
 
-/** Converts a row to the item format used in responses. */
+/** Converts a stored key and its record to the format used in responses. */
 export const toItem = ([key, record]: Row, withValue: boolean, ttlMs?: number) => ({
   key,
   value: withValue ? record.value : undefined,
@@ -105,7 +105,7 @@ export const toItem = ([key, record]: Row, withValue: boolean, ttlMs?: number) =
   token: undefined,
 });
 
-/** Compacts the history to 80% of its limit once it exceeds the limit. */
+/** Compacts old key revisions when their number exceeds the limit, keeping 80% of the limit. */
 export function compactHistory(draft: ModelDraft): void {
   const { revision, oldest, setsMax } = getKeysData(draft);
   if (revision - oldest <= setsMax) return;

@@ -36,7 +36,9 @@ type RangeQuery = Bounds & {
   readonly countOnly: boolean;
 };
 
-/** Returns the key's lease after a put. A put with a TTL renews an existing private lease. */
+/**
+ * Returns the key's lease after a put. A put with a TTL renews the key's own lease if it has one.
+ */
 function resolveLease(
   draft: ModelDraft,
   before: KeyData | undefined,
@@ -211,7 +213,7 @@ function randomOperation(random: Random, context: GeneratorContext): Operation {
   return randomLockOperation(random, context);
 }
 
-/** Chooses a private lease, a shared lease or no lease. */
+/** Randomly gives a put its own TTL, an explicitly granted lease, or neither. */
 function randomLeaseOptions(
   random: Random,
   context: GeneratorContext,

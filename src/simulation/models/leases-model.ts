@@ -10,7 +10,10 @@ export type LeaseData = {
 };
 type LeasesData = {
   readonly granted: ReadonlyMap<number, LeaseData>;
-  /** Replicated deadlines in log time; undefined before the first checkpoint. */
+  /**
+   * Expiry times by lease ID, on the clock derived from log entry timestamps. Undefined until a
+   * leader first writes lease deadlines to the log.
+   */
   readonly deadlines?: ReadonlyMap<number, number>;
 };
 
@@ -56,7 +59,10 @@ export function requireLease(draft: ModelDraft, lease: number): LeaseData {
   return existing;
 }
 
-/** Returns a lease specified by a client, or aborts if it is missing or private. */
+/**
+ * Returns an explicitly granted lease. Aborts the transaction if the lease does not exist or was
+ * created implicitly for a TTL.
+ */
 export function requireSharedLease(draft: ModelDraft, lease: number): LeaseData {
   const existing = requireLease(draft, lease);
   draft.demand(!existing.isPrivate, 'leaseIsPrivate');

@@ -19,7 +19,7 @@ export type EntryContext = {
   readonly wallMs: number;
 };
 
-/** The state of each model by name, and the last token issued. */
+/** The state of each reference model by name, and the counter for lease IDs and fencing tokens. */
 export type ModelStates = {
   readonly states: Readonly<Record<string, object>>;
   readonly token: number;

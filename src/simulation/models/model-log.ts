@@ -91,7 +91,8 @@ export class ModelLog {
   }
 
   /**
-   * Runs due timers before the entry's command. No run reaches the real limit on timers per entry.
+   * Fires all timers that are due before the entry's command is applied. The real state machine
+   * limits timers per entry, but simulations never reach that limit.
    */
   #runDueTimers(entry: Entry): readonly ModelStep[] {
     const before = this.#draftAt(entry);
@@ -181,7 +182,7 @@ export class ModelLog {
     return { type: 'remembered', result, term, index, isReplay: false, windowMs };
   }
 
-  /** Runs a transaction atomically. An aborted transaction produces no step. */
+  /** Runs a transaction atomically. Returns its result and, unless it aborted, its state change. */
   #transact(
     entry: Entry,
     transaction: Transaction,
@@ -192,7 +193,8 @@ export class ModelLog {
     const result = runModelTransaction(after, transaction);
     if (result.type === 'aborted') return { result, steps: [] };
     this.#current = commitDraft(after);
-    // Return the draft, because committing clears the list of appended journal batches.
+    // Give the checkers the state from just before the commit, because committing clears the list
+    // of journal batches that the transaction appended.
     return { result, steps: [{ isLeaderTick, before, after }] };
   }
 }

@@ -44,7 +44,8 @@ export function rebalance(fleet: ServicesDraft): void {
     })
     .sort((a, b) => a.score - b.score);
   if (best === undefined) return;
-  // The reason can be empty: only stop-first replacements store it, and those are excluded above.
+  // Pass an empty reason for the move. The reason is stored only for instances that must stop
+  // before their replacement starts, and those are never rebalanced.
   startReplacement(fleet, best.wanted, best.one, node => node === to, '');
   fleet.balance = { unevenSinceMs: undefined, last: { from, to, atMs: nowMs } };
 }

@@ -27,7 +27,7 @@ const inactiveStates: readonly Instance['state'][] = ['pending', 'failed', 'stop
 export const isLeaving = ({ state }: Instance): boolean => leavingStates.includes(state);
 export const isInactive = ({ state }: Instance): boolean => inactiveStates.includes(state);
 
-/** Builds the message that explains why no node can run the unit. */
+/** Builds the message that explains, for each node, why the instance cannot be placed there. */
 export const explainUnplaceable = (scores: readonly NodeScore[]): Instance['message'] => {
   const all = scores.map(({ node, why }) => `${node}: ${why}`);
   return encodeUtf8(all.join('; ') || 'no server runs services');
@@ -139,7 +139,7 @@ export class ServicesDraft {
     );
   }
 
-  /** Returns whether the instance's unit was removed or now has a different set of services. */
+  /** Whether the instance's group of services was removed from its deployment or has changed. */
   isRegrouped(instance: Instance): boolean {
     const desired = this.findDesired(instance)?.unit.services ?? [];
     return (

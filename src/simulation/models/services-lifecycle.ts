@@ -33,7 +33,8 @@ export function startReplacement(
 }
 
 /**
- * Starts replacing an instance on the best node. A stop-first unit prefers to stay with its volume.
+ * Starts replacing an instance on the best node. If the instance must stop before its replacement
+ * starts, its current node is preferred, because its volumes are there.
  */
 function replaceOnBestNode(
   fleet: ServicesDraft,
@@ -87,7 +88,7 @@ function createReplacement(
   return true;
 }
 
-/** Moves every unit one step towards its desired state. */
+/** Moves every deployed service one step towards its desired state. */
 export function reconcile(fleet: ServicesDraft): void {
   const desired = [...fleet.deployments.values()]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -121,7 +122,7 @@ function reconcileUnit(
     if (instance.replica >= replicas) removeSurplus(fleet, instance, desired);
 }
 
-/** Reconciles one replica. Returns whether it used one of the unit's concurrent update slots. */
+/** Reconciles one service replica. Returns true if that counts toward the rolling update limit. */
 function reconcileReplica(
   fleet: ServicesDraft,
   desired: DesiredUnit,
@@ -143,7 +144,10 @@ function isObsolete(fleet: ServicesDraft, { version }: DesiredUnit, next: Instan
   return old !== undefined && !isLeaving(old) && next.version !== version;
 }
 
-/** Counts the replicas in transition and, for stop-first units, the failing up-to-date replicas. */
+/**
+ * Counts the replicas that a rolling update treats as unavailable: those being replaced and, with
+ * the `stop-first` update order, updated ones that are failing.
+ */
 function countUnavailable(
   { unit, version: newest }: DesiredUnit,
   instances: readonly Instance[],

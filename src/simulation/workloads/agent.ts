@@ -165,7 +165,8 @@ export class SimulatedAgent {
         this.#scheduleFault();
         return;
       }
-      // The agent cannot stop instances while it is down, so tolerate duplicates until it is back.
+      // An agent that is down cannot stop its instances, so allow them to run alongside their
+      // replacements until it is back.
       this.#runtime.markAgentDown(this.#server.id, this.#env.now() + downtimeMs + startMs);
       if (this.#random.chance(0.5)) {
         this.#recordEvent('agent paused');

@@ -93,9 +93,7 @@ export class SimulatedClient {
     this.#after(this.#env.options.clients.pauseMs * this.#random.next(), () => this.#next());
   }
 
-  /**
-   * Raises the request timeout for the liveness phase, since a short timeout can prevent progress.
-   */
+  /** Raises the request timeout before liveness is checked, so that slow requests can complete. */
   stabilize(): void {
     const { electionTimeoutMs } = this.#env.options.timings;
     this.#timeoutMs = Math.max(this.#timeoutMs, 2 * electionTimeoutMs);

@@ -20,7 +20,7 @@ import { type SettleRequest, SimulatedWorker, type SubmitSettle } from './worker
 /** Limits the number of jobs, because the reference model takes quadratic time. */
 const jobsMax = 300;
 const unfinishedMax = 30;
-/** The maximum number of settle requests in one batch. */
+/** The maximum number of job outcomes, such as completions and failures, sent in one write. */
 const settleBatchMax = 5;
 
 type PendingSettle = {
@@ -56,14 +56,15 @@ export class JobWorkload {
   readonly #gateway: SimulatedJobGateway;
   readonly #pendingSettles: PendingSettle[] = [];
   readonly #parts: readonly { start(): void; stop(): void }[];
-  /** Submits the workers' settle requests. */
+  /** The client that submits the workers' job outcomes, such as completions and failures. */
   readonly #settleClient: SimulatedClient;
   /** Adds jobs, or cleans up at the end of the run. */
   readonly #producer: SimulatedClient;
   #isClosed = false;
 
   /**
-   * Workload 0 adds jobs and has faulty workers. Workload 1 only drains the queues, without faults.
+   * With `index` 0, the workload adds jobs and its workers crash or stall at random. With `index`
+   * 1, reliable workers only finish the remaining jobs.
    */
   constructor(index: number, servers: readonly SimulatedServer[], env: Environment) {
     const isFaulty = index === 0;
@@ -123,7 +124,7 @@ export class JobWorkload {
     return { transaction: { compare: [], success, failure: [] }, done: () => undefined };
   }
 
-  /** Batches the pending settle requests into one write. */
+  /** Batches the job outcomes that workers have reported into one write. */
   #nextSettle(): Write | undefined {
     const batch = this.#pendingSettles.splice(0, 1 + this.#random.below(settleBatchMax));
     if (batch.length === 0) return undefined;
@@ -219,7 +220,8 @@ export class JobWorkload {
   async drain(runUntil: RunUntil): Promise<void> {
     const { options, checker, now } = this.#env;
     const { stateChecker } = checker;
-    // An unreachable member may have kept the feature level too low for jobs.
+    // Skip the check if the cluster never enabled jobs. An unreachable member can block that
+    // upgrade.
     if (stateChecker.level < machine.since) return;
     this.#producer.stop();
     const drainer = new JobWorkload(1, this.#servers, this.#env);
@@ -247,10 +249,10 @@ export class JobWorkload {
     const { options, checker, now, coverage } = this.#env;
     const { electionTimeoutMs } = options.timings;
     const currentTerm = (): number | undefined => findLatestLeader(this.#servers)?.term;
-    // Wait for in-flight settle requests and for short retention periods to end.
+    // Wait until in-flight job outcomes are committed and briefly retained jobs are deleted.
     const { clients, workload } = options;
     await runUntil(now() + 10 * (electionTimeoutMs + clients.pauseMs + workload.ttlMs));
-    // Jobs above the retention count are deleted only after their minimum readable period.
+    // Finished jobs beyond the retention count stay readable for a while before they are deleted.
     const isSurplus = (job: JobRecord): boolean => isTerminal(job) && job.dueAtMs < job.expiresAtMs;
     const { stateChecker } = checker;
     if (listJobs(stateChecker.latest).some(isSurplus))

@@ -59,8 +59,8 @@ export class SimulatedPipeline implements AckSubscriber {
 
   acknowledged({ sequence, result, position }: Acknowledgement): void {
     if (!this.#waiting.has(sequence) || this.#random.chance(lossRate)) return;
-    // `ackedBelow` never passes an unacknowledged request, so the server must still have its
-    // result.
+    // The server discards a result only after the client has confirmed receiving it, so the result
+    // of this request must still be available.
     assertInvariant(
       result.type === 'done' || result.type === 'aborted',
       `a pipelined command returned ${result.type}, expected done or aborted`,

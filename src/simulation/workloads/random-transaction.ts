@@ -7,8 +7,8 @@ import type { GeneratorContext } from '../models/model.ts';
 import { models } from '../models/models.ts';
 
 /**
- * Picks a model supported at `level`. Services are excluded because they have their own workload,
- * and auth because simulated clients have no credentials.
+ * Picks the reference model of a random state machine available at this feature level. Excludes
+ * services, which have their own workload, and auth, since simulated clients have no credentials.
  */
 function randomModel(random: Random, level: number) {
   const supported = models.filter(

@@ -38,7 +38,7 @@ export class SimulatedReader {
   #readHistorical(server: SimulatedServer): void {
     const { checker, coverage } = this.#env;
     const key = randomKey(this.#historyRandom);
-    // The range includes one future revision.
+    // Occasionally pick a revision that does not exist yet, which the server must reject.
     const revision = 1 + this.#historyRandom.below(getRevision(checker.stateChecker.latest) + 1);
     const result = server.endpoint.readAtRevision(key, revision);
     if (result === undefined) return;

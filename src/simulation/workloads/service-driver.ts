@@ -105,7 +105,7 @@ export class SimulatedRuntime {
     };
     const replicaKey = `${deployment}/${unit}/${replica}`;
     const recorded = new ServicesDraft(this.#env.checker.stateChecker.latest).get(instance);
-    // The replicated state may already describe a later start, with different services.
+    // The cluster's record may already describe a later run of this instance, with other services.
     const services = recorded?.epoch === epoch ? recorded.services : [];
     const task = {
       ...{ instance, epoch, node, replicaKey, deployment, services, running },
@@ -153,7 +153,7 @@ export class SimulatedRuntime {
   }
 }
 
-/** Returns whether instances of two different units run the same service, which is forbidden. */
+/** Whether the same service is running as part of two different service groups, which is a bug. */
 const shareService = (task: SimulatedTask, other: SimulatedTask): boolean =>
   task.deployment === other.deployment &&
   task.replicaKey.split('/')[1] !== other.replicaKey.split('/')[1] &&

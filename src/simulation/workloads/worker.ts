@@ -9,7 +9,7 @@ import type { SimulatedJobGateway } from './job-gateway.ts';
 
 type SettleOperation = Extract<Operation, { readonly op: 'jobs.settle' }>;
 export type SettleRequest = SettleOperation['words'][number];
-/** Submits a settle request for a job and runs the callback when the response arrives. */
+/** Reports a job's outcome to the cluster and runs the callback when the response arrives. */
 export type SubmitSettle = (
   job: ClaimedJobs[number],
   request: SettleRequest,
@@ -116,9 +116,9 @@ export class SimulatedWorker {
   }
 
   /**
-   * Returns how long a job runs, as a multiple of its lease. Reliable workers use at most half,
-   * because settle requests queue up and the lease could otherwise expire on every attempt (seed
-   * 1064).
+   * Returns how long a job runs, as a multiple of its lease duration. Reliable workers use at most
+   * half the lease. Reporting the result takes time too, so the lease could otherwise expire on
+   * every attempt (seed 1064).
    */
   #pickDuration(behaviour: Behaviour): number {
     if (behaviour === 'sleeps') return this.#random.between(1, 3);

@@ -22,7 +22,10 @@ export function createMemoryManifestStore(): ArchiveManifestStore {
   };
 }
 
-/** Combines the stored manifest with the sorted files on disk into the archive's expected range. */
+/**
+ * Computes the range of journal entries that the archive should contain, from the stored manifest
+ * and the files on disk. `files` must be in sequence order.
+ */
 export function computeManifest(
   files: readonly (SeqRange & { readonly throughIndex: number })[],
   stored: ArchiveManifest | undefined,
@@ -30,8 +33,8 @@ export function computeManifest(
   const newest = files.at(-1);
   const lastSeq = Math.max(stored?.lastSeq ?? 0, newest?.lastSeq ?? 0);
   const throughIndex = Math.max(stored?.throughIndex ?? 0, newest?.throughIndex ?? 0);
-  // At most one file is newer than the manifest. If a gap precedes that file, the server it came
-  // from had already dropped the entries in between, so they do not count as lost.
+  // After a crash, the newest file may be missing from the manifest. A gap before that file is not
+  // data loss: the file was fetched from a peer that had already deleted the entries in between.
   const followsGap =
     newest !== undefined && stored !== undefined && newest.firstSeq > stored.lastSeq + 1;
   const firstSeq = followsGap ? newest.firstSeq : (stored?.firstSeq ?? files[0]?.firstSeq ?? 1);

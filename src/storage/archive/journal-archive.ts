@@ -44,7 +44,10 @@ export class JournalArchive {
   #manifest: ArchiveManifest;
   /** Maps the path of each corrupt file to its error message. */
   readonly #corrupt = new Map<string, string>();
-  /** May exceed the index in the newest file's name, if later log entries carried no batches. */
+  /**
+   * The last archived Raft log index. It can exceed the index in the newest file's name, because
+   * log entries without journal data produce no file.
+   */
   #throughIndex = 0;
   /** Start positions of active readers. Retention drops nothing at or after them. */
   readonly #holds = new Set<{ readonly fromSeq: number }>();
@@ -158,8 +161,8 @@ export class JournalArchive {
   }
 
   /**
-   * Retries a manifest update that failed on a full disk. Recovery tolerates one unrecorded file,
-   * but with two it would discard the older.
+   * Saves the manifest again, in case the last save failed on a full disk. Startup tolerates only
+   * one archive file that is missing from the manifest; with two, it would discard the older file.
    */
   #flushManifest(): void {
     if (this.#files.length > 0) this.#saveManifest(this.#manifest);
@@ -182,8 +185,8 @@ export class JournalArchive {
       if (batch.firstSeq <= lastSeq) continue;
       if (last !== undefined) assertContiguous(batch, last);
       const isFull = pending !== undefined && pending.frames.sizeBytes > fileMaxBytes;
-      // Roll over only between log entries, because the file name claims its last entry is
-      // complete.
+      // Start a new file only between Raft log entries. A file's name promises that all batches up
+      // to its last log index have been archived.
       if (isFull && pending !== undefined && last !== undefined && batch.index > last.index) {
         await this.#finishNext(pending, last, last.index);
         pending = undefined;
@@ -208,9 +211,7 @@ export class JournalArchive {
     };
   }
 
-  /**
-   * Advances past lost entries. They are recorded as missing, so the log can still be compacted.
-   */
+  /** Records lost journal entries as a gap, so that archiving and log compaction can continue. */
   skip({ lastSeq, throughIndex }: SeqRange & { readonly throughIndex: number }): Promise<void> {
     return this.#enqueue(() => {
       if (lastSeq > this.lastSeq) this.#saveManifest({ ...this.#manifest, lastSeq, throughIndex });
@@ -226,7 +227,7 @@ export class JournalArchive {
     const { firstSeq, lastSeq } = this.#manifest;
     const added = await this.#finish(pending, last, throughIndex);
     this.#files.push(added);
-    // A gap means that the source server dropped everything before this file, so do the same.
+    // A gap means that the peer we fetched from has deleted all older entries, so delete ours too.
     const followsGap = added.firstSeq > lastSeq + 1;
     const { lastSeq: newLastSeq } = added;
     const newFirstSeq = followsGap ? added.firstSeq : firstSeq;
@@ -234,12 +235,15 @@ export class JournalArchive {
     if (followsGap) await this.#removeBefore(newFirstSeq);
   }
 
-  /** Repairs one gap. Rejects unless the batches cover it exactly. */
+  /** Restores a missing range of journal entries. Rejects unless the batches cover it exactly. */
   fill(gap: SeqRange, batches: AsyncIterable<ArchivedBatch>): Promise<void> {
     return this.#enqueue(() => this.#fill(gap, batches));
   }
 
-  /** Atomically appends the range that follows the archive, unless it has been added meanwhile. */
+  /**
+   * Atomically appends a range of journal entries. Does nothing unless the range starts right after
+   * the last archived entry.
+   */
   extend(
     gap: SeqRange & { readonly throughIndex: number },
     batches: AsyncIterable<ArchivedBatch>,
@@ -324,7 +328,8 @@ export class JournalArchive {
     const heldSeq = Math.min(...[...this.#holds].map(({ fromSeq }) => fromSeq));
     let bytes = this.sizeBytes;
     let firstSeq: number | undefined;
-    // Timestamps lag after the leader's machine was suspended, so measure age from the newest one.
+    // Measure file ages from the newest file's timestamp if it is behind our clock. Entry
+    // timestamps lag after the leader's machine is suspended, which would expire files too early.
     const asOfMs = Math.min(nowMs, this.#files.at(-1)?.wallMs ?? nowMs);
     // Always keep the newest file, whose name records where the archive ends.
     for (const [index, oldest] of this.#files.slice(0, -1).entries()) {

@@ -41,13 +41,16 @@ export async function installState(
   return finishInstall(fileSystem, directory);
 }
 
-/** Whether this directory entry belongs to an installation that is committed but unfinished. */
+/**
+ * Whether this file name marks a replacement of the server's state that a crash interrupted and
+ * that must be completed.
+ */
 export const isPendingInstall = (name: string): boolean =>
   name === installingName || name.startsWith(stagedPrefix);
 
 /**
- * Completes a committed installation and discards an uncommitted one. Returns the directory to
- * which it moved previous state, if any.
+ * Completes a replacement of the server's state if the new files were fully written, and otherwise
+ * discards them. Returns the directory to which it moved the old state, if any.
  */
 export async function finishInstall(
   fileSystem: FileSystem,
@@ -58,7 +61,7 @@ export async function finishInstall(
   if (names.includes(stagingName)) await removeDirectory(join(directory, stagingName));
   const pending = names.find(isPendingInstall);
   if (pending === undefined) return undefined;
-  // Each phase must be durable before its first move.
+  // The staging directory's name records our progress, so make it durable before moving any files.
   fileSystem.syncDirectory(directory);
   const installing = join(directory, installingName);
   let backupDirectory: string | undefined;
@@ -86,7 +89,10 @@ function moveOldState(fileSystem: FileSystem, directory: string, time: string): 
   return backupDirectory;
 }
 
-/** The metadata leaves first and arrives last: older releases refuse state files without it. */
+/**
+ * Sorts metadata.json first. It is moved out first and moved in last, so that older releases, which
+ * require it, refuse to start from a half-replaced directory.
+ */
 const metadataFirst = (names: readonly string[]): string[] =>
   names.toSorted((a, b) => Number(b === metadataName) - Number(a === metadataName));
 

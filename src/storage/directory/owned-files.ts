@@ -18,15 +18,15 @@ const temporaryNames = new Set([
   'reserve-metadata.new',
 ]);
 
-/** The metadata, a log segment, a snapshot or a journal archive file. */
+/** Whether the file is the metadata, a log segment, a snapshot or a journal archive file. */
 export const isStateFile = (name: string): boolean =>
   name === metadataName ||
   parseSegmentName(name) !== undefined ||
   isSnapshotName(name) ||
   isArchiveName(name);
 
-/** The SQLite mirror of the state. */
+/** Whether the file belongs to the SQLite copy of the state machine's data. */
 export const isDatabaseFile = (name: string): boolean => /^raft\.db(-wal|-shm)?$/.test(name);
 
-/** An incomplete file, which the next holder of the directory lock may delete. */
+/** Whether the file is a temporary one, which the next process to lock the directory may delete. */
 export const isTemporaryFile = (name: string): boolean => temporaryNames.has(name);

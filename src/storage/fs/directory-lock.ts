@@ -15,7 +15,7 @@ export type DirectoryLock = FileLock;
 type Owner = {
   readonly pid: number;
   readonly startedAt: string;
-  /** Absent up to 0.3.0. An owner that records its host also holds a flock on the PID file. */
+  /** The owner's host name. Releases up to 0.3.0 omit it; later ones also flock the PID file. */
   readonly host?: string;
 };
 
@@ -48,7 +48,10 @@ export function lockDirectory(directory: string, beforeWrite?: () => void): Dire
   }
 }
 
-/** Keeps servers out while the directory is read. Writes nothing, and admits other readers. */
+/**
+ * Takes a shared lock, which allows other readers but stops a server from starting. Writes nothing
+ * to the directory.
+ */
 export const lockDirectoryForReading = (directory: string): DirectoryLock =>
   acquire(directory, 'shared');
 
@@ -62,7 +65,10 @@ export function sweepDrafts(directory: string, names: readonly string[]): void {
   }
 }
 
-/** Drafts were named `lock.PID` up to 0.3.0. Only the content tells them from a user's files. */
+/**
+ * Whether this is a temporary lock file (`lock.PID`) left by a release up to 0.3.0. The content is
+ * checked too, so that a user's file with such a name is not deleted.
+ */
 function isStaleLegacyDraft(name: string, path: string): boolean {
   const pid = /^lock\.(?:dead\.)?(\d+)$/.exec(name)?.[1];
   if (pid === undefined || readOwner(path) === undefined) return false;
@@ -95,7 +101,7 @@ function createPidFile(directory: string): FileLock {
   };
   try {
     writeFileSync(draft, JSON.stringify(self), { mode: 0o600 });
-    // NFS shows other hosts the locks on files that are open for writing, not on directories.
+    // Also lock the PID file, opened for writing: on NFS, other hosts cannot see a directory lock.
     lock = tryLock(draft, 'exclusive', 'r+');
     for (let attempt = 0; attempt < attempts; attempt += 1) {
       if (tryLink(draft, path)) return { release };
@@ -110,7 +116,10 @@ function createPidFile(directory: string): FileLock {
   }
 }
 
-/** A PID means nothing in another namespace, so it decides only for releases up to 0.3.0. */
+/**
+ * Whether the owner named in the PID file still holds the lock. Tests the file's flock, which works
+ * across PID namespaces. Releases up to 0.3.0 take no flock, so their PID is checked instead.
+ */
 function isHeldBy(owner: Owner, path: string): boolean {
   if (owner.host === undefined) return isAlive(owner);
   try {

@@ -2,17 +2,21 @@ import { join } from 'node:path';
 import { mebibyte } from '../../common/types.ts';
 import { type FileSystem, FsyncError, type LogFile } from './file-system.ts';
 
-/** The log and the metadata have separate reserves, so votes persist after the log's is used up. */
+/**
+ * Files that reserve disk space and are deleted when the disk fills up. The metadata has its own,
+ * so that votes can still be persisted after the log has used up its reserve.
+ */
 const logReserveName = 'reserve';
 const metadataReserveName = 'reserve-metadata';
 const metadataReserveBytes = mebibyte / 4;
-/** On a small disk, the reserve is capped at this fraction of the capacity. */
+/** On a small disk, the space reserved for emergencies is capped at this fraction of its size. */
 const reserveFraction = 1 / 20;
-/** Startup releases the log's reserve if free space is below this. */
+/** With less free space than this at startup, the log's reserve file is deleted to make room. */
 const startBytes = mebibyte / 2;
 const pollMs = 1000;
 /**
- * Polls to wait after a failed refill. Free space under a quota is invisible until a write fails.
+ * How many disk checks to skip after failing to recreate a reserve file. Under a quota, the disk
+ * can report free space even though writes keep failing.
  */
 const refillBackoffPolls = 10;
 const warnAbove = 0.8;
@@ -54,13 +58,15 @@ export class DiskSpace {
     return this.#isFull;
   }
 
-  /** Releases the log's reserve if startup needs the space. Call this before the first write. */
+  /** Deletes the log's reserve file if the disk is nearly full. Call it before the first write. */
   freeSpaceForStartup(): void {
     const { freeBytes } = this.#fileSystem.getSpace(this.#directory);
     if (freeBytes < startBytes) this.#release(logReserveName);
   }
 
-  /** Wraps the file system so that an out-of-space write releases a reserve and is retried once. */
+  /**
+   * Wraps the file system so that a write on a full disk deletes a reserve file and retries once.
+   */
   withReserve(): FileSystem {
     const fileSystem = this.#fileSystem;
     return {
@@ -127,7 +133,7 @@ export class DiskSpace {
     // Require extra headroom, or refilling the reserve would make the disk full again.
     const looksFree = freeBytes > missingBytes + 1.5 * this.#reserveBytes;
     const hasSpace = looksFree && (missingBytes === 0 || (await this.#refill()));
-    // A missing reserve counts as low space: releasing it at startup makes the disk look freer.
+    // Treat a missing reserve file as low space, because deleting it is what freed the space.
     const isLow = freeBytes < this.#reserveBytes || missingBytes > 0;
     const isFull = !hasSpace && (this.#isFull || isLow);
     if (isFull === this.#isFull) return;

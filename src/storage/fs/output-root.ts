@@ -9,7 +9,7 @@ import { join } from 'node:path';
 export function resolveOutputRoot(dataRoot: string, nodeId: string): string {
   const directory = join(dataRoot, nodeId);
   const inside = join(directory, 'gossip-raft-output');
-  // Once chosen it stays in use: an agent must find the records of the services that still run.
+  // Keep using this directory if it exists: it holds the agent's records of running services.
   if (existsSync(inside)) return inside;
   if (isWritable(dataRoot) || isWritable(join(dataRoot, 'logs'))) return dataRoot;
   return isWritable(directory) ? inside : dataRoot;

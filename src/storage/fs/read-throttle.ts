@@ -1,6 +1,6 @@
 import type { FileSystem, LogFile } from './file-system.ts';
 
-/** Shorter delays accumulate until they are worth a timer. */
+/** The shortest sleep. Smaller throttling delays are added up until they reach this length. */
 const waitMinMs = 20;
 
 /**

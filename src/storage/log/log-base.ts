@@ -26,7 +26,10 @@ type Extent = Pick<RecoveredLog, 'runs' | 'lastIndex'> & {
 
 const noSnapshot: SnapshotInfo = { position: noPosition, isFetched: false };
 
-/** Determines the base position of a recovered log, given the newest snapshot. */
+/**
+ * Determines the position just before the log's first usable entry at startup, and whether the log
+ * must be discarded because it does not reach the newest snapshot.
+ */
 export function findLogBase(log: Extent, snapshot: SnapshotInfo = noSnapshot): LogBase {
   const { position } = snapshot;
   if (!reachesSnapshot(log, position)) return { base: position, needsReset: true };
@@ -35,7 +38,8 @@ export function findLogBase(log: Extent, snapshot: SnapshotInfo = noSnapshot): L
   if (firstIndex === position.index + 1) return { base: position, needsReset: false };
   const [first] = runs;
   assert(first !== undefined, 'a log that reaches a snapshot must have entries');
-  // The term of the preceding entry is unknown, so the first entry itself becomes the base.
+  // The log must start after an entry whose term is known. The preceding entry is gone, so treat
+  // the first stored entry as already compacted.
   return { base: { term: first.term, index: firstIndex }, needsReset: false };
 }
 

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { LogWatermark, MetadataDocument } from '../metadata/metadata-document.ts';
 
-/** Persists the log watermark (`logFloor`). Implemented by `Metadata`. */
+/** Persists the range of entries that the log must contain, which is used to detect data loss. */
 export type WatermarkStore = {
   readonly logFloor: LogWatermark | undefined;
   update(patch: Partial<Pick<MetadataDocument, 'logFloor' | 'isRecovering'>>): void;
@@ -21,18 +21,18 @@ export class WatermarkTracker {
     this.#store = store;
   }
 
-  /** The stored watermark. Undefined in a data directory that predates watermarks. */
+  /** The persisted range that the log must contain. Undefined in data from older releases. */
   get stored(): LogWatermark | undefined {
     return this.#store.logFloor;
   }
 
-  /** Persists a watermark. Everything it covers must already be durable. */
+  /** Persists the range that the log must contain. All entries in it must already be durable. */
   set(watermark: LogWatermark): void {
     if (!isDeepStrictEqual(this.#store.logFloor, watermark))
       this.#store.update({ logFloor: watermark });
   }
 
-  /** Call once a new segment, its directory entry and all earlier entries are durable. */
+  /** Records a new segment. Call it once the file and all earlier entries are durable. */
   afterRollover(segments: readonly { readonly firstIndex: number }[]): void {
     const newestFirstIndex = segments.at(-1)?.firstIndex ?? 0;
     const firstIndex = segments[0]?.firstIndex ?? 0;
@@ -46,14 +46,14 @@ export class WatermarkTracker {
       this.set({ ...watermark, durableIndex });
   }
 
-  /** Call before deleting the segments that start before `firstIndex`. */
+  /** Records that the log now starts at `firstIndex`. Call it before deleting older segments. */
   beforeCompaction(firstIndex: number): void {
     const watermark = this.#store.logFloor;
     if (watermark !== undefined && firstIndex > watermark.firstIndex)
       this.set({ ...watermark, firstIndex });
   }
 
-  /** Call before removing the entries from `fromIndex` onward. */
+  /** Records that the log ends before `fromIndex`. Call it before truncating the files. */
   beforeTruncate(fromIndex: number, segments: readonly { readonly firstIndex: number }[]): void {
     const watermark = this.#store.logFloor;
     if (watermark === undefined) return;
@@ -65,7 +65,10 @@ export class WatermarkTracker {
     });
   }
 
-  /** Call before deleting all segments. A durable snapshot must cover the log up to `baseIndex`. */
+  /**
+   * Records that the log is empty. Call it before deleting all segments, once a durable snapshot
+   * covers the entries up to `baseIndex`.
+   */
   beforeClear(baseIndex: number): void {
     this.set({ firstIndex: baseIndex + 1, newestFirstIndex: 0, durableIndex: baseIndex });
   }

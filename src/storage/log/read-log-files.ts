@@ -30,11 +30,11 @@ export type LogFiles = {
   readonly segments: Segment[];
   readonly tail: LogTail;
   readonly runs: readonly { readonly term: Term; readonly firstIndex: LogIndex }[];
-  /** Segments that precede a gap which the snapshot covers. */
+  /** Old segments that are followed by a gap. The snapshot covers both, so they can be deleted. */
   readonly obsolete: readonly string[];
   /** Segments that are corrupt from the start or that follow lost entries. */
   readonly unusable: readonly string[];
-  /** The first problem found that the snapshot does not cover. */
+  /** The first log corruption that affects entries which are not in the snapshot. */
   readonly corruption: SegmentProblem | undefined;
   /** A problem that is harmless because the snapshot covers the affected entries. */
   readonly repaired: SegmentProblem | undefined;
@@ -44,7 +44,7 @@ export type SegmentProblem = { readonly path: string; readonly why: string };
 /** Headroom for the read buffer, since full segments vary slightly in size. */
 const growthFactor = 1.1;
 
-/** Reads all segments in order, truncates a torn write and checks the log against the watermark. */
+/** Reads all segments in order, truncates a torn write and checks that no durable entry is lost. */
 export async function readLogFiles(
   options: ReadOptions,
   watermark: LogWatermark | undefined,
@@ -172,7 +172,10 @@ class LogScanner implements LogFiles {
     this.tail.push(entry);
   }
 
-  /** A zeroed tail or a missing segment looks like a shorter log. Only the watermark reveals it. */
+  /**
+   * Checks that the log contains the range recorded in the metadata. Without this check, a zeroed
+   * tail or a missing segment would pass for a valid, shorter log.
+   */
   checkWatermark(): void {
     const isFetched = this.#options.snapshot?.isFetched === true;
     const lastIndex = Math.max(this.tail.lastIndex, isFetched ? this.#snapshotIndex : 0);
@@ -197,9 +200,9 @@ class LogScanner implements LogFiles {
   }
 
   /**
-   * Rewrites the end of the segment. After a failed fsync the kernel marks the unwritten pages
-   * clean, so another fsync alone would falsely report them durable. At most one group was in
-   * flight.
+   * Rewrites the end of the segment, in case the previous process exited after a failed fsync. The
+   * kernel then marks unwritten pages clean, so another fsync alone would falsely succeed. Only the
+   * last group commit can be affected.
    */
   async #rewriteTail({ file, endOffset }: Segment): Promise<void> {
     const bytes = Buffer.alloc(Math.min(endOffset, Math.max(groupMaxBytes, this.#lastEntryBytes)));
@@ -209,7 +212,8 @@ class LogScanner implements LogFiles {
   }
 
   /**
-   * After a crash, the newest entries may be only in the page cache. Sync before reporting them.
+   * Syncs the recovered log. After a process crash, its newest entries may exist only in the page
+   * cache and must not be acknowledged yet.
    */
   async makeDurable(): Promise<void> {
     const { fileSystem, directory } = this.#options;

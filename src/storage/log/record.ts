@@ -40,7 +40,10 @@ export type RecordHeader = {
 };
 export type LogRecord =
   | (RecordHeader & { readonly type: 'entry'; readonly entry: Entry })
-  /** A durability mark has no entry, only `durableBefore`. It is written when the log goes idle. */
+  /**
+   * A record without an entry, written when the log goes idle. It notes the last durable index, so
+   * that recovery can tell corruption of the last entries from a torn write.
+   */
   | (RecordHeader & { readonly type: 'mark' });
 
 type Fields = Omit<Entry, 'kind' | 'index' | 'term' | 'wallMs'> & {

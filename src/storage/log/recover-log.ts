@@ -132,7 +132,8 @@ async function resetToSnapshot(
   { fileSystem, directory, snapshot }: RecoverOptions,
   opened: Set<LogFile>,
 ): Promise<void> {
-  // Mark the snapshot as fetched, so that the next start does not expect the log to reach it.
+  // Mark the snapshot as fetched from a peer. A log that ends before a locally taken snapshot would
+  // be treated as data loss at the next start.
   if (snapshot?.isFetched === false) await markAsFetched(fileSystem, directory, base);
   for (const { file, path } of segments.splice(0).reverse()) {
     opened.delete(file);

@@ -34,8 +34,8 @@ type ScanOptions = {
    */
   readonly nextFirstIndex: number | undefined;
   /**
-   * Whether the watermark covers this segment, so that its entries may have been acknowledged.
-   * Undefined if the directory has no watermark.
+   * Whether the metadata records this segment as durable, so that its entries may have been
+   * acknowledged. Undefined in data from older releases.
    */
   readonly isKnown: boolean | undefined;
   /** Provides a read buffer of exactly this size. Entry payloads are views into it. */
@@ -76,7 +76,7 @@ export async function scanSegment(
   }
   const written = trimZeros(content);
   if (written.length <= segment.endOffset) return { segment, ending: { type: 'clean' } };
-  // If no entry is missing, the trailing bytes are a durability mark that was never synced.
+  // If no entry is missing, the trailing bytes are an unsynced marker record, which holds no data.
   const isComplete = options.nextFirstIndex === segment.lastIndex + 1;
   if (isComplete) return { segment, ending: { type: 'clean' } };
   const isLast = options.nextFirstIndex === undefined;

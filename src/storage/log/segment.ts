@@ -28,9 +28,7 @@ const checkpointBytes = 64 * 1024;
 export const groupMaxBytes = 8 * mebibyte;
 /** Number of zero bytes preallocated at a time. */
 export const fillBytes = mebibyte;
-/**
- * Larger groups skip preallocation, since writing every byte twice would cost more than it saves.
- */
+/** Writes above this size skip preallocation: writing zeros first would cost more than it saves. */
 const preallocateGroupMaxBytes = 64 * 1024;
 const zeros = Buffer.alloc(fillBytes);
 /** Default size of one read. */
@@ -238,8 +236,8 @@ export async function findTruncationPoint(
  */
 export async function writeDurably(segment: Segment, bytes: Uint8Array): Promise<void> {
   const isPreallocated = segment.endOffset + bytes.length <= segment.filledBytes;
-  // Write-through syncs only its own bytes. If a power failure lost an earlier unsynced mark, the
-  // records after it would be unreachable.
+  // An O_DSYNC write syncs only its own bytes, so use it only if the rest of the file is durable.
+  // Otherwise a power failure could leave a hole that hides the new records from recovery.
   const mayWriteThrough = segment.isSynced && isPreallocated;
   segment.isSynced = false;
   if (!(mayWriteThrough && (await tryWriteThrough(segment, bytes)))) {
@@ -274,7 +272,8 @@ async function preallocate(segment: Segment, sizeBytes: number): Promise<void> {
 }
 
 /**
- * Appends a durability mark, unless the disk is full. The next record carries the same information.
+ * Appends a marker record with the last durable index. Skips it if the disk is full, which is safe
+ * because the next entry's record also carries that index.
  */
 export async function writeMark(segment: Segment, durableBefore: number): Promise<void> {
   const buffer = Buffer.alloc(recordHeaderBytes);

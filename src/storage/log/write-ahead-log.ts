@@ -22,7 +22,7 @@ import {
   writeMark,
 } from './segment.ts';
 
-/** Idle time after which the log writes a durability mark, without syncing it. */
+/** Idle time after which the log appends an unsynced marker record with its last durable index. */
 const markDelayMs = 100;
 /** Retry interval on a full disk. The log fails if its backlog exceeds `backlogMaxBytes`. */
 const diskFullRetryMs = 500;
@@ -60,9 +60,13 @@ export class WriteAheadLog implements LogStore {
   #hasFailed = false;
   #isClosed = false;
   #syncCount = 0;
-  /** Base index of the latest reset. Older segments may remain until the reset reaches the disk. */
+  /**
+   * The snapshot index at which the log was last cleared. Older segments may still await deletion.
+   */
   #resetIndex = 0;
-  /** Incremented before and after each truncation or reset, to detect races with a scan. */
+  /**
+   * Changes on each truncation or reset, so that a corruption scan can detect concurrent removal.
+   */
   #removalVersion = 0;
   /** Resolves when all in-flight file reads have finished. */
   #reading: Promise<unknown> = Promise.resolve();
@@ -181,7 +185,7 @@ export class WriteAheadLog implements LogStore {
       await syncDirectory(directory);
       [oldest, next] = this.#segments;
     }
-    // A concurrent reset has already set a different base.
+    // Report no compaction if a snapshot installation has cleared the log in the meantime.
     return baseIndex === this.#resetIndex ? this.firstIndex : undefined;
   }
 
@@ -229,7 +233,10 @@ export class WriteAheadLog implements LogStore {
     for (const { file } of this.#segments) await file.close();
   }
 
-  /** Records the durable index for the next start. A failure only weakens loss detection. */
+  /**
+   * Persists the last durable index, so that the next startup can detect lost entries. If this
+   * write fails, the log itself is still valid.
+   */
   async #recordDurableIndex(): Promise<void> {
     await this.#writeMark();
     this.#watermark.advance(this.#durableIndex);
@@ -286,7 +293,7 @@ export class WriteAheadLog implements LogStore {
     }
   }
 
-  /** Writes one group. If the disk is full, waits and returns false so that the caller retries. */
+  /** Writes and syncs a batch of entries. On a full disk, waits and returns false for a retry. */
   async #tryGroup(entries: readonly Entry[]): Promise<boolean> {
     try {
       const segment = await this.#segmentFor(entries[0]?.index ?? 0);
@@ -309,11 +316,12 @@ export class WriteAheadLog implements LogStore {
     segment.lastIndex = entries.at(-1)?.index ?? segment.lastIndex;
     segment.filledBytes = Math.max(segment.filledBytes, segment.endOffset);
     this.#durableIndex = segment.lastIndex;
-    // With a removal queued, these indexes may belong to newer entries that are not on disk yet.
+    // Keep the entries cached if a truncation or reset is queued: their indexes may already belong
+    // to replacement entries that are not on disk yet.
     if (this.#hasOnlyWrites) this.#tail.release(this.#durableIndex);
   }
 
-  /** Returns the current segment, or a new one if it is full and therefore already durable. */
+  /** Returns the segment to append to, starting a new one if the current segment is full. */
   async #segmentFor(index: number): Promise<Segment> {
     const current = this.#segments.at(-1);
     if (current !== undefined && current.endOffset < this.#options.segmentMaxBytes) return current;
@@ -344,7 +352,8 @@ export class WriteAheadLog implements LogStore {
   /** Truncates the log on disk, newest segment first, so that a crash leaves a valid prefix. */
   async #truncateFiles(fromIndex: number): Promise<void> {
     this.#watermark.beforeTruncate(fromIndex, this.#segments);
-    // Lower this before awaiting, because a concurrent compaction raises the watermark to it.
+    // Lower the durable index before awaiting. A concurrent compaction could otherwise persist the
+    // old value, and the truncated entries would look lost at the next start.
     this.#durableIndex = Math.min(this.#durableIndex, fromIndex - 1);
     await this.#removeFilesFrom(fromIndex);
     const segment = this.#segments.at(-1);

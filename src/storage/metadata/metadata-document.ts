@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { leaseMaxMs } from '../../common/types.ts';
 
-/** Version 1 has no checksum. Such a file is accepted and rewritten during the same startup. */
+/** The format version of metadata.json. Version 1 files lack a checksum; startup upgrades them. */
 export const formatVersion = 2;
 
 const count = z.number().int().nonnegative().max(Number.MAX_SAFE_INTEGER);
@@ -47,13 +47,16 @@ const documentSchema = z.object({
   clusterName: z.string(),
   nodeId: z.string(),
   directoryId: z.string().min(1),
-  /** Increases on every start. The low bits are random. */
+  /** Identifies the server's latest boot: a boot counter with random low bits. */
   incarnation: count,
   term: count,
   vote: z.string().optional(),
   config: z
     .object({
-      /** Missing in files from before release 0.2. The next leader assigns an ID. */
+      /**
+       * The cluster ID. Missing in files from before release 0.2, until the next leader assigns
+       * one.
+       */
       clusterId: z.string().min(1).optional(),
       id: z.object({ term: count, version: count }),
       members: z.array(memberSchema).readonly(),
@@ -70,7 +73,7 @@ const documentSchema = z.object({
   isRecovering: z.boolean().default(false),
   /** The server has learned that its data directory was rolled back to an older copy. */
   isOutdated: z.boolean().default(false),
-  /** The latest known incarnation of each peer. */
+  /** The latest known boot of each peer, used to detect a rollback of its data directory. */
   knownBoots: z
     .array(z.object({ id: z.string(), directoryId: z.string(), incarnation: count }))
     .readonly()

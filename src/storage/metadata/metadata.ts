@@ -124,12 +124,15 @@ export class Metadata implements MetadataStore {
     return this.#db.data.removedFrom as Position | undefined;
   }
 
-  /** The log watermark. Undefined in a data directory that predates watermarks. */
+  /** The range of entries that the log must contain. Undefined in data from older releases. */
   get logFloor(): LogWatermark | undefined {
     return this.#db.data.logFloor;
   }
 
-  /** The archive manifest. Undefined if nothing is archived or the directory predates manifests. */
+  /**
+   * The range of journal entries that the archive must contain. Undefined if nothing is archived,
+   * and in data from older releases.
+   */
   get archiveFloor(): ArchiveManifest | undefined {
     return this.#db.data.archiveFloor;
   }
@@ -146,7 +149,7 @@ export class Metadata implements MetadataStore {
     }
   }
 
-  /** Persists a new incarnation. Call this before sending any message. `random` is in [0, 1). */
+  /** Persists a new ID for this boot. Call it before sending any message. `random` is in [0, 1). */
   beginIncarnation(random: number): void {
     this.#write({ ...this.#db.data, incarnation: nextIncarnation(this.incarnation, random) });
   }

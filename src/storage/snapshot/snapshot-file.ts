@@ -19,12 +19,14 @@ export const isSnapshotName = (name: string): boolean => namePattern.test(name);
 
 export type SnapshotHeader = {
   readonly clusterName: string;
-  /** Undefined in restored snapshots and in those from before release 0.2. */
+  /** The cluster ID. Undefined in snapshots created by a restore or before release 0.2. */
   readonly clusterId: ClusterId | undefined;
   readonly position: Position;
   /** Identifies the content that a restored snapshot was built from. Otherwise undefined. */
   readonly origin?: string | undefined;
-  /** The feature level a server must support to continue from this snapshot. 1 in format 1. */
+  /**
+   * The feature level that a server must support to load this snapshot. Defaults to 1 in old files.
+   */
   readonly commandLevel: number;
 };
 export type SavedSnapshot = { readonly path: string; readonly sizeBytes: number };
@@ -96,7 +98,9 @@ export const installFetched = (
   position: Position,
 ): Promise<string> => installSnapshotFile(fileSystem, directory, temporary, position, '-fetched');
 
-/** Marks a local snapshot as fetched, which means that the log is not required to reach it. */
+/**
+ * Marks a local snapshot as fetched from a peer, so that startup accepts a log that ends earlier.
+ */
 export async function markAsFetched(
   fileSystem: FileSystem,
   directory: string,
@@ -219,7 +223,7 @@ function encodeJson(record: object): Buffer {
   return Buffer.from(`${isWide ? 'U' : 'L'}${text}`, isWide ? 'utf8' : 'latin1');
 }
 
-/** A frame without the record tag is a format 1 JSON record. */
+/** Extracts a state record from a frame. Files in format version 1 store their records as JSON. */
 const decodeRecord = (payload: Buffer): Uint8Array =>
   payload[0] === recordTag[0]
     ? payload.subarray(1)

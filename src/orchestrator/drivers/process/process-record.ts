@@ -18,7 +18,7 @@ const recordSchema = z.object({
   instance: z.string(),
   epoch: z.number().int(),
   service: z.string(),
-  /** Names of the unit's long-running services, which excludes init services. */
+  /** Names of the instance's long-running services, excluding one-off init services. */
   lasting: z.array(z.string()),
   /** 0 if the record was written before the process was spawned. */
   pid: z.number().int().nonnegative(),
@@ -106,7 +106,7 @@ export function findStrayPids(
   { instance, epoch, service }: ProcessRecord,
   folder: string,
 ): number[] {
-  // Older versions used the second path as HOME.
+  // Older releases used the instance directory itself as HOME, so match that path too.
   const homes = [homePath(folder, instance), join(folder, instance)].map(home => `HOME=${home}`);
   const markers = [`SERVICE_EPOCH=${epoch}`, `SERVICE_NAME=${service}`];
   return allPids().filter(pid => {

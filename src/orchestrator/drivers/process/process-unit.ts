@@ -25,7 +25,7 @@ export class ProcessUnit implements RunId, RunningInstance {
     { instance, epoch }: RunId,
     fields: {
       readonly addresses: RunningInstance['addresses'];
-      /** The long-running services. The unit ends when any of them exits. */
+      /** Names of the long-running services. The whole instance stops when any of them exits. */
       readonly mainServices: readonly string[];
       /** Path of the log file that all services share. */
       readonly output: string;
@@ -47,7 +47,7 @@ export class ProcessUnit implements RunId, RunningInstance {
     const { service } = process.record;
     process.ended
       .then(end => {
-        // An init service is expected to exit successfully; that does not end the unit.
+        // A one-off init service is expected to exit successfully, so keep the instance running.
         if (end.isSuccess && !this.#mainServices.includes(service)) return;
         const name = this.#mainServices.length > 1 ? `${service}: ` : '';
         this.#resolveExit({ ...end, message: `${name}${end.message}` });
@@ -68,7 +68,7 @@ export class ProcessUnit implements RunId, RunningInstance {
       if (this.#isStopping) return;
       const process = await start(service);
       this.add(process);
-      // The unit was stopped while this process was starting.
+      // The instance was asked to stop while this process was starting.
       if (this.#isStopping) process.kill();
     }
   }
@@ -87,7 +87,7 @@ export class ProcessUnit implements RunId, RunningInstance {
 
   #end(end: (process: ServiceProcess) => void): void {
     this.#isStopping = true;
-    // Services that never started will not report an exit, so end the unit explicitly.
+    // Services that never started will not report an exit, so end the instance explicitly.
     if (!this.isFullyStarted)
       this.fail('the instance was stopped before all its services had started');
     for (const process of this.#processes) end(process);
@@ -117,7 +117,7 @@ export class ProcessUnit implements RunId, RunningInstance {
       const dependency = this.#processes.find(({ record }) => record.service === service);
       if (dependency === undefined) return false;
       if (condition === 'healthy' && (await dependency.check()) !== '') return false;
-      // A failed dependency ends the unit, which also ends this wait.
+      // If the dependency fails, the whole instance is stopped, so this wait cannot hang.
       const end = condition === 'completed' && (await Promise.race([dependency.ended, wait(0)]));
       if (end === undefined || (end !== false && !end.isSuccess)) return false;
     }
@@ -127,7 +127,7 @@ export class ProcessUnit implements RunId, RunningInstance {
   async #waitForExit(firstExit: Promise<ExitResult>): Promise<ExitResult> {
     const rotateTimer = setInterval(() => rotate(this.#logFile), rotateIntervalMs);
     const { isSuccess, message } = await firstExit;
-    // When one service exits, the rest of the unit stops too.
+    // The services of an instance run together, so stop the others when one exits.
     if (!this.#isStopping) for (const process of this.#processes) process.stop();
     this.#isStopping = true;
     await this.#starting;

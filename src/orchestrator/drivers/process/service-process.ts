@@ -104,7 +104,7 @@ export class ServiceProcess {
   }
 }
 
-/** Polls while the condition holds. An error, such as EMFILE, counts as true. */
+/** Polls until the condition is false. Keeps polling if the check throws, for example on EMFILE. */
 async function waitWhile(condition: () => boolean): Promise<void> {
   const mayHold = (): boolean => {
     try {
