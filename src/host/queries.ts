@@ -24,6 +24,8 @@ export type ReadOptions = ConsistencyOptions & {
   readonly minIndex: number;
   /** How long to wait for `minIndex` to be applied. The default and maximum is 10 seconds. */
   readonly waitMaxMs?: number;
+  /** Called on the state that serves the query. If it returns false, the query does not run. */
+  readonly isAllowed?: () => boolean;
 };
 
 export type QueryReply<Name extends QueryName> =
@@ -74,12 +76,15 @@ export class QueryExecutor {
     }
     const read = await this.#read(effectiveConsistency(name, options), () => ({
       index: this.#context.applyLoop.state.appliedIndex,
-      answer: this.#execute(name, query, receivedAtMs),
+      answer:
+        options.isAllowed?.() === false ? undefined : this.#execute(name, query, receivedAtMs),
     }));
     if ('refused' in read) return { answer: undefined, refused: read.refused };
     const readAtMs = this.#context.host.now();
     const { guarantee } = read;
     const { index, answer } = read.value;
+    if (answer === undefined)
+      return { answer, refused: { reason: 'denied', detail: 'access denied' } };
     try {
       const result = (await answer()) as QueryResult<Name>;
       if (guarantee.staleMs === undefined) return { answer: result, guarantee, index };

@@ -13,6 +13,7 @@ import { resolveOutputRoot } from '../storage/fs/output-root.ts';
 import { openServerStorage, type ServerStorage } from '../storage/server-storage.ts';
 import { type GrpcServer, startGrpcServer } from '../transport/grpc/grpc-server.ts';
 import type { Transport } from '../transport/peer/transport.ts';
+import { AccessControl } from './access/access-control.ts';
 import { ForeignPeerTracker } from './core/foreign-peers.ts';
 import { memoryWarnings, tailBudgetBytes } from './core/memory-budget.ts';
 import type { ServerContext } from './core/server-context.ts';
@@ -35,6 +36,7 @@ import { handOverLeadership, stopConsensus } from './lifecycle/shutdown.ts';
 import { prepareUpgrade } from './lifecycle/upgrade-events.ts';
 import { SqliteMirror } from './mirrors/sqlite-mirror.ts';
 import { createClientServices } from './rpc/client-service.ts';
+import { protectService } from './rpc/protect-service.ts';
 import { serveClient } from './rpc/serve-client.ts';
 import { ServerSecurity } from './security/server-security.ts';
 import { ServiceReporter } from './services/service-reporter.ts';
@@ -113,10 +115,12 @@ async function start(
   );
   server = parts;
   security.start(parts.context);
+  parts.context.access.start();
   const listen = (): Promise<GrpcServer> =>
     startGrpcServer(endpoint, parts.services, {
       retryMs: listenRetryMs,
       credentials: security.credentials,
+      protectReflection: service => protectService(parts.context.access, service),
       admitted: connection => security.callers.recordConnection(connection),
       waiting: text => eventLog.log('warn', text),
       refused: (address, reason) => eventLog.refused(address, reason),
@@ -267,6 +271,7 @@ function assemble(
   const scrubber = createScrubber(options, storage, host, snapshots.fetcher, eventLog);
   const context: ServerContext = {
     ...host,
+    access: new AccessControl({ ...host, credentials: security.credentials, security }),
     cluster: () => raftView.cluster,
     foreignPeers,
     credentials: security.credentials,
@@ -283,16 +288,25 @@ function assemble(
     openChanges: [],
     ...createDiskStatus(storage, scrubber),
   };
-  const clientServices = createClientServices(context, text => eventLog.log('warn', text));
   return {
     context,
-    services: [service, ...clientServices, ...serveClient(context, configuration.limits)],
+    services: [service, ...createProtectedServices(context, options, eventLog)],
     cancelFetches: () => snapshots.fetcher.cancel(),
     scrubber,
     raftView,
     serviceReporter,
   };
 }
+
+const createProtectedServices = (
+  context: ServerContext,
+  { configuration }: ServerOptions,
+  eventLog: EventLog,
+) =>
+  [
+    ...createClientServices(context, text => eventLog.log('warn', text)),
+    ...serveClient(context, configuration.limits),
+  ].map(service => protectService(context.access, service));
 
 /** Updates peer connections and listen addresses after a membership change. */
 function updateAddresses(raftView: View, transport: Transport, addresses: ListenAddresses): void {
@@ -356,6 +370,7 @@ async function close(
   storage: ServerStorage,
 ): Promise<void> {
   context.security.close();
+  context.access.stop();
   context.host.stop();
   const scrubberStopped = scrubber.stop();
   cancelFetches();

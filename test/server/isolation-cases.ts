@@ -12,6 +12,7 @@ import type { WatchReply } from '../../src/transport/generated/gossipraft/WatchR
 import type { Case } from '../fixtures/cases.ts';
 import { putKey, txn } from '../fixtures/commands.ts';
 import { connectToFakeServers } from '../fixtures/fake-servers.ts';
+import { createOpenAccess } from '../fixtures/open-access.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { until } from '../fixtures/until.ts';
 import { LogHarness } from '../machines/runtime/log-harness.ts';
@@ -30,6 +31,7 @@ function invoke<Reply>(name: string, parts: object, fields: object = {}) {
     cluster: () => cluster,
     host: { view: () => ({ role: 'leader', peers: [], timings: { heartbeatIntervalMs: 1000 } }) },
     callers: new Set(),
+    access: createOpenAccess(),
     onRequestError: (error: unknown) => logged.push(error),
     ...parts,
   } as never);

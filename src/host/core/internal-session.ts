@@ -1,3 +1,4 @@
+import type { Principal } from '../../machines/auth/principal.ts';
 import { encodeCommand, encodeRequest, encodeTransact } from '../../machines/runtime/command.ts';
 import type { Result } from '../../machines/runtime/result.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
@@ -5,6 +6,8 @@ import type { HostContext } from './host-context.ts';
 
 /** Receives undefined if the proposal was rejected or its outcome is unknown. */
 type ResultCallback = (result: Result | undefined) => void;
+/** Adds the principals of its transactions to an encoded command. */
+type Attribute = (command: Uint8Array, principals: readonly Principal[]) => Uint8Array;
 
 /**
  * Client session for writes that the server submits itself. The session is opened by the first
@@ -12,19 +15,31 @@ type ResultCallback = (result: Result | undefined) => void;
  */
 export class InternalSession {
   readonly #context: Pick<HostContext, 'requests' | 'host'>;
+  readonly #attribute: Attribute;
   #session: number | undefined;
   #isOpening = false;
   #lastSequence = 0;
-  #waiting: { readonly transaction: Transaction; readonly callback: ResultCallback }[] = [];
+  #waiting: {
+    readonly transaction: Transaction;
+    readonly principal: Principal;
+    readonly callback: ResultCallback;
+  }[] = [];
   readonly #inFlight = new Map<number, ResultCallback>();
 
-  constructor(context: Pick<HostContext, 'requests' | 'host'>) {
+  constructor(
+    context: Pick<HostContext, 'requests' | 'host'>,
+    attribute: Attribute = command => command,
+  ) {
+    this.#attribute = attribute;
     this.#context = context;
   }
 
-  transact(transaction: Transaction): Promise<Result | undefined> {
+  transact(
+    transaction: Transaction,
+    principal: Principal = { kind: 'anonymous' },
+  ): Promise<Result | undefined> {
     return new Promise(resolve => {
-      this.#waiting.push({ transaction, callback: resolve });
+      this.#waiting.push({ transaction, principal, callback: resolve });
       if (this.#session !== undefined) this.#send(this.#session);
       else this.#open();
     });
@@ -34,16 +49,19 @@ export class InternalSession {
     if (this.#isOpening) return;
     this.#isOpening = true;
     const { requests } = this.#context;
-    requests.propose([encodeCommand({ type: 'openSession', nonce: '' })], outcome => {
-      if (outcome.type !== 'appended') this.#failPending();
-      else {
-        const { position } = outcome;
-        requests.appliedAt(position, isApplied => {
-          if (isApplied) this.#onOpened(position.index);
-          else this.#failPending();
-        });
-      }
-    });
+    requests.propose(
+      [this.#attribute(encodeCommand({ type: 'openSession', nonce: '' }), [])],
+      outcome => {
+        if (outcome.type !== 'appended') this.#failPending();
+        else {
+          const { position } = outcome;
+          requests.appliedAt(position, isApplied => {
+            if (isApplied) this.#onOpened(position.index);
+            else this.#failPending();
+          });
+        }
+      },
+    );
   }
 
   #onOpened(session: number): void {
@@ -66,14 +84,14 @@ export class InternalSession {
   #send(session: number): void {
     const waiting = this.#waiting;
     this.#waiting = [];
-    for (const { transaction, callback } of waiting) {
+    for (const { transaction, principal, callback } of waiting) {
       this.#lastSequence += 1;
       const sequence = this.#lastSequence;
       this.#inFlight.set(sequence, callback);
       const [oldest = sequence] = this.#inFlight.keys();
       const request = encodeRequest({ transaction, idempotency: undefined });
       const command = encodeTransact({ session, ackedBelow: oldest }, [{ sequence, request }]);
-      this.#context.requests.propose([command], outcome => {
+      this.#context.requests.propose([this.#attribute(command, [principal])], outcome => {
         if (outcome.type === 'appended') return;
         this.#inFlight.delete(sequence);
         callback(undefined);

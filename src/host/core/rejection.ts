@@ -3,7 +3,14 @@ import type { QueryRefusal, QueryRefused } from '../../machines/contract/machine
 
 /** The reason why this server rejected a read. The read had no effect. */
 export type ReadRejection = {
-  readonly reason: 'notLeader' | 'tooStale' | 'overloaded' | 'unreadable' | 'level' | QueryRefusal;
+  readonly reason:
+    | 'notLeader'
+    | 'tooStale'
+    | 'overloaded'
+    | 'unreadable'
+    | 'level'
+    | 'denied'
+    | QueryRefusal;
   /** Human-readable explanation. */
   readonly detail: string;
   readonly leader?: NodeId;

@@ -40,6 +40,11 @@ export type DispatcherConnection = {
   close(): void;
 };
 
+export type CancellableConnection = DispatcherConnection & {
+  /** Drops a request without a response. Jobs that are being claimed for it are released. */
+  cancel(id: string): void;
+};
+
 type ConnectionState = { readonly listener: ClaimListener; isClosed: boolean };
 type Waiter = WaitingClaim<ConnectionState>;
 
@@ -102,12 +107,13 @@ export class JobDispatcher {
     return this.#waiting.queues();
   }
 
-  open(listener: ClaimListener): DispatcherConnection {
+  open(listener: ClaimListener): CancellableConnection {
     const connection: ConnectionState = { listener, isClosed: false };
     this.#connections.add(connection);
     return {
       claim: request => this.#enqueue(request, connection),
       stopWaiting: id => this.#stopWaiting(id),
+      cancel: id => this.#cancel(id, connection),
       close: () => this.#close(connection),
     };
   }
@@ -182,6 +188,13 @@ export class JobDispatcher {
   /** True if jobs are available and the request is only waiting for earlier claims to finish. */
   #hasJobsFor({ request }: Waiter): boolean {
     return request.queues.some(queue => this.#countClaimable(queue) > 0);
+  }
+
+  #cancel(id: string, connection: ConnectionState): void {
+    const waiter = this.#inFlight.get(id) ?? this.#waiting.get(id);
+    if (waiter?.connection !== connection) return;
+    if (!this.#inFlight.has(id)) this.#waiting.remove(waiter);
+    else this.#inFlight.set(id, { ...waiter, connection: { ...connection, isClosed: true } });
   }
 
   #close(connection: ConnectionState): void {

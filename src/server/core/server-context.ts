@@ -6,6 +6,7 @@ import type { JournalArchive } from '../../storage/archive/journal-archive.ts';
 import type { Caller } from '../../transport/generated/gossipraft/Caller.ts';
 import type { InjectedFaultCounts } from '../../transport/peer/fault-injection.ts';
 import type { Transport } from '../../transport/peer/transport.ts';
+import type { AccessControl } from '../access/access-control.ts';
 import type { TextMirror } from '../mirrors/text-mirror.ts';
 import type { ServerSecurity } from '../security/server-security.ts';
 import type { ForeignPeerTracker } from './foreign-peers.ts';
@@ -13,6 +14,7 @@ import type { RequestTimes } from './request-times.ts';
 
 /** The components of a running server that its RPC handlers use. */
 export type ServerContext = CreatedHost & {
+  readonly access: AccessControl;
   /** Returns the current identity of this server's cluster. */
   readonly cluster: () => ClusterReference;
   /** Logs an unexpected error that failed one request. */

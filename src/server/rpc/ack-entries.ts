@@ -1,46 +1,70 @@
 import type { NodeId } from '../../common/types.ts';
+import { authorizeSession } from '../../machines/runtime/authorize.ts';
 import { encodeResult, type Result } from '../../machines/runtime/result.ts';
 import type { AckEntriesReply } from '../../transport/generated/gossipraft/AckEntriesReply.ts';
 import type { AckEntriesRequest__Output as AckRequest } from '../../transport/generated/gossipraft/AckEntriesRequest.ts';
 import type { Door } from '../../transport/generated/gossipraft/Door.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
+import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { AckStream } from './ack-stream.ts';
-import { endWith } from './end-stream.ts';
+import { denyStream, endWith } from './end-stream.ts';
 import type { Streaming } from './handlers.ts';
 import { notLeader, refused } from './rejections.ts';
+import { ownsSession, refuseUnappliedSession } from './write-access.ts';
 
 /** Handles AckEntries: streams the results of a session's commands as the leader applies them. */
 export const ackEntries =
   (context: ServerContext): Streaming<AckRequest, AckEntriesReply> =>
   call => {
-    const { requests, host, callers } = context;
+    const { requests, host, callers, access } = context;
     const { sessionId, door: endpoint } = call.request;
-    const refusal = checkSession(context, sessionId);
+    const refusal = checkSession(context, sessionId) ?? refuseUnappliedSession(context, sessionId);
     if (refusal !== undefined) {
       endWith(call, { ended: refusal });
       return;
     }
+    const subscriber = new RpcCaller(call);
+    const rule = ownsSession(context, sessionId);
+    const denial = access.isEnabled ? access.check(subscriber, rule) : undefined;
+    if (denial !== undefined) return denyStream(call, denial);
     const acks = new AckStream(call, {
       intervalMs: host.view().timings.heartbeatIntervalMs,
       isBusy: () => host.view().isCommitting,
     });
     const unsubscribe = requests.subscribe(sessionId, {
-      acknowledged: ({ sequence, position, result }) =>
-        acks.push({ sequence, position, result: encodeOrEmpty(context, result) }),
+      acknowledged: ({ sequence, position, result }) => {
+        // A session without an owner gets one with its next write, so check on each result.
+        if (!isOwner(context, subscriber, sessionId)) return;
+        acks.push({ sequence, position, result: encodeOrEmpty(context, result) });
+      },
       ended: leader => acks.end(notLeader(leader ?? host.view().leader)),
     });
-    const caller = { address: call.getPeer(), door: validateEndpoint(context, endpoint) };
+    // Flush first: the pending results may include the revocation itself.
+    const stopMonitoring = access.monitor(subscriber, rule, reason =>
+      queueMicrotask(() => denyStream(call, reason)),
+    );
+    // A user who could advertise an endpoint would receive the tokens of other clients.
+    const isUser = ['token', 'user'].includes(access.identify(subscriber).kind);
+    const caller = {
+      address: call.getPeer(),
+      door: isUser ? null : validateEndpoint(context, endpoint),
+    };
     callers.add(caller);
     const stop = (): void => {
       callers.delete(caller);
       acks.stop();
+      stopMonitoring();
       unsubscribe();
     };
     call.on('cancelled', stop);
     call.on('error', stop);
     call.on('close', stop);
   };
+
+const isOwner = ({ access, applyLoop }: ServerContext, caller: RpcCaller, session: number) =>
+  !access.isEnabled ||
+  authorizeSession(applyLoop.state, access.identify(caller), session) === undefined;
 
 /** Runs inside the apply loop. The client reports an empty result as an unknown outcome. */
 function encodeOrEmpty(context: ServerContext, result: Result): Buffer {

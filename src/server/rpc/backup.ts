@@ -17,8 +17,11 @@ import type { BackupRequest__Output as BackupRequest } from '../../transport/gen
 import { write } from '../../transport/grpc/backpressure.ts';
 import { writeBackupChunk } from '../../transport/wire/backup.ts';
 import { getMalformedReason, requireCount } from '../../transport/wire/validate.ts';
+import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
-import { endWith } from './end-stream.ts';
+import { RequestAuditor } from './audit.ts';
+import { denyStream, endWith } from './end-stream.ts';
+import { admin } from './permissions.ts';
 import { notLeader, refused, refusedByHost } from './rejections.ts';
 
 type Call = ServerWritableStream<BackupRequest, BackupReply>;
@@ -28,34 +31,45 @@ type Call = ServerWritableStream<BackupRequest, BackupReply>;
  * journal. With a range, any server streams those journal entries, so that the client can fill a
  * gap that the leader could not read.
  */
-export const backup = (context: ServerContext) => (call: Call) => {
-  const { requests, applyLoop, host } = context;
-  const serve = (send: () => Promise<void>): void => {
-    send().then(
-      () => call.end(),
-      (error: Error) => call.emit('error', { code: status.ABORTED, details: error.message }),
-    );
-  };
-  const serveWhenApplied = (index: number, send: () => Promise<void>): void =>
-    requests.whenApplied(index, applyLoop.state.appliedIndex, isApplied => {
-      const refusal = rejectIfUpgrading(context);
-      if (refusal !== undefined) endWith(call, { refused: refusedByHost(refusal) });
-      else if (isApplied) serve(send);
-      else endWith(call, { refused: refusedByHost(notApplied(index)) });
+export const backup =
+  (context: ServerContext, auditor = new RequestAuditor(context)) =>
+  (call: Call) => {
+    const { requests, applyLoop, host, access } = context;
+    const caller = new RpcCaller(call);
+    const stopMonitoring = access.monitor(caller, admin, refusal => denyStream(call, refusal));
+    for (const event of ['cancelled', 'close']) call.on(event, stopMonitoring);
+    const serve = (send: () => Promise<void>): void => {
+      send().then(
+        () => call.end(),
+        (error: Error) => {
+          if (!call.writableEnded)
+            call.emit('error', { code: status.ABORTED, details: error.message });
+        },
+      );
+    };
+    const serveWhenApplied = (index: number, send: () => Promise<void>): void =>
+      requests.whenApplied(index, applyLoop.state.appliedIndex, isApplied => {
+        const refusal = rejectIfUpgrading(context);
+        if (refusal !== undefined) endWith(call, { refused: refusedByHost(refusal) });
+        else if (isApplied) serve(send);
+        else endWith(call, { refused: refusedByHost(notApplied(index)) });
+      });
+    const { range } = call.request;
+    if (range !== null) {
+      const problem = validateRange(range);
+      if (problem !== undefined) endWith(call, { refused: refused('REFUSAL_INVALID', problem) });
+      else serveWhenApplied(range.appliedIndex, () => sendJournal(context, call, range));
+      return;
+    }
+    auditor.record(caller, 'BACKUP', refusal => {
+      if (refusal !== undefined) return endWith(call, { refused: refusal });
+      requests.confirmLeadership(result => {
+        if (result.type === 'readable')
+          serveWhenApplied(result.index, () => sendFullBackup(context, call));
+        else endWith(call, { refused: notLeader(host.view().leader) });
+      });
     });
-  const { range } = call.request;
-  if (range !== null) {
-    const problem = validateRange(range);
-    if (problem !== undefined) endWith(call, { refused: refused('REFUSAL_INVALID', problem) });
-    else serveWhenApplied(range.appliedIndex, () => sendJournal(context, call, range));
-    return;
-  }
-  requests.confirmLeadership(result => {
-    if (result.type === 'readable')
-      serveWhenApplied(result.index, () => sendFullBackup(context, call));
-    else endWith(call, { refused: notLeader(host.view().leader) });
-  });
-};
+  };
 
 function validateRange({ fromSeq, throughSeq, appliedIndex }: BackupRange): string | undefined {
   try {

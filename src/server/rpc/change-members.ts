@@ -4,12 +4,14 @@ import type { View } from '../../consensus/index.ts';
 import { findMember } from '../../consensus/state/quorum.ts';
 import type { ChangeMembersReply } from '../../transport/generated/gossipraft/ChangeMembersReply.ts';
 import type { ChangeMembersRequest__Output as ChangeMembersRequest } from '../../transport/generated/gossipraft/ChangeMembersRequest.ts';
+import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import { checkPort } from '../../transport/grpc/check-port.ts';
 import { explainListenError } from '../../transport/grpc/listen-retry.ts';
 import { readMemberChange } from '../../transport/wire/members.ts';
 import { getMalformedReason } from '../../transport/wire/validate.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { MemberDrainer } from '../services/drain.ts';
+import { RequestAuditor } from './audit.ts';
 import type { Unary } from './handlers.ts';
 import { refused, refusedByCore } from './rejections.ts';
 
@@ -21,7 +23,8 @@ export function changeMembers(
 ): Unary<ChangeMembersRequest, ChangeMembersReply> {
   const { requests, host } = context;
   const drainer = new MemberDrainer(context);
-  return async (request, reply) => {
+  const auditor = new RequestAuditor(context);
+  return async (request, reply, _remainingMs, caller) => {
     let changes: MemberChange[];
     try {
       changes = request.changes.map(readMemberChange);
@@ -40,6 +43,11 @@ export function changeMembers(
       reply({ refused: refused('REFUSAL_UNSAFE', moveError) });
       return;
     }
+    const action = `MEMBERS ${changes.map(formatChange).join(', ')}`;
+    const refusal = await new Promise<Refused | undefined>(done =>
+      auditor.record(caller, action, done),
+    );
+    if (refusal !== undefined) return reply({ refused: refusal });
     const isLeader = host.view().role === 'leader';
     const problem = isLeader ? drainer.drain(idsWithType('remove')) : undefined;
     if (problem !== undefined) {
@@ -53,6 +61,9 @@ export function changeMembers(
     });
   };
 }
+
+const formatChange = (change: MemberChange): string =>
+  `${change.type} ${change.id}${change.type === 'put' ? `=${change.address}` : ''}`;
 
 /**
  * Checks that the leader can listen on its own new address. After a typo it would keep leading over

@@ -1,4 +1,6 @@
 import type { NodeId } from '../../consensus/state/types.ts';
+import type { AuthorizeReply } from '../../transport/generated/gossipraft/AuthorizeReply.ts';
+import type { AuthorizeRequest__Output as AuthorizeRequest } from '../../transport/generated/gossipraft/AuthorizeRequest.ts';
 import type { ClientToServerHandlers } from '../../transport/generated/gossipraft/ClientToServer.ts';
 import type { TransferLeadershipReply } from '../../transport/generated/gossipraft/TransferLeadershipReply.ts';
 import type { TransferLeadershipRequest__Output as TransferRequest } from '../../transport/generated/gossipraft/TransferLeadershipRequest.ts';
@@ -6,12 +8,14 @@ import type { GrpcService } from '../../transport/grpc/grpc-server.ts';
 import { ClientToServer } from '../../transport/grpc/proto-definitions.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { ackEntries } from './ack-entries.ts';
+import { RequestAuditor } from './audit.ts';
 import { backup } from './backup.ts';
 import { changeMembers } from './change-members.ts';
 import { describeServer } from './describe-server.ts';
 import { bidiStreaming, type Guard, streaming, type Unary, unary } from './handlers.ts';
 import { createLegacyRejecter, isLegacyRequest, removedRpcService } from './legacy-clients.ts';
 import { openSession } from './open-session.ts';
+import { namedRules } from './permissions.ts';
 import { putEntries } from './put-entries.ts';
 import { queries } from './queries.ts';
 import { query } from './query.ts';
@@ -51,27 +55,37 @@ export function clientService(
     Queries: bidiStreaming(guard, queries(context)),
     Watch: streaming(guard, watch(context), ended => ({ ended })),
     Work: bidiStreaming(guard, work(context)),
-    TransferLeadership: unary(guard, transferLeadership(context)),
+    TransferLeadership: unary(guard, transferLeadership(context, new RequestAuditor(context))),
     ChangeMembers: unary(guard, changeMembers(context)),
     Backup: streaming(guard, backup(context), refused => ({ refused })),
-    Authorize: unary(guard, (_, reply) =>
-      reply({ refused: refused('REFUSAL_PERMISSION_DENIED', 'not authorized') }),
-    ),
+    Authorize: unary(guard, confirmPermission),
     DescribeServer: unary(guard, describeServer(context)),
   };
 }
 
+/** Handles Authorize. The caller has passed the named permission, which is the RPC's own. */
+const confirmPermission: Unary<AuthorizeRequest, AuthorizeReply> = ({ permission }, reply) => {
+  const detail = `unknown permission; expected one of ${[...namedRules.keys()].join(', ')}`;
+  reply(namedRules.has(permission) ? {} : { refused: refused('REFUSAL_INVALID', detail) });
+};
+
 /** Handles TransferLeadership. An empty `to` selects the best voter. */
 const transferLeadership =
-  ({ requests, host }: ServerContext): Unary<TransferRequest, TransferLeadershipReply> =>
-  ({ to }, reply) => {
+  (
+    { requests, host }: ServerContext,
+    auditor: RequestAuditor,
+  ): Unary<TransferRequest, TransferLeadershipReply> =>
+  ({ to }, reply, _remainingMs, caller) => {
     const { role, leader } = host.view();
     if (role !== 'leader') {
       reply({ refused: notLeader(leader) });
       return;
     }
-    requests.transferLeadership((to || undefined) as NodeId | undefined, answer => {
-      if (answer.type === 'transferred') reply({ isDone: true });
-      else reply({ refused: refusedByCore(answer) });
+    auditor.record(caller, `TRANSFER LEADERSHIP TO ${to || 'any voter'}`, refusal => {
+      if (refusal !== undefined) return reply({ refused: refusal });
+      requests.transferLeadership((to || undefined) as NodeId | undefined, answer => {
+        if (answer.type === 'transferred') reply({ isDone: true });
+        else reply({ refused: refusedByCore(answer) });
+      });
     });
   };

@@ -1,10 +1,19 @@
+import type { Writable } from 'node:stream';
 import type { ServerWritableStream } from '@grpc/grpc-js';
+import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
+import { writeAccessStatus } from '../../transport/wire/access.ts';
 
 /**
  * Ends a stream with a final message. `call.end(message)` would treat the message as metadata and
  * send nothing, not even the end of the stream, so the client would wait until its deadline.
  */
 export function endWith<Reply>(call: ServerWritableStream<unknown, Reply>, last: Reply): void {
+  if (call.writableEnded) return;
   call.write(last);
   call.end();
+}
+
+/** Ends a stream with the gRPC status of an access refusal. */
+export function denyStream(call: Writable, refusal: Refused): void {
+  if (!call.writableEnded) call.emit('error', writeAccessStatus(refusal));
 }

@@ -7,10 +7,15 @@ import type {
 } from '@grpc/grpc-js';
 import { status } from '@grpc/grpc-js';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
+import { RpcCaller } from '../access/rpc-caller.ts';
 import { endWith } from './end-stream.ts';
 
 /** The fields with which every request identifies its target cluster. */
-export type ClusterRequest = { readonly clusterId: string; readonly clusterName: string };
+export type ClusterRequest = {
+  readonly clusterId: string;
+  readonly clusterName: string;
+  readonly token?: string;
+};
 /** A reply that rejects a request. The request had no effect. */
 export type RefusedReply = { readonly refused: Refused };
 
@@ -22,6 +27,7 @@ export type Unary<Request, Reply> = (
   request: Request,
   reply: (reply: Reply) => void,
   remainingMs: number,
+  caller: RpcCaller,
 ) => Promise<void> | void;
 export type Streaming<Request, Reply> = (call: ServerWritableStream<Request, Reply>) => void;
 /** Handles or rejects the individual messages of a bidirectional stream. */
@@ -59,7 +65,8 @@ export const unary =
       return;
     }
     const remainingMs = Number(call.getDeadline()) - Date.now();
-    const run = async () => handle(request, reply => callback(null, reply), remainingMs);
+    const caller = new RpcCaller(call).forward(request.token);
+    const run = async () => handle(request, reply => callback(null, reply), remainingMs, caller);
     run().catch(error => callback(failCall(guard, error)));
   };
 

@@ -16,7 +16,7 @@ const nonceMaxLength = 64;
 /** Handles OpenSession: proposes an entry whose log index becomes the session ID. */
 export const openSession =
   (context: ServerContext): Unary<OpenSessionRequest, OpenSessionReply> =>
-  ({ nonce }, reply) => {
+  ({ nonce }, reply, _remainingMs, caller) => {
     if (nonce.length > nonceMaxLength) {
       reply({
         refused: refused(
@@ -31,8 +31,9 @@ export const openSession =
       reply({ refused: refusal });
       return;
     }
-    const { requests, host } = context;
-    requests.propose([encodeCommand({ type: 'openSession', nonce })], answer => {
+    const { requests, host, access } = context;
+    const command = encodeCommand({ type: 'openSession', nonce });
+    requests.propose([access.attribute(command, access.identify(caller), [])], answer => {
       if (answer.type !== 'appended') {
         reply({ refused: refusedByCore(answer) });
         return;

@@ -11,6 +11,7 @@ import {
 } from '../../transport/wire/chunks.ts';
 import { readCommands } from '../../transport/wire/commands.ts';
 import { getMalformedReason } from '../../transport/wire/validate.ts';
+import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import type { StreamHandler } from './handlers.ts';
 import {
@@ -25,8 +26,14 @@ import {
   readTransactions,
   type TransactCommand,
 } from './validate-commands.ts';
+import { WriteBatch } from './write-access.ts';
 
 type Call = ServerDuplexStream<PutRequest, PutEntriesReply>;
+type PutStream = {
+  readonly assembly: ChunkAssembler;
+  readonly sender: RpcCaller;
+  readonly write: (reply: PutEntriesReply) => void;
+};
 
 /** Maximum number of replies buffered for a client that is not reading. */
 const replyBacklogMaxMessages = 1000;
@@ -44,6 +51,7 @@ export function putEntries(
   const budget: ReassemblyBudget = { usedBytes: 0, maxBytes: reassemblyMaxBytes };
   return call => {
     call.sendMetadata(new Metadata());
+    const sender = new RpcCaller(call);
     const assembly = new ChunkAssembler(budget);
     let chunkTimer: NodeJS.Timeout | undefined;
     const stop = (): void => {
@@ -54,13 +62,14 @@ export function putEntries(
     call.on('cancelled', stop);
     call.on('close', stop);
     const write = (reply: PutEntriesReply): void => {
+      if (call.writableEnded) return;
       if (call.writableLength > replyBacklogMaxMessages) call.end();
       else call.write(reply);
     };
     return {
       handle: request => {
         clearTimeout(chunkTimer);
-        put(context, request, assembly, write);
+        put(context, request, { assembly, sender, write });
         if (!assembly.isWaiting) return;
         chunkTimer = setTimeout(() => {
           stop();
@@ -72,16 +81,12 @@ export function putEntries(
   };
 }
 
-function put(
-  context: ServerContext,
-  request: PutRequest,
-  assembly: ChunkAssembler,
-  write: (reply: PutEntriesReply) => void,
-): void {
+function put(context: ServerContext, request: PutRequest, stream: PutStream): void {
+  const { write } = stream;
   const { requestId, refusalsOnly } = request;
   const { requestTimes } = context;
   const receivedAtMs = requestTimes === undefined ? 0 : performance.now();
-  const { commands, decoded, refusal } = readPut(context, request, assembly);
+  const { commands, decoded, refusal } = readPut(context, request, stream);
   if (refusal !== undefined) write({ requestId, refused: refusal });
   if (commands === undefined) return;
   mirrorRequests(context, decoded ?? []);
@@ -96,11 +101,14 @@ function put(
   });
 }
 
-/** Decodes and validates a request. Returns an empty object while chunks are still missing. */
+/**
+ * Decodes, validates and authorizes a request. Returns an empty object while chunks are missing, or
+ * if it sends a denial itself.
+ */
 function readPut(
   context: ServerContext,
   request: PutRequest,
-  assembly: ChunkAssembler,
+  { assembly, sender, write }: PutStream,
 ): {
   readonly commands?: readonly Uint8Array[];
   readonly decoded?: readonly TransactCommand[];
@@ -114,14 +122,29 @@ function readPut(
     const commands = readCommands(request, assembly);
     if (commands === undefined) return {};
     const decoded = readTransactions(commands);
-    const refusal = refusedByDisk(context) ?? refusedAdmission(checkAdmission(context, decoded));
-    return refusal === undefined ? { commands, decoded } : { refusal };
+    if (!context.access.isEnabled) return admitPut(context, { commands, decoded });
+    if (role !== 'leader') return { refusal: notLeader(leader) };
+    const batch = new WriteBatch(context, sender, request, decoded);
+    if (batch.check(false) === undefined) return admitPut(context, batch.attribute(commands));
+    context.access.whenCurrent(isCurrent => {
+      const retry = refused('REFUSAL_TRANSFERRING', 'the leader has just caught up; try again');
+      write({ requestId: request.requestId, refused: batch.check(isCurrent) ?? retry });
+    });
+    return {};
   } catch (error) {
     if (error instanceof InvalidTransactions) return { refusal: error.refusal };
     const reason =
       error instanceof ReassemblyBudgetExceeded ? 'REFUSAL_OVERLOADED' : 'REFUSAL_INVALID';
     return { refusal: refused(reason, getMalformedReason(error)) };
   }
+}
+
+function admitPut(
+  context: ServerContext,
+  { commands, decoded }: { commands: readonly Uint8Array[]; decoded: readonly TransactCommand[] },
+) {
+  const refusal = refusedByDisk(context) ?? refusedAdmission(checkAdmission(context, decoded));
+  return refusal === undefined ? { commands, decoded } : { refusal };
 }
 
 function mirrorRequests(

@@ -6,6 +6,7 @@ import type { QueriesReply } from '../../transport/generated/gossipraft/QueriesR
 import type { QueriesRequest__Output as QueriesRequest } from '../../transport/generated/gossipraft/QueriesRequest.ts';
 import type { QueryReply } from '../../transport/generated/gossipraft/QueryReply.ts';
 import { CountedWriter } from '../../transport/grpc/counted-writer.ts';
+import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import type { StreamHandler } from './handlers.ts';
 import { executeQuery } from './query.ts';
@@ -28,11 +29,12 @@ const replyOverheadBytes = 64;
 export const queries =
   (context: ServerContext) =>
   (call: Call): StreamHandler<QueriesRequest> => {
+    const sender = new RpcCaller(call);
     const responses = new ResponseBatcher(call);
     call.on('error', () => undefined);
     return {
       handle: ({ queries: batch }) => {
-        for (const request of batch) handleQuery(context, request, responses);
+        for (const request of batch) handleQuery(context, request, responses, sender);
       },
       reject: ({ queries: batch }, refusal) => {
         const nowMs = performance.now();
@@ -47,6 +49,7 @@ function handleQuery(
   context: ServerContext,
   { id, leftMs, query }: NumberedQuery,
   responses: ResponseBatcher,
+  sender: RpcCaller,
 ) {
   const deadlineMs = performance.now() + leftMs;
   if (query === null) {
@@ -61,7 +64,7 @@ function handleQuery(
       responses.inFlight -= 1;
       responses.add(id, deadlineMs, encode);
     };
-    void executeQuery(context, query, leftMs).then(onResult);
+    void executeQuery(context, query, leftMs, sender.forward(query.token)).then(onResult);
   }
 }
 

@@ -6,8 +6,10 @@ import type { QueryRequest__Output as QueryRequest } from '../../transport/gener
 import { messageMaxBytes } from '../../transport/grpc/channel-options.ts';
 import { readConsistency, writeConsistency } from '../../transport/wire/consistency.ts';
 import { asWireMessage } from '../../transport/wire/validate.ts';
+import type { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import type { Unary } from './handlers.ts';
+import { runAuthorizedQuery } from './read-access.ts';
 import { refused, refusedByHost } from './rejections.ts';
 import { reportFailure } from './request-failure.ts';
 
@@ -22,8 +24,8 @@ const responseMaxBytes = messageMaxBytes - 1024;
 /** Handles Query: reads from one state machine and reports the consistency achieved. */
 export const query =
   (context: ServerContext): Unary<QueryRequest, QueryReply> =>
-  async (request, reply, remainingMs) =>
-    reply((await executeQuery(context, request, remainingMs))());
+  async (request, reply, remainingMs, caller) =>
+    reply((await executeQuery(context, request, remainingMs, caller))());
 
 /**
  * Runs a query within the client's remaining time and returns a function that encodes the reply.
@@ -34,9 +36,10 @@ export async function executeQuery(
   context: ServerContext,
   request: QueryRequest,
   remainingMs: number,
+  caller: RpcCaller,
 ): Promise<() => QueryReply> {
   try {
-    const encode = await runQuery(context, request, remainingMs);
+    const encode = await runQuery(context, request, remainingMs, caller);
     return () => {
       try {
         return encode();
@@ -54,14 +57,17 @@ async function runQuery(
   context: ServerContext,
   request: QueryRequest,
   remainingMs: number,
+  caller: RpcCaller,
 ): Promise<() => QueryReply> {
   const parsed = parseRequest(request, waitShare * remainingMs);
   if ('refused' in parsed) return () => parsed;
-  const { name, fields, options } = parsed;
-  mirrorRequest(context, name, fields);
+  const { name, fields } = parsed;
   const { requestTimes } = context;
   const receivedAtMs = requestTimes === undefined ? 0 : performance.now();
-  const result = await context.queries.run(name, fields, options);
+  const result = await runAuthorizedQuery(context, caller, parsed, () =>
+    mirrorRequest(context, name, fields),
+  );
+  if ('denial' in result) return () => ({ refused: result.denial });
   const { answer } = result;
   if (answer === undefined) return () => ({ refused: refusedByHost(result.refused) });
   if (name === 'services.duties') {

@@ -28,6 +28,7 @@ const wireReasons = {
   tooLarge: 'REFUSAL_TOO_LARGE',
   unreadable: 'REFUSAL_UNREADABLE',
   level: 'REFUSAL_LEVEL',
+  denied: 'REFUSAL_PERMISSION_DENIED',
 } as const satisfies Readonly<Record<ReadRejection['reason'], Refusal>>;
 
 /** Converts a read rejection of the host to its wire form. */

@@ -2,15 +2,22 @@ import type { ServerUnaryCall, ServiceDefinition, sendUnaryData } from '@grpc/gr
 import { encodeUtf8, endOfKey, toBuffer } from '../../common/codec/byte-string.ts';
 import { parseQuotaError } from '../../common/errors/quota-error.ts';
 import { InternalSession } from '../../host/core/internal-session.ts';
+import { parseDenial } from '../../machines/auth/principal.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
 import { isReserved } from '../../machines/kv/reserved.ts';
+import { authorizeTransaction } from '../../machines/runtime/authorize.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
+import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { ServeClientArgs__Output as Args } from '../../transport/generated/raft/ServeClientArgs.ts';
 import type { ServeClientReply as Reply } from '../../transport/generated/raft/ServeClientReply.ts';
 import type { GrpcService } from '../../transport/grpc/grpc-server.ts';
 import { Raft } from '../../transport/grpc/proto-definitions.ts';
+import { writeAccessStatus } from '../../transport/wire/access.ts';
+import { type AccessRule, refusedByDenial } from '../access/access-control.ts';
+import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
+import { runAuthorizedQuery } from './read-access.ts';
 import { refusedByDisk, refusedByUpgrade } from './rejections.ts';
 
 type CommandResult = { readonly data: string; readonly isDone: boolean };
@@ -27,11 +34,14 @@ export function serveClient(
   context: ServerContext,
   { bodyMaxBytes: valueMaxBytes }: { readonly bodyMaxBytes: number },
 ): readonly GrpcService[] {
-  const session = new InternalSession(context);
+  const session = new InternalSession(context, (command, principals) =>
+    context.access.attribute(command, { kind: 'server', name: context.nodeId }, principals),
+  );
   const { path: _, ...method } = Raft.service.ServeClient;
   const implementation = {
     ServeClient: (call: ServerUnaryCall<Args, Reply>, callback: sendUnaryData<Reply>) => {
-      executeLine({ context, session, valueMaxBytes }, call.request.Request).then(
+      const caller = new RpcCaller(call);
+      executeLine({ context, session, caller, valueMaxBytes }, call.request.Request).then(
         ({ data, isDone }) =>
           callback(null, {
             Data: data,
@@ -51,11 +61,12 @@ export function serveClient(
 type CommandContext = {
   readonly context: ServerContext;
   readonly session: InternalSession;
+  readonly caller: RpcCaller;
   readonly valueMaxBytes: number;
 };
 
 function executeLine(
-  { context, session, valueMaxBytes }: CommandContext,
+  { context, session, caller, valueMaxBytes }: CommandContext,
   line: string,
 ): Promise<CommandResult> {
   const [name, key, ...rest] = line.trim().split(/\s+/);
@@ -64,30 +75,37 @@ function executeLine(
   if (length > keyMaxBytes || isReserved(key))
     return refused(`a key must have 1 to ${keyMaxBytes} bytes and must not start with a NUL byte`);
   if (context.host.view().role !== 'leader') return refused('');
-  if (name === 'GET' && rest.length === 0) return get(context, key);
+  if (name === 'GET' && rest.length === 0) return get(context, caller, key);
   if (name !== 'SET' || rest.length === 0) return refused(usage);
   // The value is the rest of the line, including spaces.
   const value = line.trim().replace(/^\S+\s+\S+\s+/, '');
   return encodeUtf8(value).length > valueMaxBytes
     ? refused(`a value must have at most ${valueMaxBytes} bytes`)
-    : set(context, session, key, value);
+    : set({ context, session, caller }, key, value);
 }
 
 const refused = (data: string): Promise<CommandResult> => Promise.resolve({ data, isDone: false });
 
-async function get({ queries }: ServerContext, key: string): Promise<CommandResult> {
+const accessError = (refusal: Refused): Error =>
+  Object.assign(new Error(refusal.detail), writeAccessStatus(refusal));
+
+async function get(context: ServerContext, caller: RpcCaller, key: string): Promise<CommandResult> {
   const start = encodeUtf8(key);
   const range = keyRange({ start, end: endOfKey(start), limit: 1 });
   const options = { consistency: 'lease', maxStalenessMs: 0, minIndex: 0 } as const;
-  const result = await queries.run('keys.range', range, options);
+  const result = await runAuthorizedQuery(context, caller, {
+    name: 'keys.range',
+    fields: range,
+    options,
+  });
+  if ('denial' in result) throw accessError(result.denial);
   if (result.answer === undefined) return { data: result.refused.detail, isDone: false };
   const value = result.answer.items[0]?.value;
   return { data: value === undefined ? '' : toBuffer(value).toString(), isDone: true };
 }
 
 async function set(
-  context: ServerContext,
-  session: InternalSession,
+  { context, session, caller }: Omit<CommandContext, 'valueMaxBytes'>,
   key: string,
   value: string,
 ): Promise<CommandResult> {
@@ -102,9 +120,18 @@ async function set(
     lease: undefined,
     wantsPrevious: false,
   } as const;
-  const result = await session.transact(singleOperation(put));
+  const { access } = context;
+  const transaction = singleOperation(put);
+  const rule: AccessRule = {
+    authorize: (at, principal) => authorizeTransaction(at, principal, transaction),
+  };
+  const denial = await new Promise<Refused | undefined>(done => access.admit(caller, rule, done));
+  if (denial !== undefined) throw accessError(denial);
+  const result = await session.transact(transaction, access.identify(caller));
   if (result?.type === 'done') return { data: '', isDone: true };
   const reason =
     result?.type === 'aborted' ? result.reason : 'the write may or may not have been committed';
+  const lateDenial = parseDenial(reason);
+  if (lateDenial !== undefined) throw accessError(refusedByDenial(lateDenial));
   return { data: parseQuotaError(reason)?.message ?? reason, isDone: false };
 }

@@ -2,14 +2,17 @@ import type { ServerWritableStream } from '@grpc/grpc-js';
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { MachineWatch, type Watcher } from '../../host/core/machine-watch.ts';
 import { rejectIfUpgrading } from '../../host/core/upgrading.ts';
+import { authorizeWatch } from '../../machines/runtime/authorize.ts';
 import { decodeFilter, encodeChange } from '../../machines/runtime/query.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { WatchReply } from '../../transport/generated/gossipraft/WatchReply.ts';
 import type { WatchRequest__Output as WatchRequest } from '../../transport/generated/gossipraft/WatchRequest.ts';
 import { CountedWriter } from '../../transport/grpc/counted-writer.ts';
+import type { AccessRule } from '../access/access-control.ts';
+import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
-import { endWith } from './end-stream.ts';
+import { denyStream, endWith } from './end-stream.ts';
 import { refused, refusedByHost } from './rejections.ts';
 import { reportFailure } from './request-failure.ts';
 
@@ -30,7 +33,16 @@ export const watch = (context: ServerContext) => (call: Call) => {
   }
   const name = call.request.machine as WatchName;
   try {
-    streamChanges(context, call, { name, filter: decodeFilter(name, call.request.filter), end });
+    const filter = decodeFilter(name, call.request.filter);
+    const caller = new RpcCaller(call).forward(call.request.token);
+    const rule: AccessRule = {
+      authorize: (at, principal) => authorizeWatch(at, principal, name, filter),
+      servesData: true,
+    };
+    context.access.admit(caller, rule, denial => {
+      if (denial !== undefined) denyStream(call, denial);
+      else if (!call.cancelled) streamChanges(context, call, { name, filter, end, caller, rule });
+    });
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
     end(refused('REFUSAL_INVALID', error.message));
@@ -40,10 +52,16 @@ export const watch = (context: ServerContext) => (call: Call) => {
 function streamChanges<Name extends WatchName>(
   context: ServerContext,
   call: Call,
-  watch: { readonly name: Name; readonly filter: WatchFilter<Name>; end(reason: Refused): void },
+  watch: {
+    readonly name: Name;
+    readonly filter: WatchFilter<Name>;
+    readonly caller: RpcCaller;
+    readonly rule: AccessRule;
+    end(reason: Refused): void;
+  },
 ): void {
-  const { requests, applyLoop, host, queries } = context;
-  const { name, filter, end } = watch;
+  const { requests, applyLoop, host, queries, access } = context;
+  const { name, filter, end, caller, rule } = watch;
   const writer = new CountedWriter<WatchReply>(call);
   const watcher: Watcher<WatchChange<Name>> = {
     get isClosed() {
@@ -53,6 +71,9 @@ function streamChanges<Name extends WatchName>(
       return writer.waitingBytes;
     },
     send: (changes, through) => {
+      // The token may have expired since the last periodic check.
+      const denial = access.isEnabled ? access.check(caller, rule) : undefined;
+      if (denial !== undefined) return denyStream(call, denial);
       const encoded = changes.map(change => encodeChange(name, change));
       writer.write({ changes: encoded, through }, estimateBytes(encoded), advance);
     },
@@ -73,7 +94,9 @@ function streamChanges<Name extends WatchName>(
   const pingTimer = setInterval(() => {
     if (host.view().leader !== undefined) machineWatch.ping();
   }, pingIntervalMs);
+  const stopMonitoring = access.monitor(caller, rule, denial => denyStream(call, denial));
   const stop = (): void => {
+    stopMonitoring();
     clearInterval(pingTimer);
     unsubscribe();
   };

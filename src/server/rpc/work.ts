@@ -2,14 +2,18 @@ import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { decode } from '../../common/codec/codec.ts';
 import { mebibyte } from '../../common/types.ts';
-import type { DispatcherConnection } from '../../host/jobs/dispatcher.ts';
+import { needs } from '../../machines/contract/permission.ts';
 import { claimRequestCodec } from '../../machines/jobs/worker-operations.ts';
 import { encodeQueryResult, executeQuery } from '../../machines/runtime/query.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { WorkReply } from '../../transport/generated/gossipraft/WorkReply.ts';
 import type { WorkRequest__Output as WorkRequest } from '../../transport/generated/gossipraft/WorkRequest.ts';
 import { CountedWriter } from '../../transport/grpc/counted-writer.ts';
+import { requires } from '../access/access-control.ts';
+import { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
+import { AuthorizedClaims } from './claim-access.ts';
+import { denyStream } from './end-stream.ts';
 import type { StreamHandler } from './handlers.ts';
 import { notLeader, refused } from './rejections.ts';
 
@@ -25,6 +29,7 @@ const replyOverheadBytes = 64;
 export const work =
   (context: ServerContext) =>
   (call: Call): StreamHandler<WorkRequest> => {
+    const sender = new RpcCaller(call);
     const end = (ended: Refused): void => {
       if (call.writableEnded || call.cancelled) return;
       // `call.end(message)` would not send the message.
@@ -33,11 +38,11 @@ export const work =
     };
     // Connect on the first message, which may be an empty handshake: only then has the guard
     // checked the cluster.
-    let connection: DispatcherConnection | undefined;
+    let connection: AuthorizedClaims | undefined;
     return {
       handle: request => {
         connection ??= connectToDispatcher(context, call, end);
-        const problem = handleRequest(connection, request);
+        const problem = handleRequest(connection, request, sender.forward(request.token));
         if (problem !== undefined) end(refused('REFUSAL_INVALID', problem));
       },
       reject: (_, refusal) => end(refusal),
@@ -48,13 +53,13 @@ function connectToDispatcher(
   context: ServerContext,
   call: Call,
   end: (ended: Refused) => void,
-): DispatcherConnection {
+): AuthorizedClaims {
   const writer = new CountedWriter<WorkReply>(call);
   const write = (reply: WorkReply): void => {
     if (writer.waitingBytes > backlogMaxBytes) call.end();
     else writer.write(reply, replyOverheadBytes + (reply.jobs?.length ?? 0));
   };
-  const connection = context.dispatcher.open({
+  const connection = new AuthorizedClaims(context, {
     claimed: id => {
       try {
         write({ id, jobs: encodeClaimedJobs(context, id) });
@@ -64,11 +69,18 @@ function connectToDispatcher(
         write({ id });
       }
     },
+    denied: (id, refusal) => write({ id, refused: refusal }),
     empty: id => write({ id }),
     ended: leader => end(notLeader(leader)),
   });
   const pingTimer = setInterval(() => write({}), pingIntervalMs);
+  const stopMonitoring = context.access.monitor(
+    new RpcCaller(call),
+    requires(needs.authenticated()),
+    refusal => denyStream(call, refusal),
+  );
   const stop = (): void => {
+    stopMonitoring();
     clearInterval(pingTimer);
     connection.close();
   };
@@ -81,11 +93,12 @@ function connectToDispatcher(
 
 /** Passes a request to the dispatcher. Returns an error message if the request is malformed. */
 function handleRequest(
-  connection: DispatcherConnection,
+  connection: AuthorizedClaims,
   { want, settle }: WorkRequest,
+  caller: RpcCaller,
 ): string | undefined {
   try {
-    if (want !== undefined) connection.claim(decode(claimRequestCodec, want));
+    if (want !== undefined) connection.claim(decode(claimRequestCodec, want), caller);
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
     return error.message;

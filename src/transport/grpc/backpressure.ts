@@ -12,7 +12,7 @@ export async function write<Reply>(
   reply: Reply,
   timeoutMs = defaultTimeoutMs,
 ): Promise<void> {
-  if (call.cancelled) throw new Error('the call was cancelled');
+  if (call.cancelled || call.writableEnded) throw new Error('the call was cancelled');
   if (call.write(reply)) return;
   // Draining the entire buffer can exceed the timeout on a slow link, so fail only without
   // progress.

@@ -1,7 +1,6 @@
 import {
   Server,
   ServerCredentials,
-  type ServerInterceptor,
   type ServiceDefinition,
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
@@ -45,8 +44,8 @@ export type GrpcServerOptions = {
   readonly admitted?: (connection: Connection) => void;
   /** Enables TLS as their mode demands. By default the server accepts only plaintext. */
   readonly credentials?: CredentialStore;
-  /** Run for every call, including health and reflection. */
-  readonly interceptors?: readonly ServerInterceptor[];
+  /** Adds access control to the reflection service, which is public by default. */
+  readonly protectReflection?: (service: GrpcService) => GrpcService;
 };
 
 /** How long connections may drain after the server stops listening on their endpoint. */
@@ -70,14 +69,20 @@ export async function startGrpcServer(
   options: GrpcServerOptions = {},
 ): Promise<GrpcServer> {
   const connections = new ConnectionIndex();
-  const interceptors = [connections.interceptor, ...(options.interceptors ?? [])];
+  const interceptors = [connections.interceptor];
   const server = new Server({ ...serverOptions, interceptors });
   for (const { definition, implementation } of services) {
     server.addService(definition, implementation);
   }
   const health = new HealthImplementation({ '': 'NOT_SERVING' });
   health.addToServer(server);
-  new ReflectionService(reflectionDefinition).addToServer(server);
+  new ReflectionService(reflectionDefinition).addToServer({
+    addService: (definition, implementation) => {
+      const open = { definition, implementation };
+      const service = options.protectReflection?.(open) ?? open;
+      server.addService(service.definition, service.implementation);
+    },
+  });
   const listeners = new Map<string, Awaited<ReturnType<typeof listenAt>>>();
   const listen = async (address: Endpoint): Promise<void> => {
     listeners.set(toGrpcAddress(address), await listenAt(server, address, connections, options));

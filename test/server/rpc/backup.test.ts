@@ -11,6 +11,7 @@ import type { ClientToServerHandlers } from '../../../src/transport/generated/go
 import { startGrpcServer } from '../../../src/transport/grpc/grpc-server.ts';
 import { ClientToServer } from '../../../src/transport/grpc/proto-definitions.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
+import { createOpenAccess } from '../../fixtures/open-access.ts';
 import { JournalFixture } from '../../host/core/journal-fixture.ts';
 
 type Call = Parameters<ClientToServerHandlers['Backup']>[0];
@@ -27,6 +28,7 @@ function createContext(id: string, server: JournalFixture): ServerContext {
   };
   const context = {
     ...server.sources,
+    access: createOpenAccess(),
     cluster: () => ({ clusterId: 'an-id', clusterName: 'test' }),
     host: { view: () => ({ leader: 'n0', positionAt: (index: number) => ({ term: 1, index }) }) },
     applyLoop: { state: server.state },

@@ -25,7 +25,9 @@ function createServer() {
       const reply = ({ description }: DescribeServerReply): void => {
         replies.push(description?.leadsTerm);
       };
-      handler({ isBrief: true, leadsWithinMs } as never, reply, 1000)?.catch(() => undefined);
+      handler({ isBrief: true, leadsWithinMs } as never, reply, 1000, {} as never)?.catch(
+        () => undefined,
+      );
     },
   };
 }

@@ -1,0 +1,84 @@
+import type { HostContext } from '../core/host-context.ts';
+
+type Context = Pick<HostContext, 'host' | 'applyLoop' | 'timers'>;
+
+type Waiter = { readonly sinceMs: number; readonly done: (isCurrent: boolean) => void };
+
+/** Shorter than a client's attempt, so that it still gets a response and tries another server. */
+const catchUpMaxMs = 700;
+const pollMs = 10;
+const waitersMax = 10_000;
+
+/** Tracks the latest time at which the applied state included every committed entry. */
+export class StateFreshness {
+  readonly #context: Context;
+  readonly #isReady: () => boolean;
+  readonly #waiters = new Set<Waiter>();
+  /** A restarted server may have missed any number of entries. */
+  #currentAtMs = Number.NEGATIVE_INFINITY;
+  /** Kept until it is applied: under load, the newest commit index is always ahead. */
+  #target: { readonly atMs: number; readonly index: number } | undefined;
+  #isPolling = false;
+
+  /** `isReady` is a further condition for `whenCurrent`. */
+  constructor(context: Context, isReady: () => boolean) {
+    this.#context = context;
+    this.#isReady = isReady;
+  }
+
+  /** Whether the state includes everything that was committed at monotonic time `atMs`. */
+  isCurrentAt(atMs: number): boolean {
+    if (this.#currentAtMs < atMs) this.update();
+    return this.#currentAtMs >= atMs;
+  }
+
+  update(): void {
+    this.#checkTarget();
+    this.#target ??= this.#readCommitted();
+    this.#checkTarget();
+  }
+
+  /** Calls back once everything committed before this call is applied, or with false if it is not. */
+  whenCurrent(done: (isCurrent: boolean) => void): void {
+    const sinceMs = this.#context.host.now();
+    if (this.#isReady() && this.isCurrentAt(sinceMs)) done(true);
+    else if (this.#waiters.size >= waitersMax) done(false);
+    else {
+      this.#waiters.add({ sinceMs, done });
+      this.#schedulePoll();
+    }
+  }
+
+  #schedulePoll(): void {
+    const { host, timers } = this.#context;
+    if (this.#isPolling || this.#waiters.size === 0) return;
+    this.#isPolling = true;
+    timers.after(pollMs, () => {
+      this.#isPolling = false;
+      if (host.isStopped) return;
+      for (const waiter of this.#waiters) {
+        const isCurrent = this.#isReady() && this.isCurrentAt(waiter.sinceMs);
+        if (!isCurrent && host.now() - waiter.sinceMs < catchUpMaxMs) break;
+        this.#waiters.delete(waiter);
+        waiter.done(isCurrent);
+      }
+      this.#schedulePoll();
+    });
+  }
+
+  #checkTarget(): void {
+    const target = this.#target;
+    if (target === undefined || target.index > this.#context.applyLoop.state.appliedIndex) return;
+    this.#currentAtMs = Math.max(this.#currentAtMs, target.atMs);
+    this.#target = undefined;
+  }
+
+  #readCommitted() {
+    const { host } = this.#context;
+    const atMs = host.now();
+    const leaseRead = host.checkClock() ? host.view().beginLeaseRead(atMs) : undefined;
+    if (leaseRead !== undefined) return { atMs, index: leaseRead.index };
+    const { horizon } = host.view();
+    return horizon && { atMs: horizon.asOf, index: horizon.upTo.index };
+  }
+}

@@ -1,0 +1,96 @@
+import type { ServerUnaryCall } from '@grpc/grpc-js';
+import { type AuthContext, verifyToken } from '../../machines/auth/caller.ts';
+import type { Denial, Principal } from '../../machines/auth/principal.ts';
+import { isSerialRevoked } from '../../machines/auth/state.ts';
+import { parseToken, type TokenDigest } from '../../security/token.ts';
+import { getCallSecurity } from '../../transport/grpc/call-security.ts';
+import { type ForwardedToken, gatewayMetadataKey } from '../../transport/wire/access.ts';
+
+export type RpcCall = Parameters<typeof getCallSecurity>[0] &
+  Pick<ServerUnaryCall<unknown, unknown>, 'metadata' | 'getPeer'>;
+
+/** What a caller presented. It is verified again on each use, because it can be revoked. */
+type Presented = {
+  readonly principal?: Principal | undefined;
+  readonly digest?: TokenDigest;
+  readonly serial?: string | undefined;
+  /** Why the credentials are unusable. Never quotes a secret. */
+  readonly error?: string;
+};
+
+/** Hashing a token costs about as much as reading a key, so each stream caches this many. */
+const forwardedMax = 1000;
+
+/** The sender of a call, or a client whose token the sender forwards. */
+export class RpcCaller {
+  readonly #call: RpcCall;
+  readonly #sender: RpcCaller | undefined;
+  /** Read on first use, so that an unsecured server does no extra work. */
+  #presented: Presented | undefined;
+  #forwarded: Map<string, RpcCaller> | undefined;
+
+  constructor(call: RpcCall, forwarded?: { readonly sender: RpcCaller; readonly token: string }) {
+    this.#call = call;
+    this.#sender = forwarded?.sender;
+    if (forwarded) this.#presented = forwarded.token === '' ? {} : readToken(call, forwarded.token);
+  }
+
+  get address(): string {
+    return this.#call.getPeer();
+  }
+
+  /** The identity that the caller claims; undefined without credentials. See `verify`. */
+  get principal(): Principal | undefined {
+    return this.#read().principal;
+  }
+
+  /** Returns the caller that a request with this `token` field is made for. */
+  forward(token: ForwardedToken): RpcCaller {
+    if (token === undefined) return this;
+    this.#forwarded ??= new Map();
+    const cached = this.#forwarded.get(token);
+    if (cached !== undefined) return cached;
+    const caller = new RpcCaller(this.#call, { sender: this, token });
+    if (this.#forwarded.size >= forwardedMax) this.#forwarded.clear();
+    if (caller.#read().error === undefined) this.#forwarded.set(token, caller);
+    return caller;
+  }
+
+  /** Returns a denial if the caller, or the sender that forwards for it, has bad credentials. */
+  verify(at: AuthContext): Denial | undefined {
+    const { digest, serial, error } = this.#read();
+    if (error !== undefined) return { code: 'unauthenticated', detail: error };
+    if (serial !== undefined && isSerialRevoked(at.states, serial)) {
+      return { code: 'unauthenticated', detail: `certificate ${serial} has been revoked` };
+    }
+    return this.#sender?.verify(at) ?? (digest && verifyToken(at, digest));
+  }
+
+  #read(): Presented {
+    this.#presented ??= readCredentials(this.#call);
+    return this.#presented;
+  }
+}
+
+function readCredentials(call: RpcCall): Presented {
+  const { peer, certificateError } = getCallSecurity(call);
+  if (certificateError !== undefined) return { error: certificateError };
+  const { identity, serial } = peer ?? {};
+  const [header] = call.metadata.get('authorization');
+  if (header !== undefined) {
+    const token = /^Bearer +(\S+)$/i.exec(String(header))?.[1];
+    if (token === undefined) return { error: 'expected "Bearer TOKEN" as authorization metadata' };
+    return { ...readToken(call, token), serial };
+  }
+  const isGateway = identity?.kind === 'server' && call.metadata.get(gatewayMetadataKey).length > 0;
+  return { principal: isGateway ? { kind: 'gateway', name: identity.name } : identity, serial };
+}
+
+function readToken(call: RpcCall, token: string): Presented {
+  if (!getCallSecurity(call).isTls) {
+    return { error: 'the token was sent without TLS; revoke it, and connect with TLS' };
+  }
+  const digest = parseToken(token);
+  if (digest === undefined) return { error: 'the token is malformed: expected grt_ID_SECRET' };
+  return { principal: { kind: 'token', id: digest.id }, digest };
+}

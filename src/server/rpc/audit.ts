@@ -1,0 +1,47 @@
+import { truncateUtf8 } from '../../common/codec/byte-string.ts';
+import { describePrincipal } from '../../machines/auth/caller.ts';
+import { authLimits } from '../../machines/auth/state.ts';
+import { encodeCommand } from '../../machines/runtime/command.ts';
+import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
+import type { RpcCaller } from '../access/rpc-caller.ts';
+import type { ServerContext } from '../core/server-context.ts';
+import { refusedByCore } from './rejections.ts';
+
+/** Retries of a request within this time share a record, so that they cannot flush the history. */
+const repeatMs = 60_000;
+
+/** Records the requests of one admin RPC with their authors. */
+export class RequestAuditor {
+  readonly #context: ServerContext;
+  #last: { readonly key: string; readonly atMs: number } | undefined;
+
+  constructor(context: ServerContext) {
+    this.#context = context;
+  }
+
+  /**
+   * Appends the record before the action runs, because the action may end this server's leadership.
+   * If `done` gets a refusal, nothing was recorded and the action must not run.
+   */
+  record(caller: RpcCaller, request: string, done: (refusal?: Refused) => void): void {
+    const { access, applyLoop, host, requests } = this.#context;
+    if (!access.isAttributing) {
+      done();
+      return;
+    }
+    const author = describePrincipal(applyLoop.state.states, access.identify(caller));
+    const action = truncateUtf8(`REQUEST ${request}`, authLimits.actionBytes);
+    const key = `${host.view().term} ${author} ${action}`;
+    if (this.#last?.key === key && host.now() - this.#last.atMs < repeatMs) {
+      done();
+      return;
+    }
+    const operations = [{ op: 'auth.record', author, action } as const];
+    const command = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations });
+    requests.propose([command], result => {
+      if (result.type !== 'appended') return done(refusedByCore(result));
+      this.#last = { key, atMs: host.now() };
+      done();
+    });
+  }
+}

@@ -1,0 +1,105 @@
+import { needs } from '../../machines/contract/permission.ts';
+import {
+  authorize,
+  authorizeSession,
+  authorizeTransaction,
+} from '../../machines/runtime/authorize.ts';
+import type { PutEntriesRequest } from '../../transport/generated/gossipraft/PutEntriesRequest.ts';
+import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
+import { readTokens } from '../../transport/wire/access.ts';
+import type { AccessRule } from '../access/access-control.ts';
+import type { RpcCaller } from '../access/rpc-caller.ts';
+import type { ServerContext } from '../core/server-context.ts';
+import { refused } from './rejections.ts';
+import type { TransactCommand } from './validate-commands.ts';
+
+/** Requires ownership of a session, whose results and sequence numbers are private. */
+export const ownsSession = (context: ServerContext, session: number): AccessRule => ({
+  authorize: (at, principal) =>
+    authorize(at, principal, needs.authenticated()) ??
+    authorizeSession(context.applyLoop.state, principal, session),
+});
+
+/** A new leader may not have applied the entry that opened the session and named its owner. */
+export const refuseUnappliedSession = (
+  context: ServerContext,
+  session: number,
+): Refused | undefined =>
+  context.access.isEnabled && session > context.applyLoop.state.appliedIndex
+    ? refused('REFUSAL_TRANSFERRING', `session ${session} is not applied yet; try again`)
+    : undefined;
+
+/** The transactions of one PutEntries message, each with its caller. */
+export class WriteBatch {
+  readonly #context: ServerContext;
+  readonly #sender: RpcCaller;
+  readonly #commands: readonly TransactCommand[];
+  readonly #callers: readonly RpcCaller[];
+
+  /** Throws a MalformedMessage if the tokens do not match the transactions. */
+  constructor(
+    context: ServerContext,
+    sender: RpcCaller,
+    request: PutEntriesRequest,
+    commands: readonly TransactCommand[],
+  ) {
+    const count = commands.reduce((sum, { items }) => sum + items.length, 0);
+    this.#context = context;
+    this.#sender = sender;
+    this.#commands = commands;
+    this.#callers = readTokens(request, count).map(token => sender.forward(token));
+  }
+
+  /** Returns a refusal that names the denied transactions. The client resends the others. */
+  check(isCurrent: boolean): Refused | undefined {
+    const context = this.#context;
+    for (const { session } of this.#commands) {
+      const refusal =
+        refuseUnappliedSession(context, session) ??
+        context.access.check(this.#sender, ownsSession(context, session), isCurrent);
+      if (refusal !== undefined) return refusal;
+    }
+    const refusals = this.#commands
+      .flatMap(({ items }) => items)
+      .map(({ transaction }, index) => {
+        const rule: AccessRule = {
+          authorize: (at, principal) => authorizeTransaction(at, principal, transaction),
+        };
+        return context.access.check(this.#callers[index] as RpcCaller, rule, isCurrent);
+      });
+    const first = refusals.find(refusal => refusal !== undefined);
+    if (first === undefined) return undefined;
+    // A refusal has one reason. Transactions denied for another one are named after the resend.
+    const transactions = [...refusals.keys()].filter(
+      index => refusals[index]?.reason === first.reason,
+    );
+    return {
+      ...first,
+      transactions,
+      violations: transactions.map(index => refusals[index]?.detail ?? ''),
+    };
+  }
+
+  /** Returns the commands with their callers' principals, which hold no secrets. */
+  attribute(encoded: readonly Uint8Array[]) {
+    const { access } = this.#context;
+    for (const caller of new Set(this.#callers)) access.countIfAnonymous(caller);
+    const callers = this.#callers.values();
+    const decoded = this.#commands.map(command => ({
+      ...command,
+      items: command.items.map(({ sequence, idempotency, transaction }) => {
+        const principal = access.identify(callers.next().value as RpcCaller);
+        return { sequence, idempotency, transaction, principal };
+      }),
+    }));
+    const sender = access.identify(this.#sender);
+    const commands = decoded.map(({ items }, index) =>
+      access.attribute(
+        encoded[index] as Uint8Array,
+        sender,
+        items.map(({ principal }) => principal),
+      ),
+    );
+    return { commands, decoded };
+  }
+}
