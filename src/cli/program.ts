@@ -2,6 +2,7 @@ import { Command } from 'commander';
 import { version } from '../common/platform/package.ts';
 import { assertPosixPlatform } from '../common/platform/supported-platform.ts';
 import { supportedLevel } from '../machines/runtime/transaction.ts';
+import { addAuthCommands } from './auth/commands.ts';
 import { addBackupCommands } from './backup/commands.ts';
 import { addClusterCommands } from './cluster/commands.ts';
 import { addJobCommands } from './jobs/commands.ts';
@@ -34,6 +35,7 @@ export function createProgram(): Command {
   addServiceCommands(program);
   addClusterCommands(program);
   addSecurityCommands(program);
+  addAuthCommands(program);
   addBackupCommands(program);
   addToolCommands(program);
   for (const command of program.commands) {

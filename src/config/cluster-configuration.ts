@@ -253,7 +253,8 @@ export const workloadsSchema = z.strictObject(
     gatewayHost: hostSchema.default('127.0.0.1'),
     /**
      * Secret that must precede each compose file sent over TCP, as the line `token <secret>`.
-     * Required unless `gatewayHost` is a loopback address.
+     * Required unless `gatewayHost` is a loopback address or security is on. Mode `require` accepts
+     * only users' tokens.
      */
     gatewayToken: nonEmptyString.min(16, { error: 'expected at least 16 characters' }).optional(),
     /**
@@ -318,9 +319,9 @@ const configurationSchema = z
     },
     { error: objectError },
   )
-  .superRefine(({ workloads }, context) => {
+  .superRefine(({ workloads, security }, context) => {
     if (workloads === undefined || isLoopback(workloads.gatewayHost)) return;
-    if (workloads.gatewayToken !== undefined) return;
+    if (workloads.gatewayToken !== undefined || (security?.mode ?? 'off') !== 'off') return;
     const message = 'required when gatewayHost is not a loopback address';
     context.addIssue({ code: 'custom', path: ['workloads', 'gatewayToken'], message });
   })

@@ -6,6 +6,7 @@ import type { Command } from 'commander';
 import { createProgram } from '../../src/cli/program.ts';
 import { readAccess } from '../../src/cli/support/access.ts';
 import { createToken } from '../../src/security/token.ts';
+import { cliAccessCases } from './access-cases.ts';
 
 /** These commands work on local files or start a cluster of their own. */
 const offlineCommands = [
@@ -69,3 +70,7 @@ test('--token-file overrides GOSSIP_RAFT_TOKEN', t => {
   t.deepEqual(readAccess({ tokenFile: save(token) }), { token });
   t.deepEqual(readAccess({}), { token: other });
 });
+
+for (const { title, run } of cliAccessCases) {
+  test(title, t => t.notThrowsAsync(async () => run()));
+}

@@ -4,7 +4,7 @@ import { Presets, SingleBar } from 'cli-progress';
 import { openBackup } from '../../client/cluster/backup-stream.ts';
 import { ServerCalls } from '../../client/connection/server-calls.ts';
 import { ServerDirectory } from '../../client/connection/server-directory.ts';
-import { listSeedServers } from '../../client/create-client.ts';
+import { clientSecurity, listSeedServers } from '../../client/create-client.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { mebibyte } from '../../common/types.ts';
@@ -12,15 +12,17 @@ import { loadConfiguration } from '../../config/load-configuration.ts';
 import { type BackupItem, CorruptBackupError } from '../../formats/backup-items.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 import { partPath, writeBackup } from '../../storage/snapshot/backup-file.ts';
+import { type ClientOptions, readAccess } from '../support/access.ts';
 import { commandTimeoutMs } from '../support/with-client.ts';
 
 /** `gossip-raft backup FILE`: writes a point-in-time backup of the cluster to one file. */
-export async function backup(file: string, options: { readonly config: string }): Promise<void> {
+export async function backup(file: string, options: ClientOptions): Promise<void> {
   const path = resolve(file);
   if (existsSync(path)) throw new StartupError(`${path} already exists; choose another file name`);
   const configuration = loadConfiguration(resolve(options.config));
   const { clusterName } = configuration;
-  const directory = new ServerDirectory(clusterName, listSeedServers(configuration));
+  const security = clientSecurity(configuration, readAccess(options));
+  const directory = new ServerDirectory(clusterName, listSeedServers(configuration), security);
   const bar = new SingleBar(
     { format: '{bar} {value}/{total} keys and entries, {eta_formatted} left' },
     Presets.shades_classic,

@@ -12,7 +12,6 @@ import { createDataDirectory } from '../../storage/directory/data-directory.ts';
 import { finishInstall, isPendingInstall } from '../../storage/directory/install-state.ts';
 import { lockDirectory, lockDirectoryForReading } from '../../storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
-import { listAuthWarnings } from './auth-warnings.ts';
 import { type DirectoryContent, replaceState } from './create-data-directory.ts';
 import {
   assertDataDirectory,
@@ -23,6 +22,7 @@ import {
   inspectDirectory,
   scanJournal,
 } from './inspect-directory.ts';
+import { checkRestoredSecurity, describeRevivedTokens, printWarnings } from './restored-access.ts';
 
 type Options = { readonly config: string; readonly dryRun?: boolean; readonly yes?: boolean };
 
@@ -58,6 +58,7 @@ async function recoverLocked(path: string, options: Options): Promise<void> {
   const configuration = loadConfiguration(resolve(options.config));
   const { clusterName } = configuration;
   const address = requireAddress(configuration, nodeId);
+  printWarnings(checkRestoredSecurity(inspection.sources.state.states, configuration));
   await requireConfirmation(options.yes === true, path);
   const clusterId = randomUUID() as string as ClusterId;
   const content = buildContent(inspection, { clusterId, nodeId, address });
@@ -100,7 +101,9 @@ async function formatReport(inspection: Inspection, nodeId: string, path: string
       'only those servers can show whether there are any',
     `  - ${tail}`,
     '  - client sessions end, and watches fail because their history is compacted',
-    ...listAuthWarnings(sources.state).map(warning => `  - ${warning}`),
+    ...describeRevivedTokens(sources.state.states, `entry ${position.index}`).map(
+      warning => `  - ${warning}`,
+    ),
     ...problems.map(problem => `  - ${problem}`),
   ].join('\n');
 }

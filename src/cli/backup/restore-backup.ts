@@ -16,12 +16,12 @@ import {
   readBackup,
   readBackupHeader,
 } from '../../storage/snapshot/backup-file.ts';
-import { listAuthWarnings } from './auth-warnings.ts';
 import {
   assertNoServerState,
   type DirectoryContent,
   restoreDirectory,
 } from './create-data-directory.ts';
+import { checkRestoredSecurity, describeRevivedTokens, printWarnings } from './restored-access.ts';
 
 type Options = {
   readonly config: string;
@@ -52,6 +52,8 @@ export async function restoreBackup(file: string, options: Options): Promise<voi
   try {
     const { header, content } = await loadBackup(path);
     assertRestorable(header, content, path);
+    const { states } = content.state;
+    const warnings = checkRestoredSecurity(states, configuration);
     bar.increment(total);
     for (const [index, directory] of directories.entries()) {
       const owner = { clusterName: configuration.clusterName, nodeId: names[index] ?? '' };
@@ -62,9 +64,7 @@ export async function restoreBackup(file: string, options: Options): Promise<voi
     const entries = Math.max(0, header.lastSeq - header.firstSeq + 1);
     const text = `${header.keys} keys and ${entries} entries, backed up at ${header.madeAt}`;
     process.stdout.write(`restored ${names.join(', ')} in ${root}: ${text}\n`);
-    for (const warning of listAuthWarnings(content.state)) {
-      process.stderr.write(`warning: ${warning}\n`);
-    }
+    printWarnings([...warnings, ...describeRevivedTokens(states, header.madeAt)]);
   } finally {
     bar.stop();
   }
@@ -113,12 +113,12 @@ async function loadBackup(path: string): Promise<LoadedBackup> {
 
 /** The [machine, metric] pairs that count user data. */
 const userDataMetrics = [
-  ['auth', 'users'],
   ['keys', 'keys'],
   ['leases', 'leases'],
   ['jobs', 'jobs'],
   ['schedules', 'schedules'],
   ['services', 'deployments'],
+  ['auth', 'users'],
 ] as const;
 
 /**

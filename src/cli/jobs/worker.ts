@@ -5,6 +5,7 @@ import { escapeMultiline } from '../../common/events/control-characters.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
 import { Worker } from '../../sdk/jobs/worker.ts';
 import { type ClientOptions, readAccess } from '../support/access.ts';
+import { fail } from '../support/fail.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { commandAbortGraceMs, execJob, killRunningCommands } from './exec-job.ts';
 
@@ -46,7 +47,11 @@ export async function runWorker(
     log(`${id} attempt ${attempt}: ${message}`),
   );
   worker.on('ended', ({ id }, { message }) => log(`${id}: ${message}`));
-  worker.on('error', ({ message }) => log(message));
+  worker.on('error', error => {
+    // An invalid token never becomes valid again, and it can neither renew nor settle a job.
+    if ('code' in error && error.code === 'unauthenticated') fail(new StartupError(error.message));
+    log(error.message);
+  });
   log(`${worker.name} is waiting for jobs from ${queue.join(', ')}`);
   stopOnSignal(async () => {
     log('shutting down: no longer claiming jobs');

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { createClusterClient } from '../../client/create-client.ts';
+import { assert } from '../../common/assert.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { LoadSampler } from '../../common/platform/system-load.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
@@ -72,7 +73,7 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
   }
   await takeOver(directory);
   const sampler = new LoadSampler(process.env['LOAD_LEVEL_FILE']);
-  const client = createClusterClient(configuration, { connectsAtOnce: true });
+  const { client, credentials } = connectAsServer(node, configuration);
   const logs = new InstanceLogs(directory);
   const deploymentExists = (deployment: string) => hasDeployment(client, deployment);
   const home = { cluster: configuration.clusterName, node, folder: directory };
@@ -80,7 +81,7 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
   const usable = new DriverMonitor(drivers, getEnabledDrivers(workloads));
   const labels = Object.entries(workloads.labels).map(([label, value]) => ({ label, value }));
   const proxy = await startProxy(node, configuration, {
-    ...{ client, logs },
+    ...{ client, logs, credentials },
     isLocalInstance: address => agent.addresses.includes(address),
   });
   const backend = new ClusterAgentBackend(client, node, () => ({
@@ -111,7 +112,7 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
     },
     onEnd: () => undefined,
   });
-  const gateway = await openDeploymentGateway(node, client, configuration);
+  const gateway = await openDeploymentGateway(node, client, configuration, credentials);
   const close = async (): Promise<void> => {
     gateway?.close();
     await agent.close(ms => wait(ms));
@@ -123,6 +124,15 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
     client.close();
   };
   return { agent, close };
+}
+
+/** The client and the agent's listeners share one credential store, so they agree on the mode. */
+function connectAsServer(name: string, configuration: LoadedConfiguration) {
+  const identity = { kind: 'server', name } as const;
+  const client = createClusterClient(configuration, { connectsAtOnce: true, identity });
+  const { credentials } = client;
+  assert(credentials !== undefined, 'a client created from a configuration has credentials');
+  return { client, credentials };
 }
 
 /** Cleans up the logs of instances that no longer exist. Runs hourly, which retries a failure. */

@@ -2,9 +2,11 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { ServerCalls } from '../../client/connection/server-calls.ts';
 import type { ServerAddress } from '../../client/connection/server-connection.ts';
 import { ServerDirectory } from '../../client/connection/server-directory.ts';
+import { clientSecurity } from '../../client/create-client.ts';
 import { changeMembers } from '../../client/write/change-members.ts';
 import { encodeAddress, formatAddress } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { StartupError } from '../../common/errors/startup-error.ts';
 import type { EventLevel } from '../../common/events/messages.ts';
 import type { MemberChange, NodeId } from '../../common/types.ts';
 import { type OwnHost, withOwnHost } from '../../config/environment.ts';
@@ -151,8 +153,16 @@ export class ConfigReloader {
   /** Proposes the changes. Returns undefined if accepted, otherwise the reason and retry delay. */
   async #submit(changes: readonly MemberChange[]): Promise<PendingChange | undefined> {
     const text = changes.map(formatChange).join(', ');
-    const directory = new ServerDirectory(this.#initial.clusterName, this.#server.addresses());
+    const security = clientSecurity(this.#initial, {
+      identity: { kind: 'server', name: this.#own.id },
+    });
+    let directory: ServerDirectory | undefined;
     try {
+      directory = new ServerDirectory(
+        this.#initial.clusterName,
+        this.#server.addresses(),
+        security,
+      );
       await changeMembers(new ServerCalls(directory), changes, proposalTimeoutMs);
       this.#server.say(
         'info',
@@ -160,13 +170,14 @@ export class ConfigReloader {
       );
       return undefined;
     } catch (error) {
-      if (!(error instanceof ClusterError)) throw error;
+      // A StartupError means that the certificate files are unusable, as while they are replaced.
+      if (!(error instanceof ClusterError || error instanceof StartupError)) throw error;
       const prefix = `the configuration file requests ${text}`;
-      return error.code === 'unsafeChange'
+      return error instanceof ClusterError && error.code === 'unsafeChange'
         ? { message: `${prefix}: rejected, ${error.message}`, pauseMs: refusedPauseMs }
         : { message: `${prefix}: ${error.message}; retrying`, pauseMs };
     } finally {
-      directory.close();
+      directory?.close();
     }
   }
 

@@ -14,6 +14,7 @@ import { DeploymentListener, type DocumentSender } from '../../gateway/services/
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { nameMaxBytes, type Unit } from '../../machines/services/unit.ts';
 import { isParsableDocument } from '../../orchestrator/compose/read-deployment.ts';
+import type { CredentialStore } from '../../security/credential-store.ts';
 import { runOperation } from '../support/run-operation.ts';
 import { commandTimeoutMs } from '../support/with-client.ts';
 
@@ -22,11 +23,17 @@ export async function openDeploymentGateway(
   node: string,
   client: ClusterClient,
   { workloads }: LoadedConfiguration,
+  credentials: CredentialStore,
 ): Promise<DeploymentListener | undefined> {
   if (workloads === undefined) return undefined;
   const { gatewayPort: port, gatewayHost: host, gatewayToken: token } = workloads;
+  // Views act for the sender, never with the rights of the agent's certificate.
   const answer = (text: Uint8Array, sender: DocumentSender) =>
-    deploy(text, { client, workloads, ...sender }).catch(formatFailure);
+    deploy(text, { client: client.withToken(sender.userToken), workloads, ...sender }).catch(
+      formatFailure,
+    );
+  const authorize = (userToken: string) =>
+    client.withToken(userToken).authorize('services.deploy', commandTimeoutMs);
   const log = (message: string) => process.stderr.write(`${node} ${message}\n`);
   try {
     const isComplete = isParsableDocument;
@@ -34,6 +41,8 @@ export async function openDeploymentGateway(
       host,
       port,
       token,
+      credentials,
+      authorize,
       isComplete,
       handle: answer,
     });

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { type ClusterView, fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { MemberView } from '../../client/cluster/member-view.ts';
@@ -10,7 +10,8 @@ import { encodeAddress, isSameEndpoint, parseAddress } from '../../common/addres
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { MemberChange, NodeId } from '../../common/types.ts';
-import type { LoadedConfiguration } from '../../config/load-configuration.ts';
+import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
+import type { Identity } from '../../security/identity.ts';
 import { mainPath, nodeFlags } from '../node-command.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 import { stopChild } from './local-servers.ts';
@@ -30,11 +31,22 @@ type Options = {
 
 /** `gossip-raft reconcile-local`, for `scripts/run.sh`. Prints the resulting number of members. */
 export const reconcileLocal = (options: { readonly config: string }): Promise<void> =>
-  withClient(options, async (client, configuration) => {
-    const log = (message: string) => process.stderr.write(`${message}\n`);
-    await new LocalMembership({ client, configuration, log }).reconcile();
-    process.stdout.write(`${client.servers.length}\n`);
-  });
+  withClient(
+    options,
+    async (client, configuration) => {
+      const log = (message: string) => process.stderr.write(`${message}\n`);
+      await new LocalMembership({ client, configuration, log }).reconcile();
+      process.stdout.write(`${client.servers.length}\n`);
+    },
+    { identity: selectLocalIdentity(loadConfiguration(resolve(options.config))) },
+  );
+
+/** The certificate that changes the membership: preferably that of a server that has run before. */
+export function selectLocalIdentity({ nodes, dataRoot }: Options['configuration']): Identity {
+  const names = Object.keys(nodes);
+  const name = names.find(id => existsSync(join(dataRoot, id, 'metadata.json'))) ?? names[0] ?? '';
+  return { kind: 'server', name };
+}
 
 /**
  * Applies edits made to the server list while a single-machine cluster was stopped. Servers only

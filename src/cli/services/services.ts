@@ -4,6 +4,7 @@ import { pipeline } from 'node:stream/promises';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { formatAddress } from '../../common/addresses.ts';
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
+import { isAccessError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { toEventMessage } from '../../common/events/messages.ts';
 import { toPublishedPorts } from '../../gateway/services/deployment-body.ts';
@@ -101,13 +102,15 @@ export const showLogs = (
 ): Promise<void> =>
   withClient(options, async client => {
     const choice = { deployment, service, instance, tail, follows };
-    const { text, count, silent: unreachable } = await readLogs(client, choice);
+    const { text, count, failures: unreachable } = await readLogs(client, choice);
     if (unreachable.length > 0) {
       process.stderr.write(`logs may be incomplete: no response from ${unreachable.join(', ')}\n`);
     }
     if (count === 0) throw new StartupError(`no logs found for deployment "${deployment}"`);
     // The reader may close the pipe early, as in `service logs shop | head`.
-    await pipeline(text, process.stdout, { end: false }).catch(() => undefined);
+    await pipeline(text, process.stdout, { end: false }).catch(error => {
+      if (isAccessError(error)) throw error;
+    });
   });
 
 /** Number of recent placement decisions that `service show` prints. */

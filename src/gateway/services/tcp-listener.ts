@@ -1,15 +1,23 @@
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { isSameSecret } from '../../common/platform/constant-time-equal.ts';
+import { TLSSocket } from 'node:tls';
+import { isLoopback } from '../../common/addresses.ts';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { CredentialStore } from '../../security/credential-store.ts';
+import { TlsAcceptor } from '../../security/tls-acceptor.ts';
 import { DocumentBuffer } from './document-buffer.ts';
+import { type Submission, splitTokenLine, tlsRequired } from './token-line.ts';
 
 export type DeploymentListenerOptions = {
   readonly host: string;
   /** The first port to try. If it is in use, the following ports are tried. */
   readonly port: number;
-  /** If set, each document must start with the line `token …`. Unset only on loopback. */
+  /** Shared secret for the `token …` line, accepted below mode `require`. */
   readonly token: string | undefined;
+  readonly credentials: CredentialStore;
+  /** Fails with a ClusterError unless the user's token may deploy. */
+  readonly authorize: (userToken: string) => Promise<void>;
   /** Returns whether the document appears to be complete. */
   readonly isComplete: (text: Uint8Array) => boolean;
   /** Deploys the document and returns human-readable response lines. Must not reject. */
@@ -20,6 +28,8 @@ export type DeploymentListenerOptions = {
 
 export type DocumentSender = {
   readonly by: string;
+  /** Undefined for an anonymous sender. */
+  readonly userToken: string | undefined;
   /** True if the end of the document was inferred from the client going idle. */
   readonly wentIdle: boolean;
 };
@@ -31,21 +41,28 @@ const receiveTimeoutMs = 10_000;
 const idleTimeoutMs = 1000;
 /** How long the client has to read the response before it is disconnected. */
 const lingerMs = 2000;
-const lineMaxBytes = 1000;
 
 type Received = Pick<DocumentSender, 'wentIdle'> & { readonly text: Uint8Array };
 
-/** Accepts deployments over plain TCP: `nc 127.0.0.1 9093 < app.yaml`. */
+/** Accepts deployments over TCP or TLS: `nc 127.0.0.1 9093 < app.yaml`. */
 export class DeploymentListener {
   readonly #options: DeploymentListenerOptions;
   readonly #server: Server;
+  readonly #acceptor: TlsAcceptor;
   readonly #sockets = new Set<Socket>();
   #parseQueue: Promise<unknown> = Promise.resolve();
 
   private constructor(options: DeploymentListenerOptions) {
     this.#options = options;
+    this.#acceptor = new TlsAcceptor(options.credentials, {
+      admit: ({ socket }) => this.#accept(socket),
+      // The sender sees the reason.
+      rejected: () => undefined,
+      allowsPlaintext: isLocal,
+      plaintextResponse: `rejected: ${tlsRequired}\n`,
+    });
     // Most clients half-close the connection and then wait for the response.
-    this.#server = createServer({ allowHalfOpen: true }, socket => this.#accept(socket));
+    this.#server = createServer({ allowHalfOpen: true }, socket => this.#acceptor.accept(socket));
     this.#server.maxConnections = 2 * connectionsMax;
   }
 
@@ -64,6 +81,7 @@ export class DeploymentListener {
 
   close(): void {
     this.#server.close();
+    this.#acceptor.close();
     for (const socket of this.#sockets) socket.destroy();
   }
 
@@ -92,21 +110,28 @@ export class DeploymentListener {
     if (this.#sockets.size > connectionsMax) return ['rejected: too many connections; try again'];
     const received = await this.#receive(socket);
     if (typeof received === 'string') return [`rejected: ${received}`];
-    const document = this.#authenticate(received.text);
-    if (document === undefined)
-      return ['rejected: the first line must be "token …" with a valid token'];
+    const submission = await this.#authenticate(socket, received.text);
+    if (typeof submission === 'string') return [`rejected: ${submission}`];
     await this.#waitToParse();
-    const { wentIdle } = received;
-    return this.#options.handle(document, { by: socket.remoteAddress ?? 'somebody', wentIdle });
+    const { document, userToken } = submission;
+    const by = socket.remoteAddress ?? 'somebody';
+    return this.#options.handle(document, { by, userToken, wentIdle: received.wentIdle });
   }
 
-  /** Verifies and strips the token line. Returns undefined if the token is missing or wrong. */
-  #authenticate(text: Uint8Array): Uint8Array | undefined {
-    const { token } = this.#options;
-    if (token === undefined) return text;
-    const [line = ''] = Buffer.from(text.subarray(0, lineMaxBytes)).toString().split('\n');
-    const isValid = isSameSecret(line.trimEnd(), `token ${token}`);
-    return isValid ? text.subarray(Buffer.byteLength(line) + 1) : undefined;
+  /** Verifies and strips the token line before anything is parsed, or returns why it is refused. */
+  async #authenticate(socket: Socket, text: Uint8Array): Promise<Submission | string> {
+    const { host, token: sharedToken, credentials, authorize } = this.#options;
+    const isPrivate = socket instanceof TLSSocket || isLocal(socket);
+    const { mode } = credentials.current;
+    const submission = splitTokenLine(text, { mode, host, sharedToken, isPrivate });
+    if (typeof submission === 'string' || submission.userToken === undefined) return submission;
+    try {
+      await authorize(submission.userToken);
+      return submission;
+    } catch (error) {
+      if (error instanceof ClusterError) return error.message;
+      throw error;
+    }
   }
 
   /** Lets one document be parsed per event-loop iteration, because parsing a large one is slow. */
@@ -128,11 +153,13 @@ export class DeploymentListener {
         resolve(result);
       };
       const onIdle = async (): Promise<void> => {
-        const { bytes } = received;
+        const { bytes, text } = received;
+        const submission = await this.#authenticate(socket, text);
         await this.#waitToParse();
-        const document = this.#authenticate(received.text) ?? new Uint8Array();
-        if (received.bytes !== bytes || !isComplete(document)) return;
-        finish({ text: received.text, wentIdle: true });
+        if (received.bytes !== bytes) return;
+        if (typeof submission === 'string') {
+          if (text.includes('\n')) finish(submission);
+        } else if (isComplete(submission.document)) finish({ text, wentIdle: true });
       };
       const onData = (chunk: Buffer): void => {
         received.add(chunk);
@@ -154,6 +181,10 @@ export class DeploymentListener {
     });
   }
 }
+
+/** A dual-stack listener reports IPv4 clients as IPv4-mapped IPv6 addresses. */
+const isLocal = ({ remoteAddress = '' }: Socket): boolean =>
+  isLoopback(remoteAddress.replace(/^::ffff:/, ''));
 
 function respondAndClose(socket: Socket, lines: readonly string[]): void {
   // Discard further input. Closing with unread data resets the connection and loses the response.

@@ -56,6 +56,7 @@ export class RouteFollower {
     const { answer, view } = await this.#queryRoutes();
     this.#seenIndex = Math.max(this.#seenIndex, view.appliedIndex);
     this.#appliedChanges = answer.changes;
+    const { credentials } = this.#client;
     const agents = new Map(answer.doors.map(({ node, door: agent }) => [node, agent]));
     const routes = answer.routes.map(({ published: { host, port }, targets }) => ({
       place: { host, port },
@@ -64,7 +65,7 @@ export class RouteFollower {
         const agent = agents.get(node);
         // Skip instances on a remote node that has no agent to tunnel through. Their addresses are
         // local to that node and would reach an unrelated process here.
-        return agent === undefined ? [] : { address, door: agent };
+        return agent === undefined ? [] : { address, door: { ...agent, node, credentials } };
       }),
     }));
     this.#ports.setRoutes(routes);

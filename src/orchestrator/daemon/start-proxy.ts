@@ -2,6 +2,8 @@ import type { ClusterClient } from '../../client/cluster-client.ts';
 import { canonicalHost, resolveLocalhost } from '../../common/addresses.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { NodeStatus } from '../../machines/services/node.ts';
+import type { CredentialStore } from '../../security/credential-store.ts';
+import type { AgentSecurity } from '../proxy/agent-guard.ts';
 import { AgentServer, type AgentServerOptions } from '../proxy/agent-server.ts';
 import { PublishedPorts } from '../proxy/published-ports.ts';
 import { RouteFollower } from './route-follower.ts';
@@ -13,11 +15,18 @@ type ServiceProxy = {
   close(): void;
 };
 
+type ProxyOptions = Pick<AgentServerOptions, 'logs' | 'isLocalInstance'> & {
+  readonly client: ClusterClient;
+  readonly credentials: CredentialStore;
+};
+
+const checkTimeoutMs = 5000;
+
 /** Starts the node's service proxy, which serves published ports, tunnels and service logs. */
 export async function startProxy(
   node: string,
   { nodes, workloads, localServer }: LoadedConfiguration,
-  { client, ...options }: { readonly client: ClusterClient } & Omit<AgentServerOptions, 'host'>,
+  { client, credentials, ...options }: ProxyOptions,
 ): Promise<ServiceProxy> {
   const addresses = ['127.0.0.1', ...(workloads?.allow.addresses ?? [])].map(canonicalHost);
   // Never bind a server's port, even if it is free: that server may be restarting.
@@ -31,10 +40,13 @@ export async function startProxy(
   const { host: configuredHost = 'localhost' } = nodes[node] ?? {};
   const host = resolveLocalhost(configuredHost);
   const bindHost = resolveLocalhost(bind?.host ?? host);
-  const server = await AgentServer.start({ ...options, host, bindHost }).catch((error: Error) => {
-    process.stderr.write(`other nodes cannot reach the services of ${node}: ${error.message}\n`);
-    return undefined;
-  });
+  const security = createAgentSecurity(client, credentials);
+  const server = await AgentServer.start({ ...options, host, bindHost, security }).catch(
+    (error: Error) => {
+      process.stderr.write(`other nodes cannot reach the services of ${node}: ${error.message}\n`);
+      return undefined;
+    },
+  );
   return {
     status: () => ({ door: server?.endpoint, listensOn: ports.listensOn }),
     wake: changes => follower.wake(changes),
@@ -45,3 +57,20 @@ export async function startProxy(
     },
   };
 }
+
+const createAgentSecurity = (
+  client: ClusterClient,
+  credentials: CredentialStore,
+): AgentSecurity => ({
+  credentials,
+  authorizeLogs: token => client.withToken(token).authorize('services.read', checkTimeoutMs),
+  listRevokedSerials: async () => {
+    const read = await client.query(
+      'auth.revokedSerials',
+      {},
+      { consistency: 'local' },
+      checkTimeoutMs,
+    );
+    return read.answer.serials;
+  },
+});

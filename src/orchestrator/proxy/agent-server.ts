@@ -1,21 +1,21 @@
-import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
-import type { AddressInfo, Socket } from 'node:net';
+import { type AddressInfo, createServer as createListener, type Socket } from 'node:net';
 import { Readable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { encodeAddress } from '../../common/addresses.ts';
-import { isSameSecret } from '../../common/platform/constant-time-equal.ts';
 import type { AgentEndpoint } from '../../machines/services/node.ts';
 import type { InstanceLogs } from '../logs/instance-logs.ts';
 import { streamLogs } from '../logs/stream-logs.ts';
-import { authHeaders, dial, withHead } from './dial.ts';
+import { AgentGuard, type AgentSecurity } from './agent-guard.ts';
+import { dial, refusalHeader, withHead } from './dial.ts';
 import { pipeSockets } from './pipe-sockets.ts';
 
 export type AgentServerOptions = {
   readonly host: string;
   /** Address to listen on, if it differs from the advertised `host`. */
   readonly bindHost?: string;
+  readonly security: AgentSecurity;
   readonly logs: InstanceLogs;
   /** Returns true if a local instance listens on the address. Tunnels may go nowhere else. */
   readonly isLocalInstance: (address: string) => boolean;
@@ -27,7 +27,7 @@ export const countHeader = 'x-instances';
 
 /**
  * The agent's HTTP server, which gives other members instance logs and CONNECT tunnels to
- * instances. Callers authenticate with a token that they read from the cluster.
+ * instances. `AgentGuard` authenticates the callers.
  */
 export class AgentServer {
   readonly endpoint: AgentEndpoint;
@@ -42,25 +42,47 @@ export class AgentServer {
   static async start({
     host,
     bindHost = host,
+    security,
     logs,
     isLocalInstance,
   }: AgentServerOptions): Promise<AgentServer> {
-    const token = randomBytes(18).toString('base64url');
-    const server = createServer((request, response) => {
-      if (!isAuthorized(request, token)) response.writeHead(403).end();
-      else serveLogs(request, response, logs).catch(() => response.destroy());
+    const server = createServer();
+    const guard = new AgentGuard(security, socket => server.emit('connection', socket));
+    const respond = async (request: IncomingMessage, response: ServerResponse): Promise<void> => {
+      const refusal = await guard.checkLogs(request, response);
+      if (refusal === undefined) return serveLogs(request, response, logs);
+      if (refusal.status === 401) response.setHeader('www-authenticate', 'Bearer');
+      response.writeHead(refusal.status).end(`${refusal.message}\n`);
+    };
+    server.on('request', (request, response) => {
+      respond(request, response).catch(() => response.destroy());
     });
-    server.maxConnections = connectionsMax;
     server.on('connect', (request: IncomingMessage, socket: Socket, head: Buffer) => {
       socket.on('error', () => undefined);
       const address = request.url ?? '';
-      if (isAuthorized(request, token) && isLocalInstance(address)) {
+      const reason =
+        guard.checkTunnel(request) ?? (isLocalInstance(address) ? undefined : 'no such instance');
+      if (reason === undefined) {
         serveTunnel(withHead(socket, head), address).catch(() => socket.destroy());
-      } else socket.end('HTTP/1.1 403 Forbidden\r\n\r\n');
+      } else
+        socket.end(`HTTP/1.1 403 Forbidden\r\n${refusalHeader}: ${reason}\r\n\r\n`).destroySoon();
     });
-    await once(server.listen(0, bindHost), 'listening');
-    const { port } = server.address() as AddressInfo;
-    return new AgentServer({ address: encodeAddress({ host, port }), token }, () => server.close());
+    // An HTTP server enforces its header and request timeouts only after this event.
+    server.emit('listening');
+    const listener = createListener({ allowHalfOpen: true, noDelay: true }, socket =>
+      guard.accept(socket),
+    );
+    listener.maxConnections = connectionsMax;
+    const close = (): void => {
+      for (const resource of [listener, guard, server]) resource.close();
+    };
+    await once(listener.listen(0, bindHost), 'listening').catch(error => {
+      close();
+      throw error;
+    });
+    const { port } = listener.address() as AddressInfo;
+    const address = encodeAddress({ host, port });
+    return new AgentServer({ address, token: guard.sharedToken }, close);
   }
 
   close(): void {
@@ -68,11 +90,10 @@ export class AgentServer {
   }
 }
 
-const isAuthorized = ({ headers }: IncomingMessage, token: string): boolean =>
-  isSameSecret(headers.authorization ?? '', authHeaders({ address: '', token }).authorization);
-
 async function serveTunnel(socket: Socket, address: string): Promise<void> {
   const instance = await dial({ address, door: undefined });
+  // The guard may have closed the connection meanwhile.
+  if (socket.destroyed) instance.destroy();
   socket.write('HTTP/1.1 200 OK\r\n\r\n');
   pipeSockets(socket, instance);
 }

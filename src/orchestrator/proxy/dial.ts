@@ -2,15 +2,24 @@ import { once } from 'node:events';
 import { type ClientRequest, type IncomingMessage, request } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import { isLoopback, parseAddress } from '../../common/addresses.ts';
-import type { AgentEndpoint } from '../../machines/services/node.ts';
+import type { CredentialStore } from '../../security/credential-store.ts';
+import { agentRequestOptions, type RemoteAgent } from './agent-request.ts';
 
 /** An instance address to which connections can be proxied. */
 export type Target = {
   /** The address as seen from the instance's own machine. */
   readonly address: string;
   /** Endpoint of the agent that runs the instance, or undefined if the instance is on this node. */
-  readonly door: AgentEndpoint | undefined;
+  readonly door: TunnelAgent | undefined;
 };
+
+/** A remote agent, and the credentials to present to it. */
+type TunnelAgent = RemoteAgent & {
+  readonly credentials?: Pick<CredentialStore, 'current'> | undefined;
+};
+
+/** Response header with the reason why a tunnel was refused. */
+export const refusalHeader = 'x-refusal';
 
 const connectMaxMs = 2000;
 
@@ -32,16 +41,14 @@ async function openSocket(address: string): Promise<Socket> {
 }
 
 /** Tunnels through the remote agent, because instances listen only on their machine's loopback. */
-async function openTunnel(address: string, agent: AgentEndpoint): Promise<Socket> {
-  const { host, port } = parseAddress(agent.address);
-  const connectRequest = request({
-    ...{ host, port, method: 'CONNECT', path: address, headers: authHeaders(agent) },
-    createConnection: () => connect({ host, port, allowHalfOpen: true }),
-  });
-  const [{ statusCode }, socket, head] = await sendConnect(connectRequest);
+export async function openTunnel(address: string, agent: TunnelAgent): Promise<Socket> {
+  const options = agentRequestOptions(agent, agent.credentials?.current, { allowHalfOpen: true });
+  const connectRequest = request({ ...options, method: 'CONNECT', path: address });
+  const [{ statusCode, headers }, socket, head] = await sendConnect(connectRequest);
   if (statusCode === 200) return withHead(socket, head);
   socket.destroy();
-  throw new Error(`the agent at ${agent.address} refused a tunnel to ${address}`);
+  const reason = headers[refusalHeader] ?? `HTTP ${statusCode}`;
+  throw new Error(`the agent at ${agent.address} refused a tunnel to ${address}: ${reason}`);
 }
 
 async function sendConnect(
@@ -56,8 +63,6 @@ async function sendConnect(
     throw error;
   }
 }
-
-export const authHeaders = ({ token }: AgentEndpoint) => ({ authorization: `Bearer ${token}` });
 
 /** Pushes bytes that arrived together with the HTTP headers back onto the socket. */
 export function withHead(socket: Socket, head: Buffer): Socket {

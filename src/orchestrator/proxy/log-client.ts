@@ -3,12 +3,12 @@ import { get, type IncomingMessage } from 'node:http';
 import { addAbortSignal, PassThrough, type Readable } from 'node:stream';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { ClusterClient } from '../../client/cluster-client.ts';
-import { parseAddress } from '../../common/addresses.ts';
-import type { AgentEndpoint } from '../../machines/services/node.ts';
+import { isAccessError } from '../../common/errors/cluster-error.ts';
+import { describeTlsError } from '../../security/tls-errors.ts';
 import type { LogSelector } from '../logs/instance-logs.ts';
 import type { LogLine } from '../logs/stream-logs.ts';
+import { agentRequestOptions, type RemoteAgent } from './agent-request.ts';
 import { countHeader } from './agent-server.ts';
-import { authHeaders } from './dial.ts';
 
 export type LogRequest = LogSelector & {
   /** Number of most recent lines to return for each instance. */
@@ -23,6 +23,8 @@ export type ServiceLogs = {
   readonly count: number;
   /** Nodes that did not respond, whose logs are therefore missing. */
   readonly silent: readonly string[];
+  /** For each of those nodes, its name and the cause. */
+  readonly failures: readonly string[];
 };
 
 const responseTimeoutMs = 2000;
@@ -32,13 +34,19 @@ const idleMaxMs = 10_000;
 
 class AgentTimeoutError extends Error {}
 
-/** Collects the logs of running and recently ended instances from all agents. */
+/**
+ * Collects the logs of running and recently ended instances from all agents. If the caller loses
+ * the right to read them while following, `text` fails with the ClusterError.
+ */
 export async function readLogs(client: ClusterClient, options: LogRequest): Promise<ServiceLogs> {
   const agents = await listAgents(client);
+  const failures: string[] = [];
   const sources = await Promise.all(
     Array.from(agents, async ([node, agent]) => ({
       node,
-      answer: await open(agent, options).catch(() => undefined),
+      answer: await open(client, agent, options).catch((error: Error): undefined => {
+        failures.push(`${node} (${describeTlsError(error) ?? error.message})`);
+      }),
     })),
   );
   const counts = sources.map(({ answer }) => Number(answer?.headers[countHeader] ?? 0));
@@ -52,8 +60,14 @@ export async function readLogs(client: ClusterClient, options: LogRequest): Prom
     while (options.follows && !disconnected.signal.aborted) {
       // Reconnect: the agent may have restarted on a new endpoint and adopted its instances.
       await wait(reopenAfterMs);
-      const agent = (await listAgents(client).catch(() => agents)).get(node);
-      await copy(agent && (await open(agent, { ...options, tail: 0 }).catch(() => undefined)));
+      const current = await listAgents(client).catch(error => {
+        if (isAccessError(error)) throw error;
+        return agents;
+      });
+      const agent = current.get(node);
+      await copy(
+        agent && (await open(client, agent, { ...options, tail: 0 }).catch(() => undefined)),
+      );
     }
   };
   const copyAll = async (): Promise<void> => {
@@ -64,32 +78,39 @@ export async function readLogs(client: ClusterClient, options: LogRequest): Prom
   };
   copyAll().then(
     () => text.end(),
-    () => text.destroy(),
+    error => text.destroy(isAccessError(error) ? error : undefined),
   );
   const silent = sources.filter(({ answer }) => answer === undefined).map(({ node }) => node);
-  return { text, count, silent };
+  return { text, count, silent, failures };
 }
 
-async function listAgents(client: ClusterClient): Promise<ReadonlyMap<string, AgentEndpoint>> {
+async function listAgents(client: ClusterClient): Promise<ReadonlyMap<string, RemoteAgent>> {
+  // A monitor may list the nodes, but would then see every agent as unreachable.
+  if (client.hasUser) await client.authorize('services.read', responseTimeoutMs);
   const query = (consistency: 'lease' | 'local') =>
     client.query('services.nodes', {}, { consistency }, responseTimeoutMs);
   // Fall back to a local read, so that logs stay available while there is no leader.
   const { answer } = await query('lease').catch(() => query('local'));
   const endpoints = answer.nodes.flatMap(({ name, standing: status }) =>
-    status?.door === undefined ? [] : [[name, status.door] as const],
+    status?.door === undefined ? [] : [[name, { ...status.door, node: name }] as const],
   );
   return new Map(endpoints);
 }
 
-async function open(agent: AgentEndpoint, options: LogRequest): Promise<IncomingMessage> {
+async function open(
+  client: ClusterClient,
+  agent: RemoteAgent,
+  options: LogRequest,
+): Promise<IncomingMessage> {
   const { deployment, service, instance, tail, follows } = options;
   const params = { deployment, service, instance, tail, follow: follows ? 1 : undefined };
   const search = new URLSearchParams();
   for (const [name, value] of Object.entries(params)) {
     if (value !== undefined) search.set(name, String(value));
   }
-  const { host, port } = parseAddress(agent.address);
-  const request = get({ host, port, path: `/outputs?${search}`, headers: authHeaders(agent) });
+  const userToken = client.hasUser ? client.options.security?.token : undefined;
+  const connection = agentRequestOptions(agent, client.credentials?.current, { userToken });
+  const request = get({ ...connection, path: `/outputs?${search}` });
   // Errors after the response has started reach the reader through the response stream.
   request.on('error', () => undefined);
   try {

@@ -1,6 +1,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as wait } from 'node:timers/promises';
 import type { Endpoint } from '../../common/addresses.ts';
+import { describeTlsError } from '../../security/tls-errors.ts';
 import { dial, type Target } from './dial.ts';
 import { pipeSockets } from './pipe-sockets.ts';
 
@@ -8,12 +9,14 @@ const connectionsMax = 2000;
 /** How long an inbound connection waits for an instance to accept it. */
 const connectTimeoutMs = 5000;
 const retryMs = 50;
+const warningIntervalMs = 60_000;
 
 /** Listens on one published port and proxies each connection to a healthy instance. */
 export class PublishedPort {
   readonly #listenAddress: Endpoint;
   #targets: readonly Target[] = [];
   #nextTarget = 0;
+  #nextWarningAtMs = 0;
   #server: Server | undefined;
 
   constructor(listenAddress: Endpoint) {
@@ -74,9 +77,19 @@ export class PublishedPort {
     this.#nextTarget += 1;
     for (let index = 0; index < targets.length; index += 1) {
       const target = targets[(first + index) % targets.length];
-      const socket = target && (await dial(target).catch(() => undefined));
+      const socket = target && (await dial(target).catch(error => this.#warn(target, error)));
       if (socket !== undefined) return socket;
     }
     return undefined;
+  }
+
+  /** Logs certificate problems, which need an operator. Other failures are routine during moves. */
+  #warn({ door: agent }: Target, error: unknown): undefined {
+    const reason = describeTlsError(error);
+    if (reason === undefined || performance.now() < this.#nextWarningAtMs) return;
+    this.#nextWarningAtMs = performance.now() + warningIntervalMs;
+    process.stderr.write(
+      `port ${this.#listenAddress.port} cannot reach ${agent?.node}: ${reason}\n`,
+    );
   }
 }

@@ -5,6 +5,7 @@ import test, { type ExecutionContext } from 'ava';
 import { parseDeploymentRequest } from '../../../src/gateway/services/parse-deployment.ts';
 import { DeploymentListener } from '../../../src/gateway/services/tcp-listener.ts';
 import { isParsableDocument } from '../../../src/orchestrator/compose/read-deployment.ts';
+import { CredentialStore } from '../../../src/security/credential-store.ts';
 import { until } from '../../fixtures/until.ts';
 import { badDocuments } from '../../orchestrator/compose/bad-documents.ts';
 
@@ -23,6 +24,8 @@ async function openListener(t: ExecutionContext, receiveTimeoutMs = 10_000, toke
   const received: string[] = [];
   const listener = await DeploymentListener.open({
     ...{ host, port: 19_093, receiveTimeoutMs, token, isComplete: isParsableDocument },
+    credentials: new CredentialStore({}),
+    authorize: async () => t.fail('security is off'),
     handle: async document => {
       received.push(Buffer.from(document).toString());
       try {

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { listAuthWarnings } from '../../../src/cli/backup/auth-warnings.ts';
+import { describeRevivedTokens } from '../../../src/cli/backup/restored-access.ts';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { verifyToken } from '../../../src/machines/auth/caller.ts';
 import { parseGrant } from '../../../src/machines/auth/grant.ts';
@@ -192,7 +192,7 @@ export const administrationCases: readonly Case[] = [
         createRestoredState(log.state, 1e12),
       ]) {
         log.state = state;
-        assert.match(listAuthWarnings(state).join(), /valid again/);
+        assert.match(describeRevivedTokens(state.states, 'the backup').join(), /valid again/);
         assert.doesNotMatch(serializeState(state), /sealed|hash-proof/);
         assert.ok(isSerialRevoked(state.states, 'ab'));
         assert.equal(verifyToken(log.at, { id: 'ann', hash: 'hash-ann' }), undefined);
@@ -248,7 +248,7 @@ export const administrationCases: readonly Case[] = [
       log.tick([audited]);
       assert.equal(authState(log.state.states), empty);
       assert.doesNotMatch(serializeState(log.state), /Owners/);
-      assert.deepEqual(listAuthWarnings(log.state), []);
+      assert.deepEqual(describeRevivedTokens(log.state.states, 'the backup'), []);
     },
   },
 ];

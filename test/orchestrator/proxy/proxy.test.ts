@@ -8,6 +8,7 @@ import { InstanceLogs } from '../../../src/orchestrator/logs/instance-logs.ts';
 import { AgentServer } from '../../../src/orchestrator/proxy/agent-server.ts';
 import { dial } from '../../../src/orchestrator/proxy/dial.ts';
 import { PublishedPorts } from '../../../src/orchestrator/proxy/published-ports.ts';
+import { CredentialStore } from '../../../src/security/credential-store.ts';
 import { freePorts } from '../../fixtures/free-ports.ts';
 import { until } from '../../fixtures/until.ts';
 
@@ -100,9 +101,15 @@ test('an agent tunnels only to its own instances, and only with a valid token', 
   const [own, foreign] = [await startService(t, 'own '), await startService(t, 'foreign ')];
   const logs = new InstanceLogs(folder);
   const isLocalInstance = (address: string): boolean => address === own;
-  const server = await AgentServer.start({ host: '0.0.0.0', logs, isLocalInstance });
+  const unused = async () => t.fail('security is off');
+  const security = {
+    credentials: new CredentialStore({}),
+    authorizeLogs: unused,
+    listRevokedSerials: unused,
+  };
+  const server = await AgentServer.start({ host: '0.0.0.0', logs, isLocalInstance, security });
   t.teardown(() => server.close());
-  const { endpoint } = server;
+  const endpoint = { ...server.endpoint, node: 'n0' };
   const socket = await dial({ address: own, door: endpoint });
   socket.end(large);
   t.is((await readAll(socket)).length, 'own '.length + large.length);

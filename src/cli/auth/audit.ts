@@ -1,0 +1,23 @@
+import { authLimits } from '../../machines/auth/state.ts';
+import type { ClientOptions } from '../support/access.ts';
+import { print, printRow } from '../support/print.ts';
+import { commandTimeoutMs } from '../support/with-client.ts';
+import { formatTime, leaseRead, withUserClient } from './requests.ts';
+
+type Options = ClientOptions & { readonly after?: number; readonly json?: boolean };
+
+/** `gossip-raft audit`: prints the retained audit records, oldest first. */
+export const listAuditRecords = ({ after = 0, json, ...options }: Options): Promise<void> =>
+  withUserClient(options, async client => {
+    const input = { after, limit: authLimits.auditRecords };
+    const { answer } = await client.query('auth.audit', input, leaseRead, commandTimeoutMs);
+    const first = answer.records[0]?.number ?? 0;
+    if (first > after + 1) {
+      process.stderr.write(`records ${after + 1} to ${first - 1} are no longer retained\n`);
+    }
+    for (const { number, atMs, author, action } of answer.records) {
+      const time = formatTime(atMs);
+      if (json) print(JSON.stringify({ number, time, author, action }));
+      else printRow(String(number), time, author, action);
+    }
+  });

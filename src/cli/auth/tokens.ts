@@ -1,0 +1,119 @@
+import { rmSync, writeFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { ClusterClient } from '../../client/cluster-client.ts';
+import { listSeedServers } from '../../client/create-client.ts';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { serverName, serverNameRule } from '../../common/server-name.ts';
+import { loadConfiguration } from '../../config/load-configuration.ts';
+import { createToken, parseToken, type TokenDigest } from '../../security/token.ts';
+import type { ClientOptions } from '../support/access.ts';
+import { print, printRow } from '../support/print.ts';
+import { commandTimeoutMs } from '../support/with-client.ts';
+import { commit, formatTime, leaseRead, requireSecurity, withUserClient } from './requests.ts';
+import { formatGrants } from './users.ts';
+
+type IssueOptions = ClientOptions & { readonly out?: string };
+
+/** `gossip-raft token create USER` */
+export const createUserToken = (
+  user: string,
+  {
+    label = '',
+    ttl: ttlMs,
+    ...options
+  }: IssueOptions & { readonly label?: string; readonly ttl?: number },
+): Promise<void> =>
+  withUserClient(options, client =>
+    issue(user, options.out, digest =>
+      commit(client, { op: 'auth.createToken', ...digest, user, label, ttlMs }),
+    ),
+  );
+
+/** `gossip-raft token recover SERVER`. Other tokens stay valid, including the lost one. */
+export async function recoverAdminToken(name: string, options: IssueOptions): Promise<void> {
+  if (!serverName.test(name)) throw new StartupError(`${serverNameRule}, got "${name}"`);
+  const configuration = loadConfiguration(resolve(options.config));
+  // In mode `accept` a client without a token would use plaintext and present no certificate.
+  const security = { ...requireSecurity(configuration), mode: 'require' } as const;
+  const client = new ClusterClient({
+    connectsAtOnce: false,
+    clusterName: configuration.clusterName,
+    servers: listSeedServers(configuration),
+    pendingMaxBytes: configuration.limits.uncommittedMaxBytes,
+    stallMs: configuration.timing.electionMs,
+    security: { security, identity: { kind: 'server', name } },
+  });
+  const register = (digest: TokenDigest) => commit(client, { op: 'auth.recover', ...digest });
+  await issue('admin', options.out, register).finally(() => client.close());
+  process.stderr.write(
+    'the lost token is still valid; see "token list admin" and "token revoke ID"\n',
+  );
+}
+
+export const revokeToken = (id: string, options: ClientOptions): Promise<void> =>
+  withUserClient(options, async client => {
+    await commit(client, { op: 'auth.revokeToken', id });
+    print(`revoked token ${id}`);
+  });
+
+export const listTokens = (user: string | undefined, options: ClientOptions): Promise<void> =>
+  withUserClient(options, async client => {
+    const { answer } = await client.query('auth.tokens', { user }, leaseRead, commandTimeoutMs);
+    if (answer.tokens.length === 0) {
+      const { users } = (await client.query('auth.users', {}, leaseRead, commandTimeoutMs)).answer;
+      if (!users.some(({ name }) => name === user))
+        throw new StartupError(`there is no user ${user}`);
+    }
+    for (const token of answer.tokens.toSorted((a, b) => a.createdAtMs - b.createdAtMs)) {
+      const status = formatStatus(token.expiresAtMs, token.revokedAtMs);
+      printRow(token.id, token.user, formatTime(token.createdAtMs), status, token.label);
+    }
+  });
+
+/** `gossip-raft whoami` */
+export const showOwnToken = (options: ClientOptions): Promise<void> =>
+  withUserClient(options, async (client, token) => {
+    const id = parseToken(token)?.id ?? '';
+    const { found } = (await client.query('auth.whoami', { id }, leaseRead, commandTimeoutMs))
+      .answer;
+    if (found === undefined) throw new StartupError(`token ${id} is revoked`);
+    printRow('user', found.user);
+    printRow('token', id, formatStatus(found.expiresAtMs));
+    printRow('roles', found.roles.join(' ') || '-');
+    printRow('grants', formatGrants(found.grants));
+  });
+
+function formatStatus(expiresAtMs: number | undefined, revokedAtMs?: number): string {
+  if (revokedAtMs !== undefined) return `revoked ${formatTime(revokedAtMs)}`;
+  if (expiresAtMs === undefined) return 'valid';
+  return `${Date.now() < expiresAtMs ? 'valid until' : 'expired'} ${formatTime(expiresAtMs)}`;
+}
+
+/** Generates a token and registers its digest. The file comes first, so a bad path has no effect. */
+async function issue(
+  user: string,
+  file: string | undefined,
+  register: (digest: TokenDigest) => Promise<void>,
+): Promise<void> {
+  const { token, id, hash } = createToken();
+  if (file !== undefined) writeTokenFile(file, token);
+  try {
+    await register({ id, hash });
+  } catch (error) {
+    if (file !== undefined) rmSync(file, { force: true });
+    throw error;
+  }
+  if (file === undefined) print(token);
+  const location = file === undefined ? '; it cannot be shown again' : ` in ${file}`;
+  process.stderr.write(`created token ${id} for ${user}${location}\n`);
+}
+
+function writeTokenFile(file: string, token: string): void {
+  try {
+    writeFileSync(file, `${token}\n`, { flag: 'wx', mode: 0o600, flush: true });
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    const reason = code === 'EEXIST' ? 'already exists' : `cannot be written (${code})`;
+    throw new StartupError(`${file} ${reason}; no token was created`, { cause });
+  }
+}

@@ -1,0 +1,62 @@
+import { quoteToken } from '../../common/tokenize.ts';
+import { formatGrant, type Grant } from '../../machines/auth/grant.ts';
+import type { Operation } from '../../machines/runtime/registry.ts';
+import type { ClientOptions } from '../support/access.ts';
+import { print, printRow } from '../support/print.ts';
+import { commandTimeoutMs } from '../support/with-client.ts';
+import { commit, formatTime, leaseRead, withUserClient } from './requests.ts';
+
+/* The `user` and `role` commands. */
+
+type Change<Item> = {
+  readonly name: string;
+  readonly add?: readonly Item[];
+  readonly remove?: readonly Item[];
+};
+
+export const addUser = (name: string, roles: readonly string[], options: ClientOptions) =>
+  apply({ op: 'auth.addUser', name, roles }, `added user ${name}`, options);
+
+export const changeUser = (
+  { name, add = [], remove = [] }: Change<string>,
+  options: ClientOptions,
+) => apply({ op: 'auth.changeUser', name, add, remove }, `updated user ${name}`, options);
+
+export const removeUser = (name: string, options: ClientOptions) =>
+  apply({ op: 'auth.removeUser', name }, `removed user ${name} and revoked its tokens`, options);
+
+export const listUsers = (options: ClientOptions) =>
+  withUserClient(options, async client => {
+    const { answer } = await client.query('auth.users', {}, leaseRead, commandTimeoutMs);
+    for (const { name, roles, createdAtMs } of answer.users) {
+      printRow(name, roles.join(' ') || '-', formatTime(createdAtMs));
+    }
+  });
+
+export const putRole = (name: string, grants: readonly Grant[], options: ClientOptions) =>
+  apply({ op: 'auth.putRole', name, grants }, `role ${name}: ${formatGrants(grants)}`, options);
+
+export const changeRole = (
+  { name, add = [], remove = [] }: Change<Grant>,
+  options: ClientOptions,
+) => apply({ op: 'auth.changeRole', name, add, remove }, `updated role ${name}`, options);
+
+export const removeRole = (name: string, options: ClientOptions) =>
+  apply({ op: 'auth.removeRole', name }, `removed role ${name}`, options);
+
+export const listRoles = (options: ClientOptions) =>
+  withUserClient(options, async client => {
+    const { answer } = await client.query('auth.roles', {}, leaseRead, commandTimeoutMs);
+    for (const { name, grants, isBuiltIn } of answer.roles) {
+      printRow(name, isBuiltIn ? 'built-in' : 'custom', formatGrants(grants));
+    }
+  });
+
+export const formatGrants = (grants: readonly Grant[]): string =>
+  grants.map(grant => quoteToken(formatGrant(grant))).join(' ') || '-';
+
+const apply = (operation: Operation, message: string, options: ClientOptions): Promise<void> =>
+  withUserClient(options, async client => {
+    await commit(client, operation);
+    print(message);
+  });

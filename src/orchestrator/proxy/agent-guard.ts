@@ -1,0 +1,142 @@
+import { randomBytes } from 'node:crypto';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { setTimeout as wait } from 'node:timers/promises';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { isSameSecret } from '../../common/platform/constant-time-equal.ts';
+import type { CredentialStore } from '../../security/credential-store.ts';
+import { TlsAcceptor } from '../../security/tls-acceptor.ts';
+
+/** The agent's credentials, and the checks that it delegates to the servers. */
+export type AgentSecurity = {
+  readonly credentials: CredentialStore;
+  /** Rejects unless the token may read services. */
+  readonly authorizeLogs: (token: string) => Promise<void>;
+  readonly listRevokedSerials: () => Promise<readonly string[]>;
+  /** How often open log streams and tunnels are checked for revocation. Defaults to 1 s. */
+  readonly recheckMs?: number;
+};
+
+export type Refusal = { readonly status: 401 | 403 | 503; readonly message: string };
+
+const defaultRecheckMs = 1000;
+const plaintextResponse =
+  'HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\nthis agent requires TLS\n';
+
+/**
+ * Access control of the agent's listener. Tunnels need a server certificate and logs need a user's
+ * token. Below mode `require`, the shared token opens both.
+ */
+export class AgentGuard {
+  /** Published in the node's status, so every client that may list nodes knows it. */
+  readonly sharedToken = randomBytes(18).toString('base64url');
+  readonly #security: AgentSecurity;
+  readonly #recheckMs: number;
+  readonly #acceptor: TlsAcceptor;
+  readonly #sharedTokenSockets = new WeakSet<Socket>();
+  /** Undefined until a server has responded. Never shrinks, because a server may lag. */
+  #revokedSerials: ReadonlySet<string> | undefined;
+  readonly #timer: NodeJS.Timeout;
+  readonly #unsubscribe: () => void;
+
+  constructor(security: AgentSecurity, admit: (socket: Socket) => void) {
+    this.#security = security;
+    this.#recheckMs = security.recheckMs ?? defaultRecheckMs;
+    this.#acceptor = new TlsAcceptor(security.credentials, {
+      admit: ({ socket }) => admit(socket),
+      // The caller reports the failure.
+      rejected: () => undefined,
+      requestsCertificate: true,
+      plaintextResponse,
+      isRevoked: ({ serial }) => this.#revokedSerials?.has(serial) === true,
+    });
+    this.#timer = setInterval(() => this.#refreshRevoked(), this.#recheckMs).unref();
+    this.#refreshRevoked();
+    this.#unsubscribe = security.credentials.onChange(({ mode }) => {
+      if (mode !== 'require') return;
+      for (const { socket } of this.#acceptor.connections()) {
+        if (this.#sharedTokenSockets.has(socket)) socket.destroy();
+      }
+    });
+  }
+
+  accept(socket: Socket): void {
+    this.#acceptor.accept(socket);
+  }
+
+  /** Returns the reason to refuse a tunnel, if there is one. */
+  checkTunnel(request: IncomingMessage): string | undefined {
+    const { peer, certificateError } = this.#acceptor.connectionOf(request.socket) ?? {};
+    if (certificateError !== undefined) return certificateError;
+    const isServer = peer?.identity?.kind === 'server';
+    if (isServer && this.#revokedSerials !== undefined) return undefined;
+    if (this.#admitSharedToken(request)) return undefined;
+    if (this.#security.credentials.current.mode === 'off') return 'wrong agent token';
+    return isServer
+      ? 'the revoked certificates are not known yet'
+      : 'a server certificate is required';
+  }
+
+  /** Checks a request for logs. An admitted response is aborted when its token loses the right. */
+  async checkLogs(
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): Promise<Refusal | undefined> {
+    if (this.#admitSharedToken(request)) return undefined;
+    if (this.#acceptor.connectionOf(request.socket)?.isTls !== true) {
+      return { status: 403, message: "wrong agent token; a user's token needs TLS" };
+    }
+    const token = /^Bearer +(\S+)$/i.exec(request.headers.authorization ?? '')?.[1];
+    if (token === undefined) return { status: 401, message: 'a bearer token is required' };
+    const refusal = await this.#authorize(token);
+    if (refusal === undefined) this.#recheck(token, response).catch(() => response.destroy());
+    return refusal;
+  }
+
+  close(): void {
+    clearInterval(this.#timer);
+    this.#unsubscribe();
+    this.#acceptor.close();
+  }
+
+  #admitSharedToken({ headers, socket }: IncomingMessage): boolean {
+    if (this.#security.credentials.current.mode === 'require') return false;
+    if (!isSameSecret(headers.authorization ?? '', `Bearer ${this.sharedToken}`)) return false;
+    this.#sharedTokenSockets.add(socket);
+    return true;
+  }
+
+  async #authorize(token: string): Promise<Refusal | undefined> {
+    try {
+      await this.#security.authorizeLogs(token);
+      return undefined;
+    } catch (error) {
+      if (!(error instanceof ClusterError)) throw error;
+      const { code, message } = error;
+      if (code === 'unauthenticated') return { status: 401, message };
+      return { status: code === 'permissionDenied' ? 403 : 503, message };
+    }
+  }
+
+  /** Also rejects if no server responds, because the token may have been revoked meanwhile. */
+  async #recheck(token: string, response: ServerResponse): Promise<void> {
+    for (;;) {
+      await wait(this.#recheckMs, undefined, { ref: false });
+      if (response.writableEnded || response.req.socket.destroyed) return;
+      await this.#security.authorizeLogs(token);
+    }
+  }
+
+  /** A failure keeps the last list, so that published ports work while the servers are down. */
+  #refreshRevoked(): void {
+    if (this.#security.credentials.current.mode === 'off') return;
+    this.#security.listRevokedSerials().then(
+      serials => {
+        const known = this.#revokedSerials ?? new Set<string>();
+        this.#revokedSerials = new Set([...known, ...serials]);
+        if (this.#revokedSerials.size > known.size) this.#acceptor.recheck();
+      },
+      () => undefined,
+    );
+  }
+}

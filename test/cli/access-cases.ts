@@ -1,0 +1,32 @@
+import assert from 'node:assert/strict';
+import { checkRestoredSecurity } from '../../src/cli/backup/restored-access.ts';
+import { takeEnvironmentToken, tokenVariable } from '../../src/cli/support/environment-token.ts';
+import { authSlot } from '../../src/machines/auth/state.ts';
+import type { Case } from '../fixtures/cases.ts';
+
+export const cliAccessCases: readonly Case[] = [
+  {
+    title: 'the token stays available after it is removed from the environment',
+    run: () => {
+      process.env[tokenVariable] = 'secret';
+      takeEnvironmentToken();
+      assert.equal(process.env[tokenVariable], undefined);
+      assert.equal(takeEnvironmentToken(), 'secret');
+    },
+  },
+  {
+    title: 'restoring a state with users needs an explicit security mode',
+    run: () => {
+      const empty = authSlot.create();
+      const user = { name: 'ann', roles: [], createdAtMs: 0, number: 1 };
+      const states = { auth: { ...empty, users: empty.users.with('ann', user) } };
+      const path = 'cluster.json';
+      const check = (mode: 'off' | 'require') =>
+        checkRestoredSecurity(states, { path, security: { mode, tls: 'tls' } }).join();
+      assert.deepEqual(checkRestoredSecurity({ auth: empty }, { path }), []);
+      assert.throws(() => checkRestoredSecurity(states, { path }), /no "security" section/);
+      assert.match(check('off'), /need no token/);
+      assert.equal(check('require'), '');
+    },
+  },
+];

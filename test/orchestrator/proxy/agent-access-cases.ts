@@ -1,0 +1,140 @@
+import assert from 'node:assert/strict';
+import { writeFileSync } from 'node:fs';
+import { connect, type Socket } from 'node:net';
+import type { Readable } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import { connect as connectTls } from 'node:tls';
+import { DeploymentListener } from '../../../src/gateway/services/tcp-listener.ts';
+import { splitTokenLine, type TokenPolicy } from '../../../src/gateway/services/token-line.ts';
+import { CertificateAuthority } from '../../../src/security/issuing/certificate-authority.ts';
+import { createToken } from '../../../src/security/token.ts';
+import type { Case } from '../../fixtures/cases.ts';
+import { until } from '../../fixtures/until.ts';
+import { agentCase, host } from './secured-agent.ts';
+
+const n1 = { kind: 'server', name: 'n1' } as const;
+
+function assertEnds(stream: Readable): Promise<void> {
+  stream.resume();
+  return assert.doesNotReject(
+    until('the stream to end', () => stream.readableEnded || stream.destroyed, 4000),
+  );
+}
+
+async function assertEchoes(socket: Socket): Promise<void> {
+  const payload = 'x'.repeat(300_000);
+  assert.equal((await text(socket.end(payload))).length, payload.length);
+}
+
+/** Access control of the agent's two listeners. */
+export const agentAccessCases: readonly Case[] = [
+  agentCase(
+    'a tunnel needs a server certificate',
+    'require',
+    async ({ tunnel, overTls, token }) => {
+      await assertEchoes(await tunnel(overTls(n1), { token: 'unused' }));
+      const gateway = overTls({ kind: 'gateway', name: 'gateway' });
+      await assert.rejects(tunnel(gateway), /server certificate is required/);
+      await assert.rejects(tunnel(overTls()), /server certificate is required/);
+      await assert.rejects(tunnel(overTls(), { token }), /server certificate is required/);
+      await assert.rejects(tunnel(), /HTTP 400/);
+      await assert.rejects(
+        tunnel(overTls(n1), { node: 'n2' }),
+        /names server n0, expected server n2/,
+      );
+    },
+  ),
+  agentCase(
+    'revoking a certificate ends its tunnels',
+    'require',
+    async ({ tunnel, overTls, cluster }) => {
+      const caller = overTls(n1);
+      const socket = await tunnel(caller);
+      cluster.revokedSerials.push(caller.tls?.own?.serial ?? '');
+      await assertEnds(socket);
+      await assert.rejects(tunnel(caller));
+    },
+  ),
+  agentCase(
+    'an agent that has reached no server refuses requests',
+    'require',
+    async agent => {
+      await assert.rejects(agent.tunnel(agent.overTls(n1)), /not known yet/);
+      assert.equal((await agent.follow(agent.overTls(), agent.token)).statusCode, 503);
+    },
+    { isClusterUp: false },
+  ),
+  agentCase('logs need a valid user token and end on revocation', 'require', async agent => {
+    const { follow, overTls, token, cluster } = agent;
+    assert.equal((await follow(overTls(n1))).statusCode, 401);
+    assert.equal((await follow(overTls(), createToken().token)).statusCode, 401);
+    const response = await follow(overTls(), token);
+    assert.equal(response.statusCode, 200);
+    cluster.tokens = [];
+    await assertEnds(response);
+  }),
+  agentCase('the shared token works until the mode becomes require', 'off', async agent => {
+    const { follow, tunnel, overTls, setMode, token } = agent;
+    const old = await tunnel();
+    setMode('accept');
+    await assertEchoes(await tunnel());
+    await assert.rejects(tunnel(undefined, { token: 'wrong' }));
+    assert.equal((await follow(undefined, undefined, { token })).statusCode, 403);
+    const responses = [await follow(undefined, token), await follow(overTls())];
+    for (const { statusCode } of responses) assert.equal(statusCode, 200);
+    const certified = await tunnel(overTls(n1));
+    const shared = [old, await tunnel(overTls()), ...responses];
+    setMode('require');
+    await Promise.all(shared.map(assertEnds));
+    await assertEchoes(certified);
+  }),
+  agentCase('an agent follows changes of its certificate and CAs', 'require', async agent => {
+    const { files, credentials, tunnel, overTls } = agent;
+    const oldCaller = overTls(n1);
+    const next = await CertificateAuthority.create('next');
+    writeFileSync(files.caFile, next.pem);
+    for (const name of ['n0', 'n1']) {
+      const { cert, key } = await next.issue({ kind: 'server', name });
+      writeFileSync(`${files.directory}/servers/${name}.pem`, cert);
+      writeFileSync(`${files.directory}/servers/${name}.key`, key);
+    }
+    credentials.reload();
+    await assertEchoes(await tunnel(overTls(n1)));
+    const tls = oldCaller.tls && { ...oldCaller.tls, ca: next.pem };
+    await assert.rejects(tunnel({ ...oldCaller, tls }), /not signed by a trusted CA/);
+  }),
+  agentCase("the deployment port needs a user's token", 'require', async agent => {
+    const { credentials, authorize, token, files, scope } = agent;
+    const listener = await DeploymentListener.open({
+      ...{ host, port: 0, token: 'shared', credentials, authorize, isComplete: () => true },
+      handle: async (document, { userToken }) => [`${document} ${userToken === token}`],
+    });
+    scope.teardown(() => listener.close());
+    const options = { host, port: listener.port, ca: files.ca };
+    for (const dial of [() => connectTls(options), () => connect(options)]) {
+      const send = (line: string) => text(dial().end(`${line}file`));
+      assert.equal(await send(`token \ufeff${token}\r\n`), 'file true\n');
+      assert.equal(await send(`token ${createToken().token}\n`), 'rejected: unknown token\n');
+      for (const line of ['', 'token shared\n']) assert.match(await send(line), /user's token/);
+    }
+  }),
+  {
+    title: 'below mode require, the deployment port admits only the senders that it did before',
+    run: () => {
+      const line = `token ${createToken().token}\n`;
+      const split = (input: string, policy: Partial<TokenPolicy>): string => {
+        const defaults = { mode: 'accept', host, sharedToken: undefined, isPrivate: true } as const;
+        const result = splitTokenLine(Buffer.from(`${input}file`), { ...defaults, ...policy });
+        return typeof result === 'string' ? result : String(result.document);
+      };
+      assert.equal(split('', {}), 'file');
+      assert.equal(split(line, {}), 'file');
+      assert.equal(split('token shared\n', { sharedToken: 'shared' }), 'file');
+      assert.match(split('', { sharedToken: 'shared' }), /first line/);
+      assert.match(split('', { host: '0.0.0.0' }), /first line/);
+      assert.match(split('token grt_cut\n', {}), /first line/);
+      assert.match(split(line, { isPrivate: false }), /requires TLS/);
+      assert.match(split(line, { mode: 'off' }), /security is off/);
+    },
+  },
+];
