@@ -8,6 +8,8 @@ import type { ExpectedIdentity } from './identity.ts';
 export type KeyPairFiles = { readonly cert: string; readonly key: string };
 
 export const caFile = (directory: string): string => join(directory, 'ca.pem');
+/** The new CA. This file exists from the start of a rotation until its end. */
+export const nextCaFile = (directory: string): string => join(directory, 'ca.next.pem');
 export const caKeyFile = (directory: string): string => join(directory, 'ca.key');
 
 export function identityFiles(directory: string, { kind, name }: ExpectedIdentity): KeyPairFiles {

@@ -23,6 +23,7 @@ export type Mutant = {
     | 'fleet'
     | 'textFiles'
     | 'legacy'
+    | 'tls'
     | 'gateway';
 };
 

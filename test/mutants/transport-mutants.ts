@@ -1,9 +1,11 @@
 import { inFile, type Mutant, mutant } from './mutant.ts';
+import { tlsMutants } from './tls-mutants.ts';
 
 const chunks = 'transport/wire/chunks.ts';
 
-/** Mutants of message chunking, stream ownership and buffer retention. */
+/** Mutants of TLS, message chunking, stream ownership and buffer retention. */
 export const transportMutants: readonly Mutant[] = [
+  ...tlsMutants,
   mutant(
     'small payloads retain their entire network buffers',
     inFile(

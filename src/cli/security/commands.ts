@@ -1,7 +1,7 @@
 import { Argument, type Command, Option } from 'commander';
 import { securityModes } from '../../config/security-settings.ts';
 import { identityKinds } from '../../security/identity.ts';
-import { configOption, integerParser } from '../support/options.ts';
+import { addAccessOptions, configOption, integerParser } from '../support/options.ts';
 import { caCertOption, caKeyOption, certificateHostOption } from './options.ts';
 
 /** Registers the commands that create and rotate credentials. */
@@ -45,6 +45,13 @@ function addRolloutCommands(program: Command): void {
     .action(async (mode, options) => {
       const { setSecurityMode } = await import('./mode.ts');
       setSecurityMode(mode, options);
+    });
+  addAccessOptions(security.command('status'))
+    .description('show modes and certificates; exit with code 1 unless the next step is safe')
+    .addOption(configOption())
+    .action(async options => {
+      const { showSecurityStatus } = await import('./status.ts');
+      await showSecurityStatus(options);
     });
 }
 

@@ -11,15 +11,13 @@ import { readCaBundle } from '../../security/credentials.ts';
 import { formatIdentity, type Identity, parseIdentity } from '../../security/identity.ts';
 import { CertificateAuthority } from '../../security/issuing/certificate-authority.ts';
 import { keyPairOutput, type OutputFile, writeFiles } from '../../security/issuing/write-files.ts';
-import { caFile, caKeyFile, identityFiles, readPem } from '../../security/tls-files.ts';
+import { caFile, caKeyFile, identityFiles, nextCaFile, readPem } from '../../security/tls-files.ts';
 import { print } from '../support/print.ts';
 import { loadSecuredConfiguration, type SecuredConfiguration } from './configuration-file.ts';
 import { configuredHosts, previousHosts } from './issue.ts';
 
 type Options = { readonly config: string };
 
-/** The new CA. This file exists from `start` until `finish`. */
-const nextCaFile = (directory: string): string => join(directory, 'ca.next.pem');
 /** Replaces `ca.key` at `reissue`. Before that, not every machine trusts its signatures. */
 const nextKeyFile = (directory: string): string => join(directory, 'ca.next.key');
 

@@ -2,6 +2,7 @@ import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { compareConfigIds } from '../../consensus/state/position.ts';
 import type { Config } from '../../consensus/state/types.ts';
 import type { ClusterClient, ServerDescription } from '../cluster-client.ts';
+import { unreachableError } from '../connection/server-calls.ts';
 import type { ServerAddress } from '../connection/server-connection.ts';
 import { assessHealth, type HealthReport } from './health.ts';
 import { buildMemberView, type MemberView } from './member-view.ts';
@@ -37,11 +38,13 @@ export async function fetchClusterView(
   options: { readonly wantsQueues?: boolean } = {},
 ): Promise<ClusterView> {
   const legacy: string[] = [];
+  const causes: string[] = [];
   const describeAll = (servers: readonly ServerAddress[]) =>
     Promise.all(
       servers.map(({ id }) =>
         client.describe(id, describeTimeoutMs, options).catch((error: unknown) => {
           if (isLegacyRejection(error)) legacy.push(id);
+          if (hasKnownCause(error, id)) causes.push(error.message);
           return undefined;
         }),
       ),
@@ -52,12 +55,19 @@ export async function fetchClusterView(
   const discovered = client.servers.filter(({ id }) => !known.some(server => server.id === id));
   responses.push(...(await describeAll(discovered)));
   const descriptions = responses.flatMap(response => (response === undefined ? [] : [response]));
-  const view = mergeViews(client.servers, descriptions);
+  const merged = mergeViews(client.servers, descriptions);
+  const view = { ...merged, reason: [merged.reason, ...causes.sort().slice(0, 1)].join('; ') };
   if (view.leader !== undefined || legacy.length === 0) return view;
   const names = legacy.sort((a, b) => a.localeCompare(b)).join(', ');
   const reason = `the cluster is being upgraded: waiting for ${names}, still running version 0.1`;
   return { ...view, reason, hasUpgradeOutage: true };
 }
+
+/** Whether the error says why the server is unreachable, as it does for a TLS failure. */
+const hasKnownCause = (error: unknown, server: string): error is ClusterError =>
+  error instanceof ClusterError &&
+  error.code === 'serverUnreachable' &&
+  error.message !== unreachableError(server).message;
 
 /** A 0.1 server rejects newer clients without stating its version. Only 0.1 uses this wording. */
 const isLegacyRejection = (error: unknown): boolean =>

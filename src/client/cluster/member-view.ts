@@ -27,6 +27,7 @@ export type MemberView = {
   readonly isRecovering: boolean;
   readonly damagedFiles: readonly string[];
   readonly isDiskFull: boolean;
+  readonly security?: ServerDescription['security'];
   /** Describes how the server's timing settings differ from the leader's. */
   readonly timingProblem: string | undefined;
   /** The server will be removed as soon as that is safe. */
@@ -66,6 +67,7 @@ export function buildMemberView(
     isRecovering: description?.isRecovering ?? false,
     damagedFiles: description?.damagedFiles ?? [],
     isDiskFull: description?.isDiskFull ?? false,
+    security: description?.security,
     timingProblem: describeTimingMismatch(
       description?.facts[0]?.fact.timing,
       leader?.facts[0]?.fact.timing,

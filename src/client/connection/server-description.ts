@@ -5,6 +5,7 @@ import type { Description__Output as Description } from '../../transport/generat
 import type { Figure__Output as Figure } from '../../transport/generated/gossipraft/Figure.ts';
 import type { Foreigner__Output as Foreigner } from '../../transport/generated/gossipraft/Foreigner.ts';
 import type { QueueActivity__Output as QueueActivity } from '../../transport/generated/gossipraft/QueueActivity.ts';
+import type { SecurityStatus__Output as SecurityStatus } from '../../transport/generated/gossipraft/SecurityStatus.ts';
 import { readConfig, readGossipEntry } from '../../transport/wire/gossip.ts';
 
 /** One server's own view of the cluster. */
@@ -29,6 +30,8 @@ export type ServerDescription = {
   readonly damagedFiles: readonly string[];
   /** The server has no disk space for new writes. */
   readonly isDiskFull: boolean;
+  /** The security mode and certificates; undefined if the server does not support TLS. */
+  readonly security?: SecurityStatus | undefined;
   /** The server's software version; empty before 0.2. */
   readonly version: string;
   /** The cluster's feature level in this server's applied state. */
@@ -60,6 +63,7 @@ export const parseDescription = (description: Description): ServerDescription =>
   isRecovering: description.isRecovering,
   damagedFiles: description.damagedFiles,
   isDiskFull: description.isDiskFull,
+  security: description.security ?? undefined,
   version: description.version,
   commandLevel: description.commandLevel,
   figures: description.figures,

@@ -8,6 +8,7 @@ import type { LockWaiters } from '../../../client/kv/lock-waiters.ts';
 import type { WatchHub } from '../../watch/watch-hub.ts';
 import type { Exchange } from '../exchange.ts';
 import type { ConcurrencyLimiter } from '../guards/concurrency-limiter.ts';
+import { CertificateMetrics } from './certificate-metrics.ts';
 import { JobMetrics } from './job-metrics.ts';
 import { MemoryMetrics } from './memory-metrics.ts';
 import { registerProcessMetrics } from './metric-types.ts';
@@ -42,6 +43,7 @@ export class GatewayMetrics {
   /** The metrics that have a `server` label. */
   readonly #perServer: (Gauge | Counter)[] = [];
   readonly #jobs: JobMetrics;
+  readonly #certificates = new CertificateMetrics(this.#registry);
   readonly #memory = new MemoryMetrics(this.#registry);
   readonly #idempotency: Readonly<Record<'keys' | 'bytes' | 'window', Gauge>>;
 
@@ -175,6 +177,7 @@ export class GatewayMetrics {
   observeCluster(view: ClusterView): void {
     const { health, survives, term, leader, members } = view;
     this.#jobs.observe(view);
+    this.#certificates.observe(members);
     this.#memory.observe(members);
     this.#faultTolerance.set(survives);
     this.#health.set(healthValues[health]);

@@ -1,0 +1,84 @@
+import type { MemberView } from '../../client/cluster/member-view.ts';
+import type { SecurityMode } from '../../config/security-settings.ts';
+import { authLevel } from '../../machines/auth/state.ts';
+
+/** The state of the operator's files. CAs are given by fingerprint. */
+export type LocalState = {
+  readonly mode: SecurityMode;
+  readonly hasToken: boolean;
+  readonly authorities: readonly string[];
+  /** The new CA and its issuers during a rotation; otherwise empty. */
+  readonly nextAuthorities: readonly string[];
+};
+export type RolloutMember = Pick<
+  MemberView,
+  'id' | 'reachable' | 'isFollowing' | 'commandLevel' | 'security'
+>;
+export type Rollout = {
+  /** The next command; undefined if the cluster is secured and no rotation is in progress. */
+  readonly next: string | undefined;
+  /** Why the next step is unsafe, or the last one is incomplete. */
+  readonly blockers: readonly string[];
+};
+
+/** An anonymous caller counts as active for this long. */
+const activeMs = 5000;
+const nextModeCommands = {
+  off: 'security init',
+  accept: 'security mode connect',
+  connect: 'security mode require',
+  require: undefined,
+};
+
+/** Determines the next step of enabling security or rotating the CA, and whether it is safe. */
+export function assessRollout(local: LocalState, members: readonly RolloutMember[]): Rollout {
+  const collect = (check: (member: RolloutMember) => string[]): string[] =>
+    members.flatMap(member => check(member).map(problem => `${member.id} ${problem}`));
+  const blockers = collect(member => checkMember(local, member));
+  if (local.mode !== 'off' && !local.hasToken) {
+    blockers.push('pass --token-file, to verify that TLS and your token work');
+  }
+  const { nextAuthorities } = local;
+  if (nextAuthorities.length === 0) {
+    if (local.mode === 'connect') blockers.push(...collect(checkCallers));
+    return { next: nextModeCommands[local.mode], blockers };
+  }
+  if (!members.some(({ security }) => nextAuthorities.includes(security?.rootFingerprint ?? ''))) {
+    return { next: 'tls rotate-ca reissue', blockers };
+  }
+  blockers.push(...collect(member => checkOldCa(nextAuthorities, member)));
+  return { next: 'tls rotate-ca finish', blockers };
+}
+
+function checkMember(local: LocalState, member: RolloutMember): string[] {
+  const { reachable, security, commandLevel = 0, isFollowing } = member;
+  if (!reachable) return ['cannot be reached'];
+  if (security === undefined) return ['does not support TLS; upgrade it'];
+  if (commandLevel < authLevel) {
+    return [`is at feature level ${commandLevel}, below ${authLevel}; upgrade all servers`];
+  }
+  if (security.mode !== local.mode) return [`is in mode "${security.mode}", not "${local.mode}"`];
+  if (security.isRevoked) return ['has a revoked certificate; run "gossip-raft tls issue"'];
+  const trusted = security.authorities.map(({ fingerprint }) => fingerprint);
+  if (trusted.sort().join() !== local.authorities.toSorted().join()) {
+    return ['has a different ca.pem; copy the current one to it'];
+  }
+  return isFollowing ? [] : ['is not following a leader'];
+}
+
+function checkCallers({ security }: RolloutMember): string[] {
+  if (security === undefined) return [];
+  const anonymous = security.anonymousCallers.filter(({ ageMs }) => ageMs < activeMs);
+  return [
+    ...security.plaintextConnections.map(host => `has a plaintext connection from ${host}`),
+    ...anonymous.map(({ host }) => `gets requests without a token from ${host}`),
+  ];
+}
+
+function checkOldCa(next: readonly string[], { security }: RolloutMember): string[] {
+  if (security === undefined) return [];
+  if (!next.includes(security.rootFingerprint)) return ['has a certificate from the old CA'];
+  return security.authorities
+    .filter(({ fingerprint }) => !next.includes(fingerprint))
+    .flatMap(({ holders }) => holders.map(name => `serves ${name}, which uses the old CA`));
+}

@@ -1,0 +1,67 @@
+import { existsSync } from 'node:fs';
+import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
+import type { MemberView } from '../../client/cluster/member-view.ts';
+import { describeCertificate, parseCertificates } from '../../security/certificates.ts';
+import { listExpiryWarnings } from '../../security/expiry.ts';
+import { nextCaFile, readPem } from '../../security/tls-files.ts';
+import type { ClientOptions } from '../support/access.ts';
+import { print } from '../support/print.ts';
+import { withClient } from '../support/with-client.ts';
+import { assessRollout } from './rollout.ts';
+
+/** `gossip-raft security status`. Exits with code 1 unless the next step is safe. */
+export const showSecurityStatus = (options: ClientOptions): Promise<void> =>
+  withClient(options, async (client, { security }) => {
+    const { members, reason } = await fetchClusterView(client);
+    const { mode = 'off', tls } = client.credentials?.current ?? {};
+    const local = {
+      mode,
+      hasToken: client.token !== undefined,
+      authorities: tls?.authorities.map(({ fingerprint }) => fingerprint) ?? [],
+      nextAuthorities: security && tls ? readFingerprints(nextCaFile(security.tls)) : [],
+    };
+    for (const member of members) print(formatMember(member).join('\n  '));
+    if (members.some(({ reachable }) => !reachable)) print(reason);
+    const { next, blockers } = assessRollout(local, members);
+    printVerdict(security?.mode === 'off' ? 'security mode accept' : next, blockers);
+  });
+
+function printVerdict(command: string | undefined, blockers: readonly string[]): void {
+  if (blockers.length === 0) {
+    print(command ? `Ready for "gossip-raft ${command}".` : 'The cluster is secured.');
+    return;
+  }
+  const title = command ? `Not ready for "gossip-raft ${command}":` : 'Needs attention:';
+  print([title, ...blockers].join('\n  '));
+  process.exitCode = 1;
+}
+
+const readFingerprints = (file: string): string[] =>
+  existsSync(file)
+    ? parseCertificates(readPem(file), file).map(one => describeCertificate(one).fingerprint)
+    : [];
+
+function formatMember({ id, reachable, security }: MemberView): string[] {
+  const title = `${id}: ${reachable ? `mode ${security?.mode ?? 'off'}` : 'unreachable'}`;
+  if (!security?.certificate) return [title];
+  const { certificate, authorities, rootFingerprint } = security;
+  return [
+    title,
+    `certificate ${certificate.serial} from CA ${shorten(rootFingerprint)}, ${formatExpiry(certificate)}`,
+    ...authorities.map(
+      ca => `trusts CA ${shorten(ca.fingerprint)} (${ca.subject}), ${formatExpiry(ca)}`,
+    ),
+    ...security.plaintextConnections.map(host => `plaintext: ${host}, connected`),
+    ...security.plaintextCallers.map(caller => `plaintext: ${formatCaller(caller)}`),
+    ...security.anonymousCallers.map(caller => `no token: ${formatCaller(caller)}`),
+    ...listExpiryWarnings(certificate, authorities).map(warning => `warning: ${warning}`),
+  ];
+}
+
+const shorten = (fingerprint: string): string => fingerprint.slice(0, 12);
+
+const formatExpiry = ({ expiresAtMs }: { expiresAtMs: number }): string =>
+  `expires ${new Date(expiresAtMs).toISOString().slice(0, 10)}`;
+
+const formatCaller = ({ host, ageMs }: { host: string; ageMs: number }): string =>
+  `${host}, ${Math.round(ageMs / 1000)} s ago`;

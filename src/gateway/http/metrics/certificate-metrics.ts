@@ -1,0 +1,27 @@
+import { Gauge, type Registry } from 'prom-client';
+import type { MemberView } from '../../../client/cluster/member-view.ts';
+
+/** Prometheus metrics for certificate expiry, by server. */
+export class CertificateMetrics {
+  readonly #validity: Gauge;
+
+  constructor(registry: Registry) {
+    this.#validity = new Gauge({
+      name: 'gossip_raft_server_certificate_validity_seconds',
+      help: 'Time until the certificate (kind server) or the first trusted CA (kind ca) expires',
+      labelNames: ['server', 'kind'],
+      registers: [registry],
+    });
+  }
+
+  observe(members: readonly MemberView[]): void {
+    this.#validity.reset();
+    for (const { id: server, security } of members) {
+      if (!security?.certificate) continue;
+      const set = (kind: string, atMs: number): void =>
+        this.#validity.set({ server, kind }, Math.floor((atMs - Date.now()) / 1000));
+      set('server', security.certificate.expiresAtMs);
+      set('ca', Math.min(...security.authorities.map(({ expiresAtMs }) => expiresAtMs)));
+    }
+  }
+}

@@ -1,0 +1,74 @@
+import test from 'ava';
+import {
+  assessRollout,
+  type LocalState,
+  type RolloutMember,
+} from '../../../src/cli/security/rollout.ts';
+import { authLevel } from '../../../src/machines/auth/state.ts';
+
+const ca = (fingerprint: string, ...holders: string[]) => ({
+  fingerprint,
+  holders,
+  subject: '',
+  serial: '',
+  expiresAtMs: 0,
+});
+const local: LocalState = {
+  mode: 'connect',
+  hasToken: true,
+  authorities: ['old'],
+  nextAuthorities: [],
+};
+
+const member = (security: Partial<NonNullable<RolloutMember['security']>> = {}): RolloutMember => ({
+  id: 'n0',
+  reachable: true,
+  isFollowing: true,
+  commandLevel: authLevel,
+  security: {
+    mode: 'connect',
+    certificate: null,
+    rootFingerprint: 'old',
+    isRevoked: false,
+    authorities: [ca('old')],
+    plaintextConnections: [],
+    plaintextCallers: [],
+    anonymousCallers: [],
+    ...security,
+  },
+});
+
+test('mode require is unsafe while it would lock out a member or a caller', t => {
+  const idle = member({ anonymousCallers: [{ host: 'app', ageMs: 60_000 }] });
+  t.deepEqual(assessRollout(local, [idle]), { next: 'security mode require', blockers: [] });
+  const cases: [RolloutMember, RegExp][] = [
+    [{ ...member(), reachable: false }, /cannot be reached/],
+    [{ ...member(), security: undefined }, /upgrade/],
+    [{ ...member(), commandLevel: authLevel - 1 }, /feature level/],
+    [{ ...member(), isFollowing: false }, /not following/],
+    [member({ mode: 'accept' }), /"accept"/],
+    [member({ isRevoked: true }), /revoked/],
+    [member({ plaintextConnections: ['app'] }), /plaintext connection from app/],
+    [member({ anonymousCallers: [{ host: 'app', ageMs: 5 }] }), /without a token from app/],
+  ];
+  for (const [other, cause] of cases)
+    t.regex(assessRollout(local, [idle, other]).blockers.join(), cause);
+  t.regex(assessRollout({ ...local, hasToken: false }, [idle]).blockers.join(), /--token-file/);
+});
+
+test('a CA rotation advances only when all servers and connected clients have the new files', t => {
+  const assess = (...members: RolloutMember[]) =>
+    assessRollout({ ...local, authorities: ['old', 'new'], nextAuthorities: ['new'] }, members);
+  const authorities = [ca('old'), ca('new')];
+  const trusting = member({ authorities });
+  const reissued = member({ authorities, rootFingerprint: 'new' });
+  const serving = member({
+    authorities: [ca('old', 'gateway g'), ca('new')],
+    rootFingerprint: 'new',
+  });
+  t.regex(assess(member(), member()).blockers.join(), /different ca\.pem/);
+  t.deepEqual(assess(trusting), { next: 'tls rotate-ca reissue', blockers: [] });
+  t.regex(assess(trusting, reissued).blockers.join(), /certificate from the old CA/);
+  t.regex(assess(serving).blockers.join(), /gateway g/);
+  t.deepEqual(assess(reissued), { next: 'tls rotate-ca finish', blockers: [] });
+});

@@ -1,0 +1,117 @@
+import assert from 'node:assert/strict';
+import { status } from '@grpc/grpc-js';
+import { ChannelPool } from '../../../src/client/connection/channel-pool.ts';
+import { isDialingTls } from '../../../src/transport/grpc/dialer.ts';
+import { nodeId } from '../../consensus/fixtures.ts';
+import type { Case } from '../../fixtures/cases.ts';
+import { until } from '../../fixtures/until.ts';
+import { envelope, peerMethods, TlsPeers } from './tls-fixture.ts';
+
+const n1 = { kind: 'server', name: 'n1' } as const;
+const tlsCase = (title: string, test: (peers: TlsPeers) => Promise<void>): Case => ({
+  title,
+  run: () => TlsPeers.run(test),
+});
+
+export const peerTlsCases: readonly Case[] = [
+  tlsCase('every peer RPC needs a valid server certificate that names the sender', peers =>
+    TlsPeers.run(async foreign => {
+      const { address, received, events } = await peers.start('n0', 'require');
+      const { authority } = peers.security;
+      const cases = [
+        [undefined, /need a server certificate/],
+        [await authority.issue({ ...n1, name: 'n2' }), /names server n2, expected server n1/],
+        [await authority.issue({ ...n1, kind: 'gateway' }), /names gateway n1/],
+        [await authority.issue({ ...n1, kind: 'user' }), /names user n1/],
+        [await authority.issue(n1, { days: -1 }), /expired/],
+        [await foreign.security.authority.issue(n1), /not signed by a trusted CA/],
+        ['plaintext', /TLS/],
+      ] as const;
+      for (const [own, cause] of cases) {
+        for (const { method, code, details } of await peers.callAll(address.port, own)) {
+          assert.equal(
+            code,
+            own === 'plaintext' ? status.UNAVAILABLE : status.UNAUTHENTICATED,
+            `${method}: ${details}`,
+          );
+          assert.match(details, cause);
+        }
+        assert.match(events.splice(0).join(), cause);
+      }
+      assert.equal(received.length, 0);
+      await peers.callAll(address.port, await authority.issue(n1));
+      assert.equal(received.length, peerMethods.length);
+    }),
+  ),
+  tlsCase(
+    'a revoked server gets only the removal notice and never reaches the core',
+    async peers => {
+      const { address, received, revoked } = await peers.start('n0', 'require');
+      revoked.add('n1');
+      const results = await peers.callAll(address.port, await peers.security.authority.issue(n1));
+      assert.equal(received.length, 0);
+      const answered = results.filter(({ replies }) => replies.length > 0);
+      assert.deepEqual(
+        answered.map(({ method, details }) => [method, details]),
+        [['Heartbeat', 'revoked']],
+      );
+    },
+  ),
+  tlsCase('links and clients name the cause of a TLS failure, never a refused connection', peers =>
+    TlsPeers.run(async foreign => {
+      const cases = [
+        ['require', await peers.start('n0', 'require'), /names server n0, expected server n1/],
+        ['require', await foreign.start('n1', 'require'), /not signed by a trusted CA/],
+        ['connect', await peers.start('n1', 'off'), /not use TLS/],
+        ['accept', await peers.start('n1', 'require'), /requires TLS/],
+      ] as const;
+      for (const [mode, target, cause] of cases) {
+        const address = { ...target.address, id: nodeId('n1') };
+        const { transport, events } = await peers.start('n0', mode);
+        transport.setPeers([address]);
+        assert.match(await until('the first link event', () => events[0]), cause);
+        const dial = { ...peers.createStore('n0', mode), hasToken: false };
+        const pool = new ChannelPool(address, dial);
+        peers.teardown(() => pool.close());
+        await new Promise(done => pool.main.describeServer({}, done));
+        assert.match(pool.tlsFailure ?? '', cause);
+        assert.ok(events.every(event => event.startsWith('tls: ')));
+      }
+    }),
+  ),
+  tlsCase('a link drops the replies of a peer that is revoked while connected', async peers => {
+    const [own, other] = [await peers.start('n0', 'require'), await peers.start('n1', 'require')];
+    own.transport.setPeers([other.address]);
+    await until('the link is connected', () => own.events.includes('connected'));
+    own.revoked.add('n1');
+    own.transport.send({ envelope: envelope('n0', 'n1'), body: { type: 'requestVote' } });
+    await until('the reply arrives', () => own.events.length + own.received.length > 1);
+    assert.deepEqual(own.events, ['connected', 'tls: revoked', 'disconnected']);
+    assert.equal(own.received.length, 0);
+  }),
+  tlsCase('a link does not connect to a revoked peer', async peers => {
+    const [own, other] = [await peers.start('n0', 'require'), await peers.start('n1', 'require')];
+    own.revoked.add('n1');
+    own.transport.setPeers([other.address]);
+    assert.equal(await until('the first link event', () => own.events[0]), 'tls: revoked');
+  }),
+  tlsCase('mode require closes a plaintext link, which recovers in mode connect', async peers => {
+    const [own, other] = [await peers.start('n0', 'off'), await peers.start('n1', 'off')];
+    own.transport.setPeers([other.address]);
+    await until('the link is connected', () => own.events.includes('connected'));
+    other.setMode('require');
+    assert.match(other.events.join(), /does not use TLS/);
+    await until('the link reports the cause', () => /requires TLS/.test(own.events.join()));
+    own.setMode('connect');
+    await until('the link is connected again', () => own.transport.connectedPeers().length === 1);
+    assert.ok(!own.events.includes('connectionRefused'));
+  }),
+  tlsCase('a caller with a token keeps TLS when security is switched off', peers => {
+    const { store, setMode } = peers.createStore('n0', 'accept');
+    const dial = { store, hasToken: true };
+    assert.ok(isDialingTls(dial));
+    setMode('off');
+    assert.ok(isDialingTls(dial));
+    return Promise.resolve();
+  }),
+];
