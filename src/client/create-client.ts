@@ -8,7 +8,7 @@ import type { ServerAddress } from './connection/server-connection.ts';
 export const listSeedServers = ({ nodes, localServer }: LoadedConfiguration): ServerAddress[] =>
   Object.entries(nodes).map(([id, { host, port }]) =>
     id === localServer?.id
-      ? { id, ...resolveLocalAddress({ host, port }, localServer.bind) }
+      ? { id, ...resolveLocalAddress({ host, port }, localServer.bind), advertised: { host, port } }
       : { id, host, port },
   );
 

@@ -59,7 +59,7 @@ export function buildMemberView(
   const member = config?.members.find(candidate => candidate.id === id);
   return {
     id,
-    address: formatAddress(endpoint),
+    address: formatAddress(endpoint.advertised ?? endpoint),
     reachable: description !== undefined,
     standing:
       config === undefined && description === undefined ? 'unknown' : getMembershipStatus(member),

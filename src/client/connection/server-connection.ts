@@ -35,7 +35,11 @@ import type { ClientCredentials } from './client-credentials.ts';
 import type { NamedCluster } from './cluster-identity.ts';
 import { type Query, QueryStream } from './query-stream.ts';
 
-export type ServerAddress = Endpoint & { readonly id: string };
+export type ServerAddress = Endpoint & {
+  readonly id: string;
+  /** The address to show in status output, if this client connects to a local one instead. */
+  readonly advertised?: Endpoint;
+};
 
 type Callback<Reply> = (error: ServiceError | null, reply?: Reply) => void;
 
