@@ -102,12 +102,12 @@ export const keyMutants: readonly Mutant[] = [
     inFile(
       'machines/kv/snapshot.ts',
       'buildLeaseIndex(state.keys)',
-      'buildLeaseIndex(state.keys) && nothingAttached',
+      'buildLeaseIndex(state.keys) && emptyLeaseIndex',
     ),
     inFile(
       'machines/kv/snapshot.ts',
       'import { buildLeaseIndex }',
-      'import { buildLeaseIndex, nothingAttached }',
+      'import { buildLeaseIndex, emptyLeaseIndex }',
     ),
   ),
 ];
