@@ -3,7 +3,8 @@ import { canonicalHost, formatAddress, isLoopback } from '../common/addresses.ts
 import { serverName, serverNameRule } from '../common/server-name.ts';
 import { leaseMaxMs, mebibyte } from '../common/types.ts';
 import { expandAddress, hostSchema } from './address-schemas.ts';
-import { securityFields } from './security-settings.ts';
+import { objectError } from './object-error.ts';
+import { securitySchema } from './security-settings.ts';
 
 /** Schema of cluster-configuration.json. Only `nodes` is required. */
 
@@ -306,7 +307,7 @@ const configurationSchema = z
       /** Enables services. If omitted, the servers run none. */
       workloads: workloadsSchema.optional(),
       /** Enables TLS and tokens. If omitted, anyone who reaches a port has full access. */
-      security: z.strictObject(securityFields, { error: objectError }).optional(),
+      security: securitySchema.optional(),
       /** Host names that gateways accept besides IP addresses and localhost. Defaults to none. */
       allowedHosts: z
         .array(
@@ -341,12 +342,6 @@ const configurationSchema = z
 
 export type ClusterConfiguration = z.infer<typeof configurationSchema>;
 export type Workloads = NonNullable<ClusterConfiguration['workloads']>;
-
-function objectError(issue: { code?: string; keys?: readonly string[] | undefined }): string {
-  return issue.code === 'unrecognized_keys'
-    ? `unknown field ${issue.keys?.map(key => `"${key}"`).join(', ')}`
-    : 'expected an object';
-}
 
 export type ParsedConfiguration =
   | { readonly type: 'valid'; readonly configuration: ClusterConfiguration }

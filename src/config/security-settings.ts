@@ -1,5 +1,6 @@
 import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
+import { objectError } from './object-error.ts';
 
 /** In rollout order. Processes in adjacent modes can communicate. */
 export const securityModes = ['off', 'accept', 'connect', 'require'] as const;
@@ -8,36 +9,39 @@ export type SecurityMode = (typeof securityModes)[number];
 const path = z.string({ error: 'expected a path' }).min(1, { error: 'expected a path' });
 const hashError = 'expected the ID:HASH value that "gossip-raft init" writes, not the token';
 
-export const securityFields = {
-  /**
-   * `require` (the default) demands TLS and tokens. `accept` and `connect` also allow plaintext and
-   * anonymous callers, for a rolling change from `off`.
-   */
-  mode: z
-    .enum(securityModes, { error: 'expected "off", "accept", "connect" or "require"' })
-    .default('require'),
-  /** Directory of the certificates, relative to the configuration file. Defaults to `./tls`. */
-  tls: path.default('./tls'),
-  /** ID and SHA-256 hash of the first admin token. The cluster installs it once. */
-  adminTokenHash: z
-    .string({ error: hashError })
-    .regex(/^[0-9a-f]{16}:[0-9a-f]{64}$/, { error: hashError })
-    .optional(),
-  /** Certificate for HTTPS, such as one that browsers trust. Defaults to the process's own. */
-  https: z
-    .strictObject(
-      {
-        /** PEM certificate chain, relative to the configuration file. */
-        cert: path,
-        /** PEM private key, relative to the configuration file. */
-        key: path,
-      },
-      { error: 'expected {"cert": FILE, "key": FILE}' },
-    )
-    .optional(),
-};
+export const securitySchema = z.strictObject(
+  {
+    /**
+     * `require` (the default) demands TLS and tokens. `accept` and `connect` also allow plaintext and
+     * anonymous callers, for a rolling change from `off`.
+     */
+    mode: z
+      .enum(securityModes, { error: 'expected "off", "accept", "connect" or "require"' })
+      .default('require'),
+    /** Directory of the certificates, relative to the configuration file. Defaults to `./tls`. */
+    tls: path.default('./tls'),
+    /** ID and SHA-256 hash of the first admin token. The cluster installs it once. */
+    adminTokenHash: z
+      .string({ error: hashError })
+      .regex(/^[0-9a-f]{16}:[0-9a-f]{64}$/, { error: hashError })
+      .optional(),
+    /** PEM files `cert` and `key` for HTTPS. Defaults to the process's own certificate. */
+    https: z
+      .strictObject(
+        {
+          /** PEM certificate chain, relative to the configuration file. */
+          cert: path,
+          /** PEM private key, relative to the configuration file. */
+          key: path,
+        },
+        { error: 'expected {"cert": FILE, "key": FILE}' },
+      )
+      .optional(),
+  },
+  { error: objectError },
+);
 
-export type SecuritySettings = z.infer<z.ZodObject<typeof securityFields>>;
+export type SecuritySettings = z.infer<typeof securitySchema>;
 
 /** Makes all paths absolute. */
 export function resolveSecurityPaths(

@@ -2,6 +2,7 @@ import { applyMutants } from './apply-mutants.ts';
 import { authMutants } from './auth-mutants.ts';
 import { backupMutants } from './backup-mutants.ts';
 import { clockMutants } from './clock-mutants.ts';
+import { credentialMutants } from './credential-mutants.ts';
 import { gatewayMutants } from './gateway-mutants.ts';
 import { historyMutants } from './history-mutants.ts';
 import { hostMutants } from './host-mutants.ts';
@@ -362,6 +363,7 @@ export const mutants: readonly Mutant[] = [
     inFile('consensus/state/log.ts', '  compactLog(log, base);\n  return log;', '  return log;'),
   ),
   ...clockMutants,
+  ...credentialMutants,
   ...backupMutants,
   ...runtimeMutants,
   ...gatewayMutants,

@@ -12,6 +12,8 @@ import { CertificateAuthority } from '../../src/security/issuing/certificate-aut
 import { keyPairOutput, writeFiles } from '../../src/security/issuing/write-files.ts';
 import { TlsAcceptor, type TlsAcceptorOptions } from '../../src/security/tls-acceptor.ts';
 import { describeTlsError } from '../../src/security/tls-errors.ts';
+import type { Case } from '../fixtures/cases.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { fetchWithCa } from '../fixtures/test-security.ts';
 import { createStore, n0, n1, type Owner } from './scratch.ts';
 
@@ -54,7 +56,7 @@ const request = (socket: Socket): Promise<string> =>
     socket.write('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n');
   });
 
-export const acceptorCases: Readonly<Record<string, (t: Owner) => Promise<void>>> = {
+const scenarios: Readonly<Record<string, (t: Owner) => Promise<void>>> = {
   async 'the mode decides between plaintext and TLS, also for open connections'(t) {
     const { store, writeMode, address, dial, security } = await listen(t, 'off');
     const early = connect(address);
@@ -128,3 +130,13 @@ export const acceptorCases: Readonly<Record<string, (t: Owner) => Promise<void>>
     assert.match(rejections[0] ?? '', /timed out/);
   },
 };
+
+export const acceptorCases: readonly Case[] = Object.entries(scenarios).map(
+  ([title, scenario]) => ({
+    title,
+    run: () => {
+      const scope = new TeardownScope();
+      return scenario(scope).finally(() => scope.end());
+    },
+  }),
+);

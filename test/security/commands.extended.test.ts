@@ -83,7 +83,10 @@ test.serial(
     await security.issue(n0, { hosts: ['extra.test', 'fd00::2'] });
     await security.issue(alice);
     writeFileSync(config, JSON.stringify({ nodes: { n0: 'extra.test:1' }, security: {} }));
-    const altNames = () => new X509Certificate(load().own?.cert ?? '').subjectAltName?.split(', ');
+    const altNames = () =>
+      new X509Certificate(load().own?.cert ?? '').subjectAltName
+        ?.split(', ')
+        .sort((a, b) => a.localeCompare(b));
     const before = altNames();
     rmSync(join(dir, 'tls/ca.key'));
     await t.throwsAsync(reissueCertificates({ config }), { message: /rotate-ca start/ });
@@ -98,6 +101,6 @@ test.serial(
     for (const identity of [n0, alice, { kind: 'gateway' } as const]) {
       t.deepEqual(load(identity).authorities, [next]);
     }
-    t.deepEqual(new Set(altNames()), new Set(before));
+    t.deepEqual(altNames(), before);
   },
 );

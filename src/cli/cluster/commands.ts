@@ -1,4 +1,5 @@
 import { type Command, Option } from 'commander';
+import { addInvitationCommands } from '../security/invitation-commands.ts';
 import { configOption, integerParser } from '../support/options.ts';
 
 /** Registers `leader`, `member` and `config`. */
@@ -83,6 +84,7 @@ function addMemberCommands(program: Command): void {
       const { replaceMember } = await import('./member.ts');
       await replaceMember(name, options);
     });
+  addInvitationCommands(program, member);
 }
 
 const waitOption = (): Option =>

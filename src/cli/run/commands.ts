@@ -68,6 +68,7 @@ function addDevCommand(program: Command): void {
     .addOption(dataOption())
     .addOption(formatOption())
     .option('-p, --port <port>', 'HTTP port of the gateway', portNumber, 8000)
+    .option('--secure', 'require TLS and tokens; the first run creates the credentials')
     .action(async (options, command: Command) => {
       const { runLocalCluster } = await import('./dev.ts');
       const isGiven = (name: string): boolean => command.getOptionValueSource(name) !== 'default';

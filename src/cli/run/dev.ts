@@ -8,6 +8,7 @@ import { type LoadedConfiguration, loadConfiguration } from '../../config/load-c
 import { watchConfiguration } from '../../config/watch-configuration.ts';
 import { type RunningGateway, runGateway } from '../../gateway/run-gateway.ts';
 import { EventLog, type LogFormat } from '../../logging/event-log.ts';
+import { formatCurlFlags, prepareSecureConfiguration } from '../security/local-cluster.ts';
 import { fail } from '../support/fail.ts';
 import { nextFreePort } from '../support/next-free-port.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
@@ -29,16 +30,15 @@ type Options = {
   readonly port: number;
   /** True if the user chose the port. Otherwise the next free port is used. */
   readonly isPortGiven: boolean;
+  readonly secure?: boolean;
   readonly logFormat: LogFormat;
 };
 
 /** `gossip-raft dev`: runs each server in a child process and the gateway in this process. */
 export async function runLocalCluster(options: Options): Promise<void> {
   const startedAt = Date.now();
-  const path = resolve(options.config);
   const log = new EventLog({ name: 'client', format: options.logFormat });
-  if (!options.isConfigGiven) await ensureConfiguration(path, text => log.log('info', text));
-  const configuration = loadConfiguration(path);
+  const configuration = await prepareConfiguration(options, text => log.log('info', text));
   for (const warning of configuration.warnings) log.log('warn', warning);
   const gateway = await startGateway(configuration, options, log);
   let isStopping = false;
@@ -50,7 +50,7 @@ export async function runLocalCluster(options: Options): Promise<void> {
     await log.close('stopped');
   };
   const servers = new LocalServers({
-    config: options.config,
+    config: configuration.path,
     dataDir: options.dataDir,
     logFormat: options.logFormat,
     log: (level, text) => log.log(level, text),
@@ -91,6 +91,15 @@ export async function runLocalCluster(options: Options): Promise<void> {
   if (!isStopping) printWelcome(configuration, gateway, options, { tookMs, health });
 }
 
+async function prepareConfiguration(
+  { config, isConfigGiven, secure }: Options,
+  log: (message: string) => void,
+): Promise<LoadedConfiguration> {
+  const path = resolve(config);
+  if (!isConfigGiven) await ensureConfiguration(path, log);
+  return loadConfiguration(secure ? await prepareSecureConfiguration(path, log) : path);
+}
+
 async function startGateway(
   configuration: LoadedConfiguration,
   options: Options,
@@ -104,6 +113,7 @@ async function startGateway(
     configuration,
     host,
     port,
+    onWarning: message => log.log('warn', message),
     onError: (request, error) => log.log('error', `request ${request}: ${error.stack}`),
   });
 }
@@ -134,12 +144,14 @@ async function waitForHealth(
 }
 
 function printWelcome(
-  { clusterName, dataRoot }: LoadedConfiguration,
+  { clusterName, dataRoot, security }: LoadedConfiguration,
   { port, client }: RunningGateway,
   { dataDir }: Options,
   { tookMs, health }: { readonly tookMs: number; readonly health: ClusterView },
 ): void {
-  const url = `http://127.0.0.1:${port}`;
+  const isSecured = security !== undefined && security.mode !== 'off';
+  const url = `${isSecured ? 'https' : 'http'}://127.0.0.1:${port}`;
+  const curl = isSecured ? `curl -s ${formatCurlFlags(security)}` : 'curl -s';
   const servers = health.members.map(({ id, address }) => `${id} ${address}`);
   const count = servers.length === 1 ? '1 server' : `${servers.length} servers`;
   const lines = [
@@ -151,7 +163,7 @@ function printWelcome(
     `  gRPC   ${servers.join(', ')}`,
     `  data   ${dataDir === undefined ? dataRoot : resolve(dataDir)}`,
     '',
-    `  try    curl -s ${url}/put_all -H 'content-type: application/json' -d '[{"hello":"world"}]'`,
+    `  try    ${curl} ${url}/put_all -H 'content-type: application/json' -d '[{"hello":"world"}]'`,
     '  stop   Ctrl-C',
     '',
   ];

@@ -1,3 +1,4 @@
+import { isIP } from 'node:net';
 import { resolve } from 'node:path';
 import { applyEdits, modify } from 'jsonc-parser';
 import { StartupError } from '../../common/errors/startup-error.ts';
@@ -35,3 +36,9 @@ export function setField(text: string, field: readonly string[], value: unknown)
 
 export const formatConfiguration = (value: object): string =>
   `${JSON.stringify(value, undefined, 2)}\n`;
+
+/** Gateways reject requests for host names that `allowedHosts` does not list. */
+export function allowHostNames(hosts: readonly string[]) {
+  const allowedHosts = [...new Set(hosts)].filter(host => !isIP(host) && host !== 'localhost');
+  return allowedHosts.length === 0 ? {} : { allowedHosts };
+}

@@ -1,4 +1,3 @@
-import { isIP } from 'node:net';
 import { dirname, join, relative, resolve } from 'node:path';
 import type { Endpoint } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
@@ -19,6 +18,7 @@ import { caFile, caKeyFile, readPem } from '../../security/tls-files.ts';
 import { createToken, formatTokenDigest } from '../../security/token.ts';
 import { print } from '../support/print.ts';
 import {
+  allowHostNames,
   configurationFileName,
   formatConfiguration,
   readConfigurationText,
@@ -131,10 +131,4 @@ function printDistribution(path: string, { nodes }: ClusterConfiguration, option
   print('  a standalone gateway: tls/gateway.pem tls/gateway.key');
   const secrets = options.caKey === undefined ? 'admin.token and tls/ca.key' : 'admin.token';
   print(`Keep ${secrets} private and off the servers.`);
-}
-
-/** Gateways reject requests for host names that `allowedHosts` does not list. */
-function allowHostNames(hosts: readonly string[]) {
-  const allowedHosts = [...new Set(hosts)].filter(host => !isIP(host) && host !== 'localhost');
-  return allowedHosts.length === 0 ? {} : { allowedHosts };
 }

@@ -1,8 +1,10 @@
 import { existsSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, relative } from 'node:path';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';
+import type { SecuritySettings } from '../../config/security-settings.ts';
 import { writeFiles } from '../../security/issuing/write-files.ts';
+import { caFile } from '../../security/tls-files.ts';
 import { loadSecuredConfiguration, readConfigurationText, setField } from './configuration-file.ts';
 
 /**
@@ -31,4 +33,15 @@ export async function prepareSecureConfiguration(
   }
   log(`using the configuration ${path}`);
   return path;
+}
+
+/** The curl flags for the CA and the admin token, without the token itself. */
+export function formatCurlFlags({ tls }: SecuritySettings): string {
+  const tokenFile = quotePath(join(dirname(tls), 'admin.token'));
+  return `--cacert ${quotePath(caFile(tls))} -H "authorization: Bearer $(cat ${tokenFile})"`;
+}
+
+function quotePath(absolute: string): string {
+  const path = relative('.', absolute);
+  return /^[\w./-]+$/.test(path) ? path : `'${path.replaceAll("'", `'\\''`)}'`;
 }

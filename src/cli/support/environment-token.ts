@@ -12,6 +12,6 @@ export function takeEnvironmentToken(): string | undefined {
   return token;
 }
 
-/** Hides the secret of a token that was passed in place of a file name, an ID or a flag. */
+/** Hides a token or invitation that was passed in place of a file name, an ID or a flag. */
 export const redactTokens = (message: string): string =>
-  message.replace(/(grt_[0-9a-f]{16}_)[\w-]+/g, '$1[redacted]');
+  message.replace(/(grt_[0-9a-f]{16}_|\bgri_)[\w-]+/g, '$1[redacted]');

@@ -19,6 +19,13 @@ export const checkers: readonly Checker[] = [
     focus: 'gateway',
     run: () => findFailingCase([...validationCases, ...isolationCases, ...storedDataCases]),
   },
+  {
+    name: 'TLS handshakes',
+    focus: 'gateway',
+    // Imported on demand, because the certificate library loads slowly.
+    run: async () =>
+      findFailingCase((await import('../../security/acceptor-cases.ts')).acceptorCases),
+  },
   { name: 'gateway logic', focus: 'gateway', run: checkGateway },
   { name: 'concurrent write batches', focus: 'gateway', run: () => findFailingCase(inFlightCases) },
   { name: 'in-flight job claims', focus: 'gateway', run: () => findFailingCase(jobClaimsCases) },

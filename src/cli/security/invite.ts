@@ -1,0 +1,130 @@
+import type { ClusterClient } from '../../client/cluster-client.ts';
+import {
+  type Endpoint,
+  formatAddress,
+  isSameEndpoint,
+  resolveMemberAddress,
+} from '../../common/addresses.ts';
+import { toByteString } from '../../common/codec/byte-string.ts';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { formatCertificates } from '../../security/certificates.ts';
+import { shouldDialTls } from '../../security/client-tls.ts';
+import { readCaBundle } from '../../security/credentials.ts';
+import {
+  createInvitationSecret,
+  deriveProof,
+  formatInvitation,
+  type Invitation,
+  sealJoinFiles,
+} from '../../security/invitation.ts';
+import { keyPairOutput, writeFiles } from '../../security/issuing/write-files.ts';
+import type { ClientOptions } from '../support/access.ts';
+import { print } from '../support/print.ts';
+import { runOperation } from '../support/run-operation.ts';
+import { commandTimeoutMs, withClient } from '../support/with-client.ts';
+import {
+  allowHostNames,
+  formatConfiguration,
+  loadSecuredConfiguration,
+  readConfigurationText,
+  type SecuredConfiguration,
+} from './configuration-file.ts';
+import { loadAuthority } from './issue.ts';
+import { assertValidName, parseServerArgument } from './server-argument.ts';
+
+type Options = ClientOptions & {
+  /** Seconds until the invitation expires. */
+  readonly ttl: number;
+  readonly host?: readonly string[];
+  readonly caKey?: string;
+};
+
+/** `gossip-raft member invite`. Only the invitation goes to stdout. */
+export async function inviteMember(server: string, options: Options): Promise<void> {
+  const [name, endpoint] = parseServerArgument(server);
+  const configuration = loadSecuredConfiguration(options.config);
+  const { clusterName, security, allowedHosts } = configuration;
+  if (!shouldDialTls(security.mode)) {
+    throw new StartupError(
+      `invitations need the mode "connect" or "require", not "${security.mode}"`,
+    );
+  }
+  const identity = { kind: 'server', name } as const;
+  const hosts = [endpoint.host, ...allowedHosts, ...(options.host ?? [])];
+  const authority = await loadAuthority(security.tls, options.caKey);
+  const pair = await authority.issue(identity, { hosts });
+  await withClient(options, async client => {
+    const servers = await listMembers(client, configuration);
+    assertUnused(servers, name, endpoint);
+    const secret = createInvitationSecret();
+    const sealed = sealJoinFiles(secret, {
+      ...pair,
+      name,
+      address: formatAddress(endpoint),
+      configuration: deriveConfiguration(
+        configuration,
+        [...servers, { id: name, ...endpoint }],
+        hosts,
+      ),
+    });
+    const { expiresAtMs } = await runOperation(client, {
+      op: 'auth.invite',
+      name,
+      proofHash: deriveProof(secret),
+      sealed: toByteString(sealed),
+      ttlMs: 1000 * options.ttl,
+    });
+    // A CA rotation reissues the certificates that it finds in this directory.
+    writeFiles(keyPairOutput(security.tls, identity, pair));
+    const ca = formatCertificates(readCaBundle(security.tls));
+    print(formatInvitation({ clusterName, servers, ca, secret }));
+    process.stderr.write(
+      `Keep this invitation secret. Before ${new Date(expiresAtMs).toISOString()}, run ` +
+        `"gossip-raft join --dir DIR" on ${endpoint.host} and paste it.\n`,
+    );
+  });
+}
+
+/** `gossip-raft member uninvite` */
+export async function cancelInvitation(name: string, options: ClientOptions): Promise<void> {
+  assertValidName(name);
+  await withClient(options, async client => {
+    const { existed } = await runOperation(client, { op: 'auth.removeInvitation', name });
+    if (!existed) throw new StartupError(`there is no open invitation for ${name}`);
+    print(`cancelled the invitation for ${name}`);
+  });
+}
+
+async function listMembers(client: ClusterClient, { nodes }: SecuredConfiguration) {
+  const { members } = await client.currentConfig(commandTimeoutMs);
+  return members.map(member => ({
+    id: member.id,
+    ...resolveMemberAddress(member, nodes[member.id]),
+  }));
+}
+
+function assertUnused(servers: Invitation['servers'], name: string, endpoint: Endpoint): void {
+  if (servers.some(({ id }) => id === name)) {
+    throw new StartupError(`${name} is already a member; "tls issue" renews its certificate`);
+  }
+  const owner = servers.find(server => isSameEndpoint(server, endpoint));
+  if (owner === undefined) return;
+  throw new StartupError(`${formatAddress(endpoint)} is already used by ${owner.id}`);
+}
+
+/** The operator's settings with the new member list, and without paths on the operator's machine. */
+function deriveConfiguration(
+  configuration: SecuredConfiguration,
+  servers: Invitation['servers'],
+  hosts: readonly string[],
+): string {
+  const { mode, adminTokenHash } = configuration.security;
+  return formatConfiguration({
+    ...JSON.parse(readConfigurationText(configuration)),
+    num_nodes: undefined,
+    dataDirectory: undefined,
+    nodes: Object.fromEntries(servers.map(({ id, ...node }) => [id, node])),
+    ...allowHostNames(hosts),
+    security: { mode, tls: './tls', adminTokenHash },
+  });
+}

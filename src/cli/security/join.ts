@@ -1,0 +1,89 @@
+import { existsSync } from 'node:fs';
+import { resolve } from 'node:path';
+import { createInterface } from 'node:readline';
+import { ClusterClient } from '../../client/cluster-client.ts';
+import { toBuffer } from '../../common/codec/byte-string.ts';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { mebibyte, type NodeId } from '../../common/types.ts';
+import {
+  deriveProof,
+  type Invitation,
+  type JoinFiles,
+  openJoinFiles,
+  parseInvitation,
+} from '../../security/invitation.ts';
+import { assertAbsent, keyPairOutput, writeFiles } from '../../security/issuing/write-files.ts';
+import { caFile } from '../../security/tls-files.ts';
+import { print } from '../support/print.ts';
+import { readText } from '../support/read-text.ts';
+import { runOperation } from '../support/run-operation.ts';
+import { commandTimeoutMs, withClient } from '../support/with-client.ts';
+import { configurationFileName } from './configuration-file.ts';
+
+/** `gossip-raft join`. The invitation is removed last, so an interrupted run can be repeated. */
+export async function joinCluster({ dir }: { readonly dir: string }): Promise<void> {
+  const invitation = parseInvitation(await readSecretLine());
+  const { name, address, configuration, ...pair } = await fetchJoinFiles(invitation);
+  const identity = { kind: 'server', name } as const;
+  const config = resolve(dir, configurationFileName);
+  const tls = resolve(dir, 'tls');
+  const files = [
+    { path: caFile(tls), content: invitation.ca },
+    ...keyPairOutput(tls, identity, pair),
+    { path: config, content: configuration },
+  ].filter(({ path, content }) => !existsSync(path) || readText(path) !== content);
+  assertAbsent(files);
+  writeFiles(files);
+  const addSelf = async (client: ClusterClient): Promise<void> => {
+    await client.changeMembers([{ type: 'put', id: name as NodeId, address }], commandTimeoutMs);
+    await runOperation(client, { op: 'auth.removeInvitation', name });
+  };
+  await withClient({ config }, addSelf, { identity });
+  print(`${name} was added at ${address}. It becomes a voter after you start it:`);
+  print(`  gossip-raft server ${name} --config ${config}`);
+}
+
+/** Reads the first non-empty line of stdin. A terminal does not echo it. */
+async function readSecretLine(): Promise<string> {
+  const terminal = process.stdin.isTTY === true;
+  const lines = createInterface({ input: process.stdin, terminal });
+  if (terminal) process.stderr.write('Paste the invitation and press Enter (it is not shown).\n');
+  try {
+    for await (const line of lines) if (line.trim() !== '') return line.trim();
+    return '';
+  } finally {
+    lines.close();
+  }
+}
+
+async function fetchJoinFiles({
+  clusterName,
+  servers,
+  ca,
+  secret,
+}: Invitation): Promise<JoinFiles> {
+  const client = new ClusterClient({
+    clusterName,
+    servers,
+    connectsAtOnce: false,
+    pendingMaxBytes: mebibyte,
+    stallMs: commandTimeoutMs,
+    security: { ca },
+  });
+  try {
+    const query = { proofHash: deriveProof(secret) };
+    const { answer } = await client.query(
+      'auth.invitation',
+      query,
+      { consistency: 'quorum' },
+      commandTimeoutMs,
+    );
+    if (answer.found !== undefined) return openJoinFiles(secret, toBuffer(answer.found.sealed));
+    throw new StartupError(
+      'the invitation has expired, or was used, replaced or cancelled; create a new one with ' +
+        '"gossip-raft member invite"',
+    );
+  } finally {
+    client.close();
+  }
+}

@@ -1,0 +1,9 @@
+/** The error message of a strict object schema. */
+export function objectError(issue: {
+  code?: string;
+  keys?: readonly string[] | undefined;
+}): string {
+  return issue.code === 'unrecognized_keys'
+    ? `unknown field ${issue.keys?.map(key => `"${key}"`).join(', ')}`
+    : 'expected an object';
+}

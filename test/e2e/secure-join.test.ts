@@ -1,0 +1,116 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import test from 'ava';
+import { setField } from '../../src/cli/security/configuration-file.ts';
+import { formatInvitation, parseInvitation } from '../../src/security/invitation.ts';
+import { CertificateAuthority } from '../../src/security/issuing/certificate-authority.ts';
+import { freePorts } from '../fixtures/free-ports.ts';
+import type { ClusterBody } from '../fixtures/test-cluster.ts';
+import { fetchWithCa } from '../fixtures/test-security.ts';
+import { until } from '../fixtures/until.ts';
+import { runCli } from '../security/run-cli.ts';
+
+const cwd = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
+const [httpPort, devPort, ...ports] = await freePorts(7);
+const config = 'cluster-configuration.json';
+const children: ChildProcess[] = [];
+let output = '';
+
+const address = (index: number) => `127.0.0.1:${ports[index]}`;
+const read = (file: string) => readFileSync(join(cwd, file), 'utf8');
+const asAdmin = (line: string) => runCli(cwd, `${line} --token-file admin.token`);
+
+function start(line: string): void {
+  const child = spawn(process.execPath, [resolve('dist/main.js'), ...line.split(' ')], { cwd });
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.on('data', chunk => {
+      output += String(chunk);
+    });
+  }
+  children.push(child);
+}
+
+const fetchCluster = (port = httpPort, directory = '.') =>
+  fetchWithCa(`https://127.0.0.1:${port}/v1/cluster`, read(`${directory}/tls/ca.pem`), {
+    headers: { authorization: `Bearer ${read(`${directory}/admin.token`).trim()}` },
+  });
+
+const waitForVoter = (name: string) =>
+  until(`${name} to vote`, async () => {
+    const response = await fetchCluster().catch(() => undefined);
+    const view = (await response?.json()) as Partial<ClusterBody> | undefined;
+    return view?.members?.some(({ id, voter, reachable }) => id === name && voter && reachable);
+  }).catch(cause => Promise.reject(new Error(output, { cause })));
+
+test.before(async () => {
+  await runCli(cwd, `init --dir . n0=${address(0)}`);
+  start(`server n0 --http ${httpPort}`);
+  await waitForVoter('n0');
+});
+
+test.after.always(async () => {
+  await Promise.all(children.filter(child => child.kill()).map(child => once(child, 'exit')));
+  rmSync(cwd, { recursive: true, force: true });
+});
+
+test.serial(
+  'an invitation needs an admin and a new name, and can expire or be cancelled',
+  async t => {
+    const invite = `member invite n3=${address(3)}`;
+    const expired = await asAdmin(`member invite n4=${address(4)} --ttl 1`);
+    const expiresAtMs = Date.now() + 1000;
+    await t.throwsAsync(runCli(cwd, invite), { message: /token/ });
+    await t.throwsAsync(asAdmin(`member invite n0=${address(3)}`), { message: /already a member/ });
+    await until('the expiry', () => Date.now() > expiresAtMs);
+    await t.throwsAsync(runCli(cwd, 'join --dir n3', expired), { message: /expired/ });
+    const cancelled = await asAdmin(invite);
+    await asAdmin('member uninvite n3');
+    await t.throwsAsync(runCli(cwd, 'join --dir n3', cancelled), { message: /cancelled/ });
+    t.false(existsSync(join(cwd, 'n3')));
+  },
+);
+
+test.serial('a server joins by tls issue and an edit of the configuration', async t => {
+  await runCli(cwd, 'tls issue server n1 --out n1/tls');
+  const edited = setField(read(config), ['nodes', 'n1'], address(1));
+  for (const directory of ['n1', '.']) writeFileSync(join(cwd, directory, config), edited);
+  start(`server n1 --config n1/${config}`);
+  t.true(await waitForVoter('n1'));
+});
+
+test.serial(
+  'a server joins by invitation, which survives failed attempts and works once',
+  async t => {
+    const text = await asAdmin(`member invite n2=${address(2)}`);
+    const invitation = parseInvitation(text.trim());
+    const foreign = formatInvitation({
+      ...invitation,
+      ca: (await CertificateAuthority.create('other')).pem,
+    });
+    await t.throwsAsync(runCli(cwd, 'join --dir n2', foreign), { message: /trusted CA/ });
+    await t.throwsAsync(runCli(cwd, 'join --dir n1', text), { message: /already exists/ });
+    await runCli(cwd, 'join --dir n2', `\r\n ${text.trim()}\r\n`);
+    start(`server n2 --config n2/${config}`);
+    await waitForVoter('n2');
+    await t.throwsAsync(runCli(cwd, 'join --dir again', text), { message: /was used/ });
+    t.is(statSync(join(cwd, 'n2/tls/servers/n2.key')).mode.toString(8), '100600');
+    t.false(existsSync(join(cwd, 'n2/tls/ca.key')));
+    for (const secret of [invitation.secret, read('admin.token').trim(), 'PRIVATE KEY']) {
+      t.false(output.includes(secret));
+    }
+  },
+);
+
+test.serial('dev --secure runs a secured copy and leaves the configuration unchanged', async t => {
+  const original = JSON.stringify({ nodes: { n0: address(4) } });
+  writeFileSync(join(cwd, 'dev.json'), original);
+  start(`dev --secure --config dev.json --port ${devPort}`);
+  await until('the welcome text', () => output.includes('--cacert secure/tls/ca.pem'));
+  t.is((await fetchCluster(devPort, 'secure')).status, 200);
+  const url = `https://127.0.0.1:${devPort}/v1/cluster`;
+  t.is((await fetchWithCa(url, read('secure/tls/ca.pem'))).status, 401);
+  t.is(read('dev.json'), original);
+});
