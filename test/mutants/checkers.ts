@@ -6,6 +6,7 @@ import type { Checker } from './checker.ts';
 const suites = {
   core: () => import('./checkers/core.ts'),
   tls: () => import('./checkers/tls.ts'),
+  agentAccess: () => import('./checkers/agent-access.ts'),
   host: () => import('./checkers/host.ts'),
   storage: () => import('./checkers/storage.ts'),
   machines: () => import('./checkers/machines.ts'),
@@ -28,6 +29,7 @@ const suiteByFocus: Readonly<Record<string, Suite>> = {
   keys: 'machines',
   jobs: 'machines',
   services: 'machines',
+  agentAccess: 'agentAccess',
   legacy: 'machines',
   tls: 'tls',
   textFiles: 'gateway',

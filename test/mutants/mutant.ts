@@ -22,6 +22,7 @@ export type Mutant = {
     | 'services'
     | 'fleet'
     | 'textFiles'
+    | 'agentAccess'
     | 'legacy'
     | 'tls'
     | 'gateway';

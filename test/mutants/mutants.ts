@@ -1,3 +1,4 @@
+import { agentAccessMutants } from './agent-access-mutants.ts';
 import { applyMutants } from './apply-mutants.ts';
 import { authMutants } from './auth-mutants.ts';
 import { backupMutants } from './backup-mutants.ts';
@@ -380,6 +381,7 @@ export const mutants: readonly Mutant[] = [
   ...historyMutants,
   ...quotaMutants,
   ...authMutants,
+  ...agentAccessMutants,
   ...recoveryMutants,
   ...applyMutants,
   ...serviceMutants,

@@ -13,7 +13,7 @@ import { fail } from '../support/fail.ts';
 import { nextFreePort } from '../support/next-free-port.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { ensureConfiguration } from './ensure-configuration.ts';
-import { LocalMembership } from './local-membership.ts';
+import { reconcileAsServer } from './local-membership.ts';
 import { LocalServers } from './local-servers.ts';
 
 const pollMs = 20;
@@ -74,17 +74,14 @@ export async function runLocalCluster(options: Options): Promise<void> {
   const election = waitForLeader(gateway, log, isCancelled);
   // Wait for one of our own servers: another local cluster may be using the same addresses.
   while (servers.servingCount === 0 && !isStopping) await wait(pollMs);
-  await new LocalMembership({
-    client: gateway.client,
+  await reconcileAsServer({
     configuration: {
       ...configuration,
       dataRoot: resolve(options.dataDir ?? configuration.dataRoot),
     },
     log: message => log.log('info', message),
     isCancelled: () => isStopping || hasFileChanged,
-  })
-    .reconcile()
-    .catch((error: Error) => log.log('warn', error.message));
+  }).catch((error: Error) => log.log('warn', error.message));
   await election;
   const tookMs = Date.now() - startedAt;
   const health = await waitForHealth(gateway, isCancelled);

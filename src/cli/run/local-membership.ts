@@ -6,14 +6,14 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { type ClusterView, fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { MemberView } from '../../client/cluster/member-view.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
+import { createClusterClient } from '../../client/create-client.ts';
 import { encodeAddress, isSameEndpoint, parseAddress } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { MemberChange, NodeId } from '../../common/types.ts';
 import { type LoadedConfiguration, loadConfiguration } from '../../config/load-configuration.ts';
-import type { Identity } from '../../security/identity.ts';
 import { mainPath, nodeFlags } from '../node-command.ts';
-import { commandTimeoutMs, withClient } from '../support/with-client.ts';
+import { commandTimeoutMs } from '../support/with-client.ts';
 import { stopChild } from './local-servers.ts';
 
 const pollMs = 100;
@@ -30,22 +30,30 @@ type Options = {
 };
 
 /** `gossip-raft reconcile-local`, for `scripts/run.sh`. Prints the resulting number of members. */
-export const reconcileLocal = (options: { readonly config: string }): Promise<void> =>
-  withClient(
-    options,
-    async (client, configuration) => {
-      const log = (message: string) => process.stderr.write(`${message}\n`);
-      await new LocalMembership({ client, configuration, log }).reconcile();
-      process.stdout.write(`${client.servers.length}\n`);
-    },
-    { identity: selectLocalIdentity(loadConfiguration(resolve(options.config))) },
-  );
+export async function reconcileLocal(options: { readonly config: string }): Promise<void> {
+  const configuration = loadConfiguration(resolve(options.config));
+  const log = (message: string) => process.stderr.write(`${message}\n`);
+  process.stdout.write(`${await reconcileAsServer({ configuration, log })}\n`);
+}
 
-/** The certificate that changes the membership: preferably that of a server that has run before. */
-export function selectLocalIdentity({ nodes, dataRoot }: Options['configuration']): Identity {
-  const names = Object.keys(nodes);
-  const name = names.find(id => existsSync(join(dataRoot, id, 'metadata.json'))) ?? names[0] ?? '';
-  return { kind: 'server', name };
+/**
+ * Runs `LocalMembership` and returns the number of members. On a secured cluster it uses a server's
+ * certificate, preferably that of one that has run before.
+ */
+export async function reconcileAsServer(
+  options: Omit<Options, 'client'> & { readonly configuration: LoadedConfiguration },
+): Promise<number> {
+  const { configuration } = options;
+  const names = Object.keys(configuration.nodes);
+  const hasRun = (id: string) => existsSync(join(configuration.dataRoot, id, 'metadata.json'));
+  const identity = { kind: 'server', name: names.find(hasRun) ?? names[0] ?? '' } as const;
+  const client = createClusterClient(configuration, { connectsAtOnce: false, identity });
+  try {
+    await new LocalMembership({ ...options, client }).reconcile();
+    return client.servers.length;
+  } finally {
+    client.close();
+  }
 }
 
 /**

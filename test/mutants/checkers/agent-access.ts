@@ -1,0 +1,12 @@
+import { cliAccessCases } from '../../cli/access-cases.ts';
+import { findFailingCase } from '../../fixtures/cases.ts';
+import { agentAccessCases } from '../../orchestrator/proxy/agent-access-cases.ts';
+import type { Checker } from '../checker.ts';
+
+export const checkers: readonly Checker[] = [
+  {
+    name: 'agent and CLI access',
+    focus: 'agentAccess',
+    run: () => findFailingCase([...cliAccessCases, ...agentAccessCases]),
+  },
+];
