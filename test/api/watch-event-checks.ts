@@ -7,7 +7,10 @@ import {
 import { encodeUtf8 } from '../../src/common/codec/byte-string.ts';
 
 const through = 9;
-/** Includes revisions with several changes, and gaps for revisions that match nothing. */
+/**
+ * The revision of each test change. A repeated number is a revision with several changes, and a
+ * skipped number is a revision that the watch does not match.
+ */
 const revisions = [2, 2, 3, 5, 5, 5, 9];
 const changes = revisions.map(
   (revision, index): KeyChange => ({

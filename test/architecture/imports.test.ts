@@ -64,7 +64,8 @@ test('modules have no import cycles', t => {
 });
 
 test('the subdirectories of a module have no import cycles', t => {
-  // The topic directories of consensus are one algorithm over one Replica, so they count as one.
+  // The subdirectories of consensus, except `state`, implement one algorithm and may import each
+  // other, so treat them as a single directory.
   const subdirectory = (path: string): string | undefined =>
     /^src\/[^/]+\/[^/]+\//.exec(path)?.[0].replace(/(?<=consensus\/)(?!state).*/, '*');
   t.deepEqual(findCycles(subdirectory), []);

@@ -19,7 +19,10 @@ export type BenchOptions = {
   readonly runs: number;
   /** Starts the system to compare against, if any. */
   readonly startBaseline: ((servers: number) => Promise<Target>) | undefined;
-  /** Called when a row finishes, with one result per target. */
+  /**
+   * Called after each benchmark case (one row of the report), with one result per system under
+   * test.
+   */
   onResults(...results: readonly Result[]): void;
 };
 
@@ -34,16 +37,16 @@ const probeMin = 20;
 const kibibyte = 1024;
 export const singlePut: Workload = { type: 'put', objects: 1, bytes: 256 };
 
-/** The running clusters and the settings shared by the rows of a suite. */
+/** The running clusters and the settings shared by all benchmark cases of a suite. */
 type SuiteContext = {
   readonly suite: string;
   readonly targets: readonly Target[];
-  /** Puts per second that the slowest target sustains, or 0 if no row needs this value. */
+  /** Puts per second that the slowest system sustains, or 0 if the suite has no fixed-rate case. */
   readonly capacity: number;
   readonly bench: BenchOptions;
 };
 
-/** A target that supports a row's workload, with its results so far. */
+/** A system under test that supports the current workload, with its results so far. */
 type Participant = {
   readonly target: Target;
   readonly send: Sender;
@@ -95,7 +98,8 @@ async function runRow(row: LoadRow, context: SuiteContext): Promise<readonly Res
     const load = perSecond
       ? fixedRate(perSecond, bench)
       : await sizeBurst(row, participants, bench);
-    // Run -1 is a warm-up. The order alternates because one burst affects the next.
+    // Run -1 is a warm-up. Reverse the order of the systems in every other run, because one burst
+    // of requests affects the next.
     for (let run = -1; run < bench.runs; run += 1) {
       for (const participant of run % 2 === 0 ? participants : participants.toReversed()) {
         const metrics = await runBurst(participant, row.work, load);

@@ -11,7 +11,7 @@ import type { EnduranceRow } from './suites.ts';
 const clients = 64;
 const perBurst = 20_000;
 
-/** Runs all rows back to back against the same cluster. */
+/** Runs the intervals of a sustained put load back to back against the same cluster. */
 export async function runEndurance(
   suite: string,
   rows: readonly EnduranceRow[],

@@ -69,7 +69,10 @@ export function measureEntries(): void {
 
 type Costs = Readonly<Record<'encode' | 'apply' | 'decode' | 'answer', number>>;
 
-/** Returns a function that runs one round. Rounds share one state, so bounded histories fill up. */
+/**
+ * Returns a function that runs one measurement round. All rounds use the same replicated state, so
+ * its histories reach their size limits as on a long-running server.
+ */
 function createRound({ operations, callers, count }: Workload): () => Costs {
   const state = createReplicatedState();
   const applyPayload = (payload: Uint8Array): readonly Result[] => {

@@ -30,7 +30,8 @@ type FailoverTarget = {
 const putIntervalMs = 20;
 const putTimeoutMs = 10_000;
 /**
- * Settling time around a fault. An acknowledgement sent just before the fault may arrive after it.
+ * Time to wait before and after a fault, because an acknowledgement sent just before the fault may
+ * arrive after it.
  */
 const settleMs = 500;
 

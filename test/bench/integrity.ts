@@ -134,7 +134,10 @@ function countOutcomes(
   };
 }
 
-/** Describes any anomalies. Failed writes are allowed only in rows that kill the leader. */
+/**
+ * Describes the integrity violations in the runs, if any. Failed writes are allowed only in
+ * benchmark cases that kill the leader.
+ */
 function describeAnomalies(
   runs: readonly Metrics[],
   { killsLeader }: IntegrityRow,

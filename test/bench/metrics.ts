@@ -42,7 +42,7 @@ export const metricFormats = {
 export type MetricName = keyof typeof metricFormats;
 export type Metrics = Readonly<Partial<Record<MetricName, number>>>;
 
-/** The metrics of one row on one target, for each run. */
+/** The metrics of every run of one benchmark case against one system. */
 export type Result = {
   readonly suite: string;
   readonly row: string;
@@ -50,7 +50,7 @@ export type Result = {
   /** The command that generated the load. */
   readonly command: string;
   readonly runs: readonly Metrics[];
-  /** Set if the row failed or found an anomaly. */
+  /** An error message, set if the benchmark case failed or found an anomaly. */
   readonly problem?: string;
 };
 

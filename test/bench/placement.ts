@@ -13,7 +13,8 @@ export function measureServices(count: number): void {
   const bytes = [...captureState(log.state)].reduce((sum, { length }) => sum + length, 0);
   print('snapshot size, MiB', (bytes / 1024 / 1024).toFixed(1));
   let serviceIndex = 0;
-  // Repeat within a round, as a real server would: code runs slowly right after a forced GC.
+  // Place several instances per measurement round, because code runs unrealistically slowly right
+  // after the forced GC that starts each round.
   const perRound = 20;
   const { one: placement, report } = measureRounds(() => {
     const costs = { one: 0, report: 0 };

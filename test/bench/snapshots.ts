@@ -49,7 +49,10 @@ function measureSerialization({
   return { hold: capture / 1000, slice: Math.max(...slices), all: total };
 }
 
-/** Returns how long each slice blocks the thread. Like a server, it does not retain the records. */
+/**
+ * Serialises the snapshot in slices and returns how long each slice blocks the thread, in
+ * milliseconds. The records are discarded, as on a real server.
+ */
 function timeSlices(records: Iterable<Uint8Array>): number[] {
   const iterator = records[Symbol.iterator]();
   const slices: number[] = [];

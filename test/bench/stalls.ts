@@ -3,7 +3,8 @@ import type { TestCluster } from '../fixtures/test-cluster.ts';
 const stallLoggerUrl = new URL('./stall-logger.js', import.meta.url).href;
 
 /**
- * Starts all servers with event-loop stall logging, which uses more CPU than 1,000 idle workers.
+ * Starts all servers with event-loop stall logging. The logging distorts CPU measurements: it costs
+ * more than serving 1,000 idle workers.
  */
 export function startWithStallLogging(cluster: TestCluster): void {
   for (const id of cluster.ids) cluster.startServer(id, ['--import', stallLoggerUrl]);

@@ -13,7 +13,7 @@ export type LoadRow = {
   readonly servers?: number;
 };
 
-/** Appends objects with unique IDs and verifies the journal afterwards. */
+/** A benchmark case that appends objects with unique IDs and then verifies the journal. */
 export type IntegrityRow = {
   readonly name: string;
   readonly objects: number;
@@ -32,7 +32,7 @@ export type RestartRow = {
 /** One interval of a sustained put load. */
 export type EnduranceRow = { readonly name: string; readonly seconds: number };
 
-/** Writes one key while `watchers` clients watch it. */
+/** A benchmark case that writes one key while `watchers` clients watch it. */
 export type WatchRow = { readonly name: string; readonly watchers: number };
 
 /** A load sent to a freshly started cluster. */

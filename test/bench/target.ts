@@ -9,7 +9,10 @@ export type Workload =
   | { readonly type: 'mixed'; readonly writeShare: number }
   | { readonly type: 'transaction'; readonly writes: number };
 
-/** Reads or writes one key. Uses HTTP, except for the targets that `speakGrpc` selects. */
+/**
+ * A workload that reads or writes one key over HTTP. `speakGrpc` switches etcd, or both systems, to
+ * gRPC.
+ */
 export type KeyWorkload = { readonly speakGrpc?: 'etcd' | 'both' } & (
   | { readonly type: 'write' }
   | { readonly type: 'read'; readonly consistency: 'lease' | 'quorum' | 'local' }

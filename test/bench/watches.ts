@@ -66,7 +66,10 @@ class WatcherGroup {
   }
 }
 
-/** Runs the watch fan-out rows. Watchers carry over between rows, so counts must be ascending. */
+/**
+ * Runs the watch fan-out benchmarks. Each case keeps the watchers of the previous one, so the cases
+ * must be in ascending order of watcher count.
+ */
 export async function runWatches(
   suite: string,
   rows: readonly WatchRow[],
@@ -79,7 +82,7 @@ export async function runWatches(
     const group = new WatcherGroup(cluster.url, scope);
     const count = Math.max(2, Math.round(writesPerRun * bench.scale));
     for (const { name, watchers } of rows) {
-      // Add at least one watcher per row, even at a small scale.
+      // Add at least one watcher per benchmark case, even in a scaled-down run.
       do await group.add();
       while (group.size < watchers * bench.scale);
       const runs: Metrics[] = [];

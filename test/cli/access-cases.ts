@@ -6,7 +6,7 @@ import type { Case } from '../fixtures/cases.ts';
 
 export const cliAccessCases: readonly Case[] = [
   {
-    title: 'the token stays available after it is removed from the environment',
+    title: 'the CLI can still use its access token after removing it from the environment',
     run: () => {
       process.env[tokenVariable] = 'secret';
       takeEnvironmentToken();
@@ -15,7 +15,7 @@ export const cliAccessCases: readonly Case[] = [
     },
   },
   {
-    title: 'restoring a state with users needs an explicit security mode',
+    title: 'restoring data that contains users requires a security section in the configuration',
     run: () => {
       const empty = authSlot.create();
       const user = { name: 'ann', roles: [], createdAtMs: 0, number: 1 };

@@ -70,7 +70,7 @@ const mistakes: readonly (readonly [object, string, readonly unknown[], string])
 ];
 
 for (const [target, method, values, expected] of mistakes) {
-  test(`${method} rejects a mistake with: ${expected}`, async t => {
+  test(`${method} rejects invalid arguments with: ${expected}`, async t => {
     const error = await t.throwsAsync(call(target, method, values), invalid);
     t.true(error.message.includes(expected), error.message);
   });

@@ -1,8 +1,8 @@
 import type { ObjectNode, Signature, TypeGraph, TypeReference } from './type-graph.ts';
 
 /**
- * Programs supply an `input` and receive an `output`. An exported type is `either`: its direction
- * is checked where a signature uses it.
+ * Whether user code passes a type to the package (`input`) or receives it (`output`). An exported
+ * type counts as `either`; its direction is checked in each signature that uses it.
  */
 type Direction = 'input' | 'output' | 'either';
 const reversed = { input: 'output', output: 'input', either: 'either' } as const;
@@ -37,7 +37,10 @@ function listMembers(graph: TypeGraph, index: number): ObjectNode['members'] {
   return node !== undefined && 'members' in node ? node.members : {};
 }
 
-/** The type without its details: `string` for `"a"`, and `object` for any node. */
+/**
+ * Reduces a type to its general kind: `string` for the literal `"a"`, and `object` for any
+ * structured type.
+ */
 function widen(type: TypeReference): string {
   if (typeof type === 'number') return 'object';
   if (type.startsWith('"')) return 'string';
@@ -87,7 +90,8 @@ class Comparison {
     const key = `${before} ${after} ${direction}`;
     const known = this.#results.get(key);
     if (known !== undefined) return known;
-    // A recursive type is compatible unless one of its other members is not.
+    // Assume that this pair of types is compatible while comparing it, so that the comparison of
+    // recursive types terminates.
     this.#results.set(key, []);
     const breaks = this.#compareNodes(before, after, direction);
     this.#results.set(key, breaks);
@@ -97,7 +101,8 @@ class Comparison {
   #compareNodes(before: number, after: number, direction: Direction): string[] {
     const [old, now] = [this.#released.nodes[before], this.#current.nodes[after]];
     if (old && now && 'members' in old && 'members' in now) {
-      // Programs never implement our classes, so an instance may gain members.
+      // User code never implements our classes, so adding a member to a class is not a breaking
+      // change.
       return this.#compareObjects(old, now, old.kind === 'instance' ? 'output' : direction);
     }
     if (old?.kind !== 'external' || now?.kind !== 'external' || old.name !== now.name) {

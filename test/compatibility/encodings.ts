@@ -43,7 +43,8 @@ export function roundTrip(name: string, codec: Codec<unknown>, bytes: Buffer): E
   const value = decode(codec, bytes);
   const json = JSON.stringify(value, (_, field) => {
     if (typeof field !== 'object') return field ?? null;
-    // The field names of snapshot rows are neither stored nor public.
+    // Compare snapshot records by their values only. Their field names are neither stored nor
+    // public, so they may change.
     return name.startsWith('part ') ? Object.values(field) : field;
   });
   return [name, encode(codec, value).toString('hex'), json];
@@ -52,7 +53,10 @@ export function roundTrip(name: string, codec: Codec<unknown>, bytes: Buffer): E
 const drawsPerCodec = 400;
 const attemptsPerDrawMax = 20_000;
 
-/** Draws random values, and keeps each one that shows a new field or enum value. */
+/**
+ * Generates random values for each codec, and yields those that cover a field or enum value not
+ * seen before.
+ */
 export function* generateSamples(): Generator<EncodingSample> {
   const random = new Random(1);
   for (const [name, codec] of listCodecs()) {

@@ -8,7 +8,10 @@ const isObject = (value: unknown): value is Record<string, unknown> =>
 
 const placeholder = (value: unknown): string => `<${value === null ? 'null' : typeof value}>`;
 
-/** Keeps the values on which two runs agree, except those at a path that `volatile` matches. */
+/**
+ * Builds a pattern from the results of two runs. Values that differ, or whose path matches
+ * `volatile`, become placeholders.
+ */
 export function createPattern(a: unknown, b: unknown, volatile: RegExp, path = ''): unknown {
   if (placeholder(a) !== placeholder(b)) return '<any>';
   if (!isObject(a) || !isObject(b)) return a === b && !volatile.test(path) ? a : placeholder(a);
@@ -24,7 +27,7 @@ export function findMismatches(pattern: unknown, actual: unknown, path = ''): st
   if (!isObject(pattern) || !isObject(actual)) {
     return [`${path}: expected ${JSON.stringify(pattern)}, got ${JSON.stringify(actual)}`];
   }
-  // The own properties of an array include its length.
+  // An array's own properties include `length`, so this also detects extra items.
   return Object.getOwnPropertyNames(pattern).flatMap(key =>
     findMismatches(pattern[key], actual[key], `${path}.${key}`),
   );

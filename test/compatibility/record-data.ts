@@ -22,7 +22,8 @@ const settleMs = 3000;
 export async function recordData(release: ReleaseFiles): Promise<void> {
   await withCluster(cluster => writeData(cluster, release));
   for (const source of sources) {
-    // The second run is slower and years later, which reveals the values that depend on time.
+    // The second run is slower and has its clock set years ahead. Comparing the two runs reveals
+    // which values depend on time.
     const first = await withCluster(cluster => observe(cluster, release, source, false));
     const second = await withCluster(cluster => observe(cluster, release, source, true));
     const patterns = first.exchanges.map((exchange, index) =>
@@ -35,7 +36,10 @@ export async function recordData(release: ReleaseFiles): Promise<void> {
   }
 }
 
-/** Later versions may reword errors, and need other log entries or terms for new writes. */
+/**
+ * Matches the response fields that may differ in later versions, such as error messages and the log
+ * index and term of new writes.
+ */
 function volatilePaths({ request, status }: Exchange): RegExp {
   if (request === 'GET /v1/cluster') return /^\.body/;
   if (status >= 400) return /\.(title|detail|hint|msg)$/;
@@ -99,7 +103,7 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
   cluster.startGateway();
   await runServer({ workloads, limits: { snapshotIntervalBytes: 50_000 } }, async () => {
     await writeAll('snapshot', 2);
-    // Each of these triggers a snapshot without changing the state.
+    // Each filler transaction triggers a snapshot without changing the state.
     for (const filler of ['x', 'y']) {
       await http.send('POST /v1/txn', {
         compare: [{ key: 'filler', value: filler.repeat(50_000) }],
@@ -110,7 +114,7 @@ async function writeData(cluster: TestCluster, release: ReleaseFiles): Promise<v
   });
   const limits = { historyMaxRevisions: 5000, jobsMaxBytes: 50_000_000 };
   await runServer({ workloads, limits }, () => writeAll('tail', 3));
-  // Without an agent, the services reach a state that no longer changes.
+  // Run the server without an agent, so that the state of the services stops changing.
   await runServer({}, async () => {
     await sleep(5 * settleMs);
     await runCommand(cluster, 'backup', release.path('cluster.backup'));
@@ -147,7 +151,7 @@ async function writeServices(http: RecordingClient, name: string): Promise<void>
   await http.send(`POST ${path}/restart`, { service: 'web' });
   await deploy(`${name}-removed`, 'web:1');
   await http.send(`DELETE ${path}-removed`);
-  // One node has nowhere to migrate to, but a rejected operation is in the log too.
+  // The migration is rejected in a one-node cluster, but its operation is still written to the log.
   await http.attempt(`POST ${path}/migrate`, { instance: 'unknown' });
   await http.send('POST /v1/nodes/n0/cordon');
   await http.send('POST /v1/nodes/n0/uncordon');

@@ -57,7 +57,8 @@ testUnless(missingRelease('0.3.0'))(
       startCounter(t, cluster, releasedSdk, 'released-sdk'),
       startCounter(t, cluster, currentSdk, 'current-sdk'),
     ];
-    // The upgrade waits in every intermediate state, so an outage cannot end with the next step.
+    // Require every client to make progress after each upgrade step. Otherwise the next step could
+    // end an outage and hide it.
     const expectProgress = async (state: string): Promise<void> => {
       const counts = () => [writers.ackedCount, ...counters.map(({ count }) => count())];
       const before = counts();
@@ -89,7 +90,8 @@ testUnless(missingRelease('0.3.0'))(
 
     await restart('n0');
     await lead('n0', 'new-leader');
-    // Until the last server is upgraded, the release can still read what the new build wrote.
+    // Until the last server is upgraded, a downgrade must work: 0.3.0 can still read the data that
+    // the new build wrote.
     await restart('n0', main);
     await restart('n0');
     await restart('n1');

@@ -35,7 +35,7 @@ for (const release of listRecordedReleases()) {
   });
 }
 
-test('a pattern allows new fields, but no changed values, missing fields or extra items', t => {
+test('a recorded response pattern allows new fields, but no changed values, missing fields or extra items', t => {
   const pattern = { id: 1, at: '<number>', items: ['a'] };
   t.deepEqual(findMismatches(pattern, { id: 1, at: 5, items: ['a'], extra: true }), []);
   t.is(findMismatches(pattern, { id: 2, items: ['a', 'b'] }).length, 3);

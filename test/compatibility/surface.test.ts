@@ -14,11 +14,11 @@ for (const release of listRecordedReleases()) {
     t.deepEqual(findTypeBreaks(release.readTypes(), extractPackageTypes()), []);
   });
 
-  test(`routes, errors, commands, settings, RPCs and codes of ${release.version} remain`, t => {
+  test(`the routes, errors, commands, settings, RPCs and codes of release ${release.version} still exist`, t => {
     t.deepEqual(findSurfaceBreaks(release.readLines('surface.txt'), surface), []);
   });
 
-  test(`operations, queries and snapshot rows are encoded as in ${release.version}`, t => {
+  test(`operations, queries and snapshot records are encoded as in release ${release.version}`, t => {
     const codecs = listCodecs();
     for (const line of release.readLines('encodings.tsv')) {
       const [name = '', hex = '', json] = line.split('\t');
@@ -30,7 +30,7 @@ for (const release of listRecordedReleases()) {
   });
 }
 
-test('the surface comparison reports removals and new requirements, but no additions', t => {
+test('the public API comparison reports removed items and new requirements, but allows additions', t => {
   const breaks = findSurfaceBreaks(
     ['a', 'a requires x', 'b'],
     ['a', 'a requires y', 'c', 'c requires z'],

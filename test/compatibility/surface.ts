@@ -28,8 +28,8 @@ export async function listSurface(): Promise<string[]> {
 }
 
 /**
- * Every released line must remain. The reverse holds for a line `X requires Y`: it may disappear,
- * but must not be added to a released X.
+ * Lists breaking changes between two listings of the public API. Removing a line is breaking,
+ * except for a line `X requires Y`, where adding it to an already released X is breaking.
  */
 export function findSurfaceBreaks(released: readonly string[], current: readonly string[]) {
   const [before, after] = [new Set(released), new Set(current)];
@@ -124,7 +124,7 @@ function listKvCommands(): string[] {
   return (help.match(/(?<=^\s*)[A-Z]{3,}|--[a-z-]+/gm) ?? []).map(word => `kv ${word}`);
 }
 
-/** Sets every key that has no default. */
+/** A value for every configuration key that has no default. */
 const optionalSettings = {
   num_nodes: 1,
   nodes: { n0: { host: 'localhost', port: 50_051, zone: 'a' } },
@@ -159,7 +159,10 @@ const variablePatterns = [
   /\b(?:RPC_PORT|GATEWAY_PORT|LOG_PATH|NET_IFACE|LOAD_LEVEL_FILE|DOCKER_HOST|DEBUG|TIME)\b/g,
 ];
 
-/** No registry of variables exists: finds their names in the bundled program and the scripts. */
+/**
+ * Finds the names of environment variables by searching the bundled program and the scripts,
+ * because there is no central list.
+ */
 function listEnvironmentVariables(): string[] {
   const find = (directory: string, extension: string): string[] =>
     readdirSync(directory)

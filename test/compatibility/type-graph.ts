@@ -32,7 +32,10 @@ export type TypeGraph = {
   readonly nodes: readonly TypeNode[];
 };
 
-/** Conditional types have no structure until they are instantiated. */
+/**
+ * Source code that instantiates the exported conditional types, which have no structure to compare
+ * otherwise.
+ */
 const instantiations = `
   import type * as sdk from 'gossip-raft/client';
   export declare const QueryFields: (input: { [N in sdk.QueryName]?: sdk.QueryFields<N> }) => void;
@@ -76,7 +79,8 @@ const isInstance = (type: ts.Type): boolean =>
   ((type.getSymbol()?.flags ?? 0) & ts.SymbolFlags.Class) !== 0;
 
 function isPublicMember({ name, valueDeclaration: declaration }: ts.Symbol): boolean {
-  // Symbol keys are brands, except for the well-known symbols.
+  // Skip private names and symbol keys, which only brand a type. Well-known symbols such as
+  // `Symbol.iterator` are public.
   if (/^(#|__#|__@(?!async|iterator|dispose)|prototype$)/.test(name)) return false;
   const modifiers = declaration === undefined ? 0 : ts.getCombinedModifierFlags(declaration);
   return (modifiers & ts.ModifierFlags.Private) === 0;

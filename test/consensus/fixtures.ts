@@ -39,7 +39,7 @@ export const timings: Timings = {
   leaseMs: 900,
   clockDriftMax: 0.01,
 };
-/** The timing settings that facts carry. */
+/** The timing settings that each server gossips to its peers. */
 const { heartbeatIntervalMs, electionTimeoutMs, leaseMs } = timings;
 export const limits: Limits = {
   batchMaxBytes: 1000,
@@ -139,14 +139,20 @@ export function replica(
   });
 }
 
-/** Returns a peer's known boot, with the default incarnation of test facts. */
+/**
+ * Builds the record of a peer's last known boot, with the incarnation that `fact()` uses by
+ * default.
+ */
 const makeKnownBoot = (id: string): KnownBoot => ({
   id: nodeId(id),
   directoryId: directoryIdFor(id),
   incarnation: 1,
 });
 
-/** Creates a fact with defaults, for example `fact('n1', { term: 2, durable: at(2, 7) })`. */
+/**
+ * Creates a fact (a server's gossiped state) with default values, for example `fact('n1', { term:
+ * 2, durable: at(2, 7) })`.
+ */
 export function fact(
   owner: string,
   fields: Omit<Partial<Fact>, 'term'> & { term?: number } = {},
@@ -192,7 +198,10 @@ export function fact(
 
 export const makeGossipEntry = (value: Fact, ageMs = 0): GossipEntry => ({ fact: value, ageMs });
 
-/** Creates a message from the owner of the first fact. */
+/**
+ * Creates a message that carries gossip facts. The sender is the server that the first fact
+ * describes.
+ */
 export function makeMessage(
   body: MessageBody,
   facts: readonly Fact[],
@@ -216,7 +225,9 @@ export function makeMessage(
   };
 }
 
-/** Delivers a heartbeat with the given facts, from the owner of the first. */
+/**
+ * Delivers a heartbeat with gossip facts. The sender is the server that the first fact describes.
+ */
 export const receiveFacts = (server: Replica, nowMs: number, ...facts: readonly Fact[]): Effect[] =>
   receive(server, nowMs, { type: 'heartbeat', probeMs: 0 }, ...facts);
 

@@ -149,8 +149,8 @@ const acknowledgements: readonly Scenario[] = [
 ];
 
 /**
- * Returns a recovering n0 with three entries, after a heartbeat reply with the given commit
- * position and horizon (`upTo`).
+ * Returns n0 with three entries, recovering from log loss, after it has received a heartbeat reply
+ * with the given `commit` and `upTo` positions.
  */
 function recovering({
   commit,
@@ -187,7 +187,7 @@ const recovery: readonly Scenario[] = [
     },
   },
   {
-    title: 'recovery ends once the leader’s commit position is durable locally',
+    title: 'log-loss recovery ends once the leader’s commit position is durable locally',
     holds: () => {
       const server = recovering({ commit: at(2, 4) });
       const isEarly = !server.recovery.isRecovering;
@@ -198,24 +198,27 @@ const recovery: readonly Scenario[] = [
     },
   },
   {
-    title: 'recovery ends immediately if the log already has the leader’s commit position',
+    title: 'log-loss recovery ends immediately if the log already has the leader’s commit position',
     holds: () => !recovering({ commit: at(2, 3) }).recovery.isRecovering,
   },
   {
-    title: 'recovery ignores a leader that has not committed an entry of its term',
+    title: 'log-loss recovery ignores a leader that has not committed an entry of its term',
     holds: () => recovering({ commit: at(1, 2) }).recovery.isRecovering,
   },
   {
-    title: 'recovery targets the leader’s commit position, not a lower position in `upTo`',
+    title: 'log-loss recovery waits for the leader’s commit position, even if a heartbeat reply has a lower `upTo`',
     holds: () => recovering({ commit: at(2, 4), upTo: at(2, 3) }).recovery.isRecovering,
   },
   {
-    title: 'recovery ignores a follower’s commit position',
+    title: 'log-loss recovery ignores a commit position reported by a follower',
     holds: () => recovering({ commit: at(2, 3), from: 'n2' }).recovery.isRecovering,
   },
 ];
 
-/** Delivers n0's own fact to it, in a message from an eligible candidate. */
+/**
+ * Sends n0 a gossip fact about n0 itself, in a message from a candidate that is eligible for its
+ * vote.
+ */
 function receiveOwnFact(server: Replica, own: Parameters<typeof fact>[1]): Effect[] {
   const candidate = nextFact('n1', { term: 5, role: 'candidate', last: at(9, 9) });
   return receiveFacts(server, 10, candidate, fact('n0', { incarnation: 1, sequence: 0, ...own }));
@@ -234,7 +237,7 @@ const findEchoedFact = (id: string, effects: readonly Effect[]): Fact | undefine
 
 const rollbacks: readonly Scenario[] = [
   {
-    title: 'a server that detected a rollback halts again after a restart',
+    title: 'a server that detected a rollback of its data directory halts again after a restart',
     holds: () => {
       const effects = receiveOwnFact(replica({ term: 5 }), { incarnation: 2, term: 5 });
       const restarted = replica({ term: 5, remembered: persistedMetadata(effects) });
@@ -252,7 +255,7 @@ const rollbacks: readonly Scenario[] = [
       ),
   },
   {
-    title: 'a restarted server remembers peer incarnations and denies a rolled-back peer its vote',
+    title: 'a restarted server remembers its peers’ boot counts and does not vote for a peer with a rolled-back disk',
     holds: () => {
       const newest = nextIncarnation(4000, 0.5);
       const effects = receiveFacts(replica(), 10, nextFact('n1', { incarnation: newest }));
@@ -280,7 +283,7 @@ const rollbacks: readonly Scenario[] = [
     },
   },
   {
-    title: 'a rolled-back peer is sent its known incarnation, whichever suffix is higher',
+    title: 'a peer with a rolled-back disk is sent its last known incarnation, regardless of the random suffix',
     holds: () =>
       [0.4, 0.6].every(random => {
         const server = replica();
@@ -293,7 +296,7 @@ const rollbacks: readonly Scenario[] = [
       }),
   },
   {
-    title: 'a rollback with an equal boot count is detected by the incarnation’s random suffix',
+    title: 'a disk rollback that repeats a boot count is detected by the random suffix of the incarnation number',
     holds: () => {
       const [own, other] = [nextIncarnation(4000, 0.9), nextIncarnation(4000, 0.1)];
       const server = replica({ incarnation: own });

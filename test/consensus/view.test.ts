@@ -11,7 +11,7 @@ import {
   threeServers,
 } from './fixtures.ts';
 
-test('reading a view does not modify the replica', t => {
+test('reading a replica’s state through view() does not modify the replica', t => {
   const server = replica({ terms: [1, 1] });
   makeLeader(server, 1000);
   receiveFacts(server, 1001, fact('n1', { term: 2, sequence: 200 }));
@@ -42,7 +42,7 @@ test('describe shows the server’s current state even if it has not been publis
   t.is(own?.fact.durable.index, 1 as never);
 });
 
-test('a single-server cluster keeps publishing its own fact', t => {
+test('the server of a single-server cluster keeps publishing its gossip fact', t => {
   const members = threeServers.members.slice(0, 1);
   const server = replica({ terms: [1], config: { ...threeServers, members } });
   const publishNote = (nowMs: number) => {
@@ -56,7 +56,7 @@ test('a single-server cluster keeps publishing its own fact', t => {
   t.true((second?.sequence ?? 0) > (first?.sequence ?? 0));
 });
 
-test('membersBelow assumes that silent voters of a new cluster support the level, but not learners', t => {
+test('in a new cluster, membersBelow assumes that silent voters support a feature level and silent learners do not', t => {
   const [own, voter] = threeServers.members;
   const joiner = { ...voter, id: nodeId('n3'), isVoter: false, directoryId: undefined };
   const members = [own, voter, joiner] as typeof threeServers.members;

@@ -5,7 +5,7 @@ import { nodeFileSystem } from '../../src/storage/fs/file-system.ts';
 import { DurableJsonAdapter, Metadata } from '../../src/storage/metadata/metadata.ts';
 import { newDocument } from '../../src/storage/metadata/metadata-document.ts';
 
-/** The data directories available to a mutation. */
+/** The data directories that a file corruption can modify or copy from. */
 export type MutationContext = {
   /** Directory of the stopped server whose files are corrupted. */
   readonly victim: string;
@@ -16,7 +16,7 @@ export type MutationContext = {
   readonly random: Random;
 };
 
-/** How the server must react to a mutation. */
+/** How the server must react to its corrupted files. */
 export type Expectation =
   /** The server keeps running and repairs its data without an operator. */
   | 'heals'

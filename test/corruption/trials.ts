@@ -118,7 +118,8 @@ class CorruptionRun {
     if (this.#trialCount % leadEvery === 0) await this.#letVictimLead();
     const isReported =
       serverLog().includes(damage.file) || /entries \d+ to \d+ are missing/.test(serverLog());
-    // After a crash the newest file may end anywhere, so only the peers can detect a truncation.
+    // Require a corruption report only after a clean shutdown. After a crash the newest file may
+    // end anywhere, so only the peers can detect a truncation.
     if (damage.isTold && !isReported && !isKilled)
       throw new Error(
         `the server did not report the corruption of ${damage.file}:\n${serverLog()}`,
@@ -126,7 +127,7 @@ class CorruptionRun {
     return { outcome: 'healed', text: '' };
   }
 
-  /** Replaces the victim after a failed trial, so that the failure does not affect the next one. */
+  /** Replaces the corrupted server after a failed trial, so that the next trial is unaffected. */
   async resetVictim(): Promise<void> {
     await this.#cluster.stopServer(victim);
     await this.#replace();
@@ -221,7 +222,7 @@ class CorruptionRun {
     if (fatal !== undefined) throw new Error(`the server stopped after being replaced: ${fatal}`);
   }
 
-  /** Makes the victim the leader, so that linearizable reads come from its repaired files. */
+  /** Makes the corrupted server the leader, so that linearizable reads use its repaired files. */
   async #letVictimLead(): Promise<void> {
     await until('the victim to become leader', async () => {
       const { leader } = await this.#health();

@@ -27,7 +27,10 @@ function listRows(command: Command, prefix = ''): string[][] {
   ];
 }
 
-/** Renders the help of all visible commands. The page describes `--config` once for all of them. */
+/**
+ * Renders the help of all visible commands. Omits `--config`, which the reference page describes
+ * only once.
+ */
 export const renderCli = (): string[] =>
   listSubcommands(createProgram()).flatMap(command => [
     `## ${command.name()}`,

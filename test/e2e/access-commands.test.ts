@@ -41,7 +41,7 @@ async function expectExit(
 const succeed = (line: string, ...args: string[]) => expectExit(0, line, args);
 const refuse = (line: string, ...args: string[]) => expectExit(1, line, args);
 
-/** The service responds with its version and its environment. */
+/** Returns a Compose file for a service that responds with its version and its environment. */
 function composeFile(version: string): string {
   const program =
     "require('http').createServer((request, response) => { console.log('served', request.url); " +
@@ -171,7 +171,7 @@ test('bench sends its token only over HTTPS', async t => {
   );
 });
 
-test('followed logs end with the cause when the token is revoked', async t => {
+test('following service logs ends with an explanation when the token is revoked', async t => {
   await succeed('backup', file('backup'), ...as('admin'));
   const follower = start('service', 'logs', 'shop', '-f', ...as('ann'));
   t.teardown(() => follower.child.kill());
@@ -184,7 +184,7 @@ test('followed logs end with the cause when the token is revoked', async t => {
   t.regex(await events.text(), /served \/two.*unauthenticated/s);
 });
 
-test("a server's key replaces a lost admin token, and the audit names each author", async t => {
+test("a lost admin token can be replaced using a server's TLS key, and the audit trail names each author", async t => {
   t.regex(await refuse('token recover n7'), /n7\.pem/);
   await succeed('token recover n0 --out', file('new.token'));
   await succeed('token revoke', readTokenId('admin'), ...as('new'));
@@ -196,7 +196,7 @@ test("a server's key replaces a lost admin token, and the audit names each autho
   t.notRegex(audit + cluster.output('n0') + cluster.output('client'), /grt_/);
 });
 
-test('recover and restore keep authentication on and warn about revived tokens', async t => {
+test('recover and restore keep authentication on, and warn that revoked tokens may be valid again', async t => {
   await stopServer();
   t.regex(
     await refuse('recover --yes', file('data/n0'), '-c', file('plain.json')),

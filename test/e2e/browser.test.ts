@@ -10,7 +10,10 @@ import { until } from '../fixtures/until.ts';
 
 const test = testUnless(missingProgram('chromium'));
 
-/** Every way for a page to write without CORS permission. Each has a path of its own. */
+/**
+ * A browser script that tries every way to write without CORS permission, each to a different URL
+ * path.
+ */
 const script = `
 function submit(action, enctype, name, value) {
   const frame = Object.assign(document.createElement('iframe'), { name: action });

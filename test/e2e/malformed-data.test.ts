@@ -102,7 +102,7 @@ test.serial('a server survives empty and undecodable requests on every RPC', asy
   t.notRegex(cluster.output('n0'), /a request failed/);
 });
 
-testUnless(missingRelease('0.3.0'))('malformed entries of 0.3.0 are read as JSON', async t => {
+testUnless(missingRelease('0.3.0'))('malformed journal entries written by 0.3.0 are returned as valid JSON', async t => {
   const cluster = await upgradeFrom(t, '0.3.0', async old => {
     await connectTo(t, old).transact(
       txn(append('a', 1, '{"a":1}'), append('b', 1, '[{\n"b":2}]')),

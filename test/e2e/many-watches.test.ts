@@ -88,7 +88,7 @@ test.serial('watches of locks, jobs and history work beyond 1,000 streams', asyn
   );
 });
 
-test.serial('every kind of stream is rejected at the limit until another closes', async t => {
+test.serial('every kind of event stream is rejected at the stream limit until another stream closes', async t => {
   const cluster = await TestCluster.start(t, { count: 1, limits: { httpStreamsMax: 1 } });
   const [first] = await openStreams(t, cluster, ['/v1/watch']);
   for (const path of ['watch', 'jobs/events', 'locks/l/watch', 'deployments/d/logs?follow=1']) {

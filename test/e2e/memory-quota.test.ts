@@ -50,7 +50,7 @@ function connectWriter(t: ExecutionContext, cluster: TestCluster) {
 
 for (const filler of stateFillers) {
   test.serial(
-    `a 128 MB heap full of ${filler.kind} rejects, restarts and frees capacity`,
+    `a server with a 128 MB heap full of ${filler.kind} rejects writes, restarts and can free capacity`,
     async t => {
       const limits = { snapshotIntervalBytes: mebibyte };
       const cluster = await TestCluster.create(t, { count: 1, timing: 'default', limits });
@@ -65,7 +65,8 @@ for (const filler of stateFillers) {
         }
       };
       await fill();
-      // The rejection acknowledged the previous result, which may have freed enough for one batch.
+      // Fill again. The rejected request let the server drop the previous cached result, which may
+      // have freed enough memory for one more batch.
       const fullCount = await fill();
       t.true(fullCount > 40);
       await cluster.kill('n0');
@@ -79,7 +80,7 @@ for (const filler of stateFillers) {
   );
 }
 
-test.serial('overwriting one key fits a 128 MB heap, also with a larger text mirror', async t => {
+test.serial('repeatedly overwriting one key stays within a 128 MB heap, even if the text log grows larger', async t => {
   const cluster = await TestCluster.create(t, { count: 1, hasTextRecords: true });
   cluster.startServer('n0', smallHeap);
   cluster.startGateway();
@@ -90,7 +91,7 @@ test.serial('overwriting one key fits a 128 MB heap, also with a larger text mir
   t.is(await put(cluster, 'key'), 200);
 });
 
-test.serial('the text mirror of values that need much escaping fits a 128 MB heap', async t => {
+test.serial('writing heavily escaped values to the text log stays within a 128 MB heap', async t => {
   const cluster = await TestCluster.create(t, { count: 1, timing: 'wan', hasTextRecords: true });
   cluster.startServer('n0', smallHeap);
   const write = connectWriter(t, cluster);
@@ -108,7 +109,7 @@ async function assertAllInterfacesReject(t: ExecutionContext, cluster: TestClust
   await t.throwsAsync(promisify(execFile)(process.execPath, command), { message: /memory quota/ });
 }
 
-test.serial('the smallest heap sets the quota, and a full member installs a snapshot', async t => {
+test.serial('the member with the smallest heap sets the memory quota, and can install a snapshot at that quota', async t => {
   const limits = { snapshotIntervalBytes: 4 * mebibyte };
   const cluster = await TestCluster.create(t, { timing: 'default', limits });
   const start = (id: string) => cluster.startServer(id, id === 'n2' ? smallHeap : []);
@@ -137,7 +138,7 @@ test.serial('the smallest heap sets the quota, and a full member installs a snap
 });
 
 testUnless(missingRelease('0.3.0'))(
-  'data written with a 0.3.0 member opens above the quota, and work continues',
+  'a cluster that exceeded the memory quota while a member ran 0.3.0 still starts and processes jobs',
   async t => {
     const cluster = await TestCluster.create(t, { count: 2, timing: 'default' });
     cluster.startServer('n0', smallHeap);

@@ -12,7 +12,10 @@ const test = testUnless(missingNamespaces());
 const mountAndRun = `mount --bind "$1" "$1" && mount -o remount,bind,ro "$1" &&
   mount --bind "$2" "$1/n0" && shift 2 && exec "$@"`;
 
-/** A volume with foreign files. Its commands see it mounted at n0 in a read-only data root. */
+/**
+ * Creates a volume that holds files of other programs. Commands run through it see the volume
+ * mounted as n0's directory in a read-only data root.
+ */
 function createVolume(t: ExecutionContext, cluster: TestCluster, name: string) {
   const [path, dataRoot] = [join(cluster.folder, name), join(cluster.folder, 'data')];
   const mountPoint = join(dataRoot, 'n0');
@@ -73,7 +76,7 @@ test('dev, export, restore and recover work on a mounted volume with foreign fil
   const { path, mountPoint, start, run } = createVolume(t, cluster, 'second');
   await run('restore', backup);
   t.regex(await run('recover', mountPoint, '--yes'), /n0\/before-recovery-/);
-  // The state of a recovery that was killed before its last move.
+  // Simulate a `recover` command that was killed before it moved the last file into place.
   mkdirSync(join(path, '.gossip-raft-installing'));
   renameSync(join(path, 'metadata.json'), join(path, '.gossip-raft-installing', 'metadata.json'));
   t.regex((await start('export', mountPoint, `${lines}2`).ended).output, /was interrupted/);

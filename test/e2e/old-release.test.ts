@@ -72,7 +72,7 @@ testWith010('0.1.0 refuses an upgraded data directory and leaves it unchanged', 
   t.deepEqual(readFiles(), before);
 });
 
-testWith030('0.3.0 and this release keep each other out of a data directory', async t => {
+testWith030('0.3.0 and this release respect each other’s data directory lock', async t => {
   const [old, current] = [buildRelease('0.3.0').main, 'dist/main.js'];
   const cluster = await TestCluster.create(t, { count: 1 });
   for (const [first, second] of [

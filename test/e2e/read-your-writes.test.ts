@@ -33,7 +33,8 @@ test('a lagging server answers a minIndex read only after it has applied the wri
   const pendingRead = read(`server=${lagging}&minIndex=${index}`).finally(() => {
     isAnswered = true;
   });
-  // Up-to-date servers respond meanwhile, whether or not the request names one.
+  // While that server lags, up-to-date servers serve the read, with or without the `server`
+  // parameter.
   t.is((await read(`minIndex=${index}`)).body, 'after');
   t.is((await read(`server=${other}&minIndex=${index}`)).body, 'after');
   const timedOut = await read(`server=${lagging}&minIndex=${index}`, shortDeadlineMs);

@@ -6,7 +6,10 @@ import { readKeyFrom } from '../fixtures/commands.ts';
 import { identityWithoutId, TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-/** The leader uses 5 s for both. A voter that applied its own lease would vote 4 s too early. */
+/**
+ * Timing for the followers. The leader's election timeout and lease are both 5 s, so a voter that
+ * used its own lease duration would vote 4 s too early.
+ */
 const shorterTiming = { profile: 'default', electionMs: 2000, leaseMs: 500 };
 
 test('a partitioned leader serves no stale lease read while followers have shorter timeouts', async t => {

@@ -75,7 +75,7 @@ test.serial('/metrics reports stored queues after a restart, and without a leade
   t.true(/^gossip_raft_health 0$/m.test((await waitForBody(url, depth)).body));
 });
 
-testUnless(missingRelease('0.1.0'))('/readyz names the upgrade during its outage', async t => {
+testUnless(missingRelease('0.1.0'))('/readyz explains that the cluster is unavailable because of an unfinished upgrade from 0.1', async t => {
   const { main } = buildRelease('0.1.0');
   const cluster = await TestCluster.create(t, { timing: 'default' });
   for (const id of cluster.ids) cluster.startServer(id, [], main);
@@ -132,7 +132,7 @@ testWithIPv6('a server on IPv6 is not ready until it is added as a member', asyn
   });
 });
 
-test.serial('two evaluations run at once in one results folder', async t => {
+test.serial('two evaluation runs can share one results directory concurrently', async t => {
   const results = join((await TestCluster.create(t, { count: 0 })).folder, 'results');
   const args = 'evaluate counts --servers 1 --workers 1 --small 2 --large 3 --results'.split(' ');
   for (const { stdout } of await Promise.all([cli(...args, results), cli(...args, results)])) {

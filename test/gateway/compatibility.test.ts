@@ -8,7 +8,7 @@ import { EventReader } from '../fixtures/event-reader.ts';
 import { sharedCluster } from '../fixtures/shared-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-/* Requests written for release 0.1.0: those that must work, and the announced differences. */
+/* Checks that requests written for release 0.1.0 still work, apart from the documented changes. */
 
 const { getCluster } = sharedCluster(test);
 /** The content type of `curl -d`. */
@@ -77,7 +77,7 @@ test('a route without a body accepts {} and rejects any other body', async t => 
   t.is((await send('DELETE', '/v1/kv/empty', '{}')).status, 200);
 });
 
-test('only probes and metrics accept an unlisted Host', async t => {
+test('only the health probes and /metrics accept a Host header that is not on the allow-list', async t => {
   const headers = { host: 'raft.internal' };
   for (const path of ['/metrics', '/livez', '/readyz']) {
     t.is((await send('GET', path, '', headers)).status, 200, path);
@@ -111,7 +111,7 @@ test('a transaction with only put_all has a null revision', async t => {
   t.like(reply, { status: 200, body: { revision: null } });
 });
 
-test.serial('X-Raft-Index is not a revision for reads or watches', async t => {
+test.serial('the log index in X-Raft-Index cannot be used as a revision in reads or watches', async t => {
   const index = (await send('PUT', '/v1/kv/index', '1')).headers['x-raft-index'];
   t.like((await send('GET', `/v1/kv/index?revision=${index}`)).body, { code: 'future' });
   const watch = new EventReader(`${getCluster().url}/v1/watch?key=index&after=${index}`);

@@ -93,7 +93,7 @@ class Leader {
     this.#requests.propose(commands.map(encodeCommand), () => undefined);
   }
 
-  /** Commits and applies all pending entries in one slice. */
+  /** Commits all pending entries and applies them as one batch. */
   commit(): void {
     const entries = this.#waiting;
     this.#waiting = [];
@@ -146,7 +146,7 @@ export const expiryCases: readonly Case[] = [
     },
   },
   {
-    title: 'the leader sets no timer and proposes no tick when nothing can expire',
+    title: 'the leader sets no timer and proposes no expiry tick when nothing can expire',
     run: () => {
       const leader = new Leader();
       const session = openSession(leader);
@@ -180,7 +180,7 @@ export const expiryCases: readonly Case[] = [
     },
   },
   {
-    title: 'the leader proposes ticks one at a time until nothing is due',
+    title: 'the leader proposes expiry ticks one at a time until nothing is left to expire',
     run: () => {
       const leader = new Leader({ ageMs: 4000, duePerEntryMax: 40 });
       const session = openSession(leader);

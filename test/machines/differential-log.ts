@@ -16,7 +16,10 @@ export class DifferentialLog {
   readonly log = new LogHarness();
   readonly model = new ModelLog();
 
-  /** Applies the transactions to both sides. Returns a description of any mismatch. */
+  /**
+   * Applies the transactions to the real state machines and to the models, and describes any
+   * mismatch.
+   */
   run(transactions: readonly Transaction[], sequence: number): string | undefined {
     const items = transactions.map((transaction, index) => ({
       sequence: sequence + index,
@@ -51,7 +54,7 @@ export class DifferentialLog {
   }
 }
 
-/** Runs a query on both sides. Returns a description of any mismatch. */
+/** Runs a query on the real state machines and on the models, and describes any mismatch. */
 export function findQueryMismatch(
   differential: DifferentialLog,
   { name, query }: NamedQuery,

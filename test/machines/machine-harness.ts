@@ -22,7 +22,7 @@ export function getOperationRule({ op }: Operation): OperationRule<FieldCodecs, 
 }
 
 type Part = SnapshotRule<unknown> | DerivedRule<object, unknown>;
-/** The encoded rows of each snapshot section. */
+/** The encoded records of a snapshot, keyed by section name. */
 export type Captured = Readonly<Record<string, readonly string[]>>;
 
 /** Runs transactions directly against a set of state machines, without a log or sessions. */
@@ -88,7 +88,7 @@ export class MachineHarness {
     return all;
   }
 
-  /** Creates a harness from captured snapshot rows. */
+  /** Creates a harness whose state is restored from snapshot records. */
   static restore(
     captured: Captured,
     { token, nowMs }: Pick<MachineHarness, 'token' | 'nowMs'>,

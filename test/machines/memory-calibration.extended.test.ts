@@ -57,7 +57,7 @@ function createLog(): ServicesHarness {
 }
 
 for (const [kind, grow] of Object.entries(workloads)) {
-  test.serial(`the estimate for ${kind} is close to the real heap use`, t => {
+  test.serial(`the memory estimate for ${kind} is close to the real heap use`, t => {
     const log = createLog();
     const before = heapBytes();
     for (let step = 0; estimate(log) < 8 * mebibyte; step += 1) grow(log, step);
@@ -68,7 +68,7 @@ for (const [kind, grow] of Object.entries(workloads)) {
   });
 }
 
-test.serial('compacted history releases its values', t => {
+test.serial('compacting the key history frees the memory of old values', t => {
   const log = createLog();
   const before = heapBytes();
   for (let count = 0; count < 177; count += 1) log.do(putKey('key', 'x'.repeat(500_000)));

@@ -70,7 +70,10 @@ function distort(value: unknown, random: Random): unknown {
     : value.with(Number(key), distort(child, random));
 }
 
-/** Undefined if the codec cannot carry the value: no server can receive it. */
+/**
+ * Encodes and decodes a value. Returns undefined if the codec rejects the value, in which case no
+ * server can receive it.
+ */
 function roundTrip<Value>(codec: Codec<Value>, value: Value): Value | undefined {
   try {
     return decode(codec, encode(codec, value));
@@ -88,7 +91,10 @@ function distortWithin<Value>(codec: Codec<Value>, original: Value, random: Rand
 }
 
 const generated = new Map<NamedCodec, object[]>();
-/** Generating from a codec is slow, so each one has a small pool. */
+/**
+ * Returns a random value for a codec. Generating values is slow, so they are reused from a small
+ * pool per codec.
+ */
 function generate(declared: NamedCodec, random: Random): object {
   const pool = generated.get(declared) ?? [];
   generated.set(declared, pool);
@@ -176,14 +182,16 @@ function runSeed(seed: number, applied: Set<string>): void {
       : distortWithin(operationCodec, model.operation(random, existing), random);
     // A model may increment a counter that is already at its maximum.
     if (roundTrip(operationCodec, drawn) === undefined) continue;
-    // Every release compared the count with the data, so it cannot overflow.
+    // Do not test extreme append counts: every release checked the count against the data, so no
+    // log contains one.
     const operation = drawn.op === 'journal.append' ? { ...drawn, count: 1 } : drawn;
     const condition = pick(conditions, random);
     const compare = [{ ...generate(condition, random), on: condition.name } as Condition];
     const transaction = { compare, success: [operation], failure: [operation] };
     assert.notEqual(validateTransaction(transaction), '');
     apply(log, reference, transactCommand({ session: 1, sequence }, transaction));
-    // Clients need credentials for these, but the leader does not.
+    // Auth operations from a client need credentials, so apply them as the leader, which needs
+    // none.
     if (isAuthOperation(operation)) log.tick([operation]);
     authorizeTransaction(
       { states: log.state.states, wallMs: 0 },
@@ -197,7 +205,7 @@ function runSeed(seed: number, applied: Set<string>): void {
   }
 }
 
-test('every operation applies, and every result, response, event and snapshot encodes', t => {
+test('applying any operation never throws, and every result, response, event and snapshot can be encoded', t => {
   const applied = new Set<string>();
   forEachSeed(4 * models.length, seed => runSeed(seed, applied));
   t.deepEqual(

@@ -1,6 +1,6 @@
 import { inFile, type Mutant, machineMutant } from './mutant.ts';
 
-/** Each of these removes one access check from the state machines. */
+/** Mutants that each remove one access check from the state machines. */
 export const authMutants: readonly Mutant[] = [
   machineMutant(
     'auth state: a request without a token is allowed',

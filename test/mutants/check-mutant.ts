@@ -8,7 +8,9 @@ import type { CheckResult, Kill } from './run-mutants.ts';
  */
 
 const seedsMax = 20_000;
-/** A limit on CPU time, so that it does not depend on machine load. */
+/**
+ * Time allowed for killing one mutant. It is measured as CPU time, so machine load has no effect.
+ */
 const timeLimitMs = 150_000;
 const [focus = 'all', moduleList = '', witness = ''] = process.argv.slice(2);
 const modules = moduleList.split(',');

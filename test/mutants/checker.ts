@@ -8,7 +8,7 @@ export type Checker = {
   readonly name: string;
   /** The top-level directories of `src` that this checker covers. */
   readonly modules?: readonly string[];
-  /** If set, the checker runs only for mutants with this focus. */
+  /** If set, the checker runs only for mutants in this category (see `Mutant.focus`). */
   readonly focus?: Mutant['focus'];
   run(): Promise<string | undefined> | string | undefined;
 };

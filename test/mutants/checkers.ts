@@ -36,7 +36,7 @@ const suiteByFocus: Readonly<Record<string, Suite>> = {
   gateway: 'gateway',
 };
 
-/** Returns whether mutants with this focus use dedicated checkers instead of the simulator. */
+/** Returns whether mutants in this category use dedicated checkers instead of the simulator. */
 export const hasDedicatedCheckers = (focus: string): boolean => Object.hasOwn(suiteByFocus, focus);
 
 /**

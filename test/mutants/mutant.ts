@@ -39,7 +39,7 @@ export const inFile = (file: string, from: string, to: string): Edit => ({
 
 export const mutant: MakeMutant = (name, ...edits) => ({ name, edits });
 
-/** Returns a factory for mutants with the given focus. */
+/** Returns a factory for mutants in the given category (see `Mutant.focus`). */
 export const withFocus =
   (focus: NonNullable<Mutant['focus']>): MakeMutant =>
   (name, ...edits) => ({ name, edits, focus });

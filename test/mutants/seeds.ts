@@ -14,7 +14,7 @@ const seedFilters: Readonly<Record<string, (seed: number) => boolean>> = {
   fleet: seed => optionsForSeed(seed).workload.hasServices,
 };
 
-/** Returns whether a seed can expose mutants with this focus. */
+/** Returns whether a simulation seed can expose mutants in the given category. */
 export const matchesFocus = (focus: string, seed: number): boolean =>
   seedFilters[focus]?.(seed) ?? true;
 

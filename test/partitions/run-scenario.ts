@@ -15,7 +15,9 @@ import type { System } from './systems.ts';
 
 const startMaxMs = 180_000;
 const flapIntervalMs = 2000;
-/** Less than an election timeout. */
+/**
+ * How long links are blocked to make a server's log fall behind. Shorter than an election timeout.
+ */
 const lagMs = 700;
 /** A cluster counts as stable after being healthy for this long. */
 const stableMs = 3000;

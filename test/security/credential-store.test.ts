@@ -13,7 +13,7 @@ import {
 import { until } from '../fixtures/until.ts';
 import { createStore, n0, n1 } from './scratch.ts';
 
-test('the store polls for a new security section and a renewed certificate', async t => {
+test('the credential store picks up a new security section and a renewed certificate', async t => {
   const { store, security, writeMode } = await createStore(t, undefined);
   const changes: string[] = [];
   store.onChange((current, previous) => changes.push(`${previous.mode} ${current.mode}`));
@@ -52,7 +52,7 @@ test('invalid credentials fail at startup, and on reload warn once and change no
   }
 });
 
-test('a missing section or a broken configuration file never lowers the mode', async t => {
+test('a missing security section or an invalid configuration file never lowers the security mode', async t => {
   const { store, path, writeMode } = await createStore(t, 'require');
   for (const edit of [
     () => writeMode(undefined),
@@ -68,7 +68,7 @@ test('a missing section or a broken configuration file never lowers the mode', a
   t.like(store.current, { mode: 'off', tls: undefined });
 });
 
-test('the mode can be raised while a TLS file is missing', async t => {
+test('the security mode can be raised while a TLS file is missing', async t => {
   const { store, security, writeMode } = await createStore(t, 'connect');
   rmSync(security.caFile);
   writeMode('require');
@@ -76,7 +76,7 @@ test('the mode can be raised while a TLS file is missing', async t => {
   t.is(store.current.mode, 'require');
 });
 
-test('an identity is exactly one well-formed URI', t => {
+test('a certificate identity must be exactly one well-formed URI', t => {
   const uri = 'URI:gossip-raft://server/n0';
   t.deepEqual(parseIdentity(`DNS:a, URI:spiffe://a/b, ${uri}`), n0);
   const invalid = [
@@ -89,7 +89,7 @@ test('an identity is exactly one well-formed URI', t => {
   for (const names of invalid) t.is(parseIdentity(names), undefined);
 });
 
-test('a token parses to its digest, and a malformed token to nothing', t => {
+test('parsing returns the digest of a valid token and rejects a malformed token', t => {
   const { token, ...digest } = createToken();
   t.deepEqual(parseToken(token), digest);
   t.deepEqual(parseTokenDigest(formatTokenDigest(digest)), digest);

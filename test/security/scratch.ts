@@ -16,7 +16,10 @@ export function createScratchFolder(t: Owner): string {
   return folder;
 }
 
-/** The files and credential store of the server n0. An undefined mode omits the section. */
+/**
+ * Creates the TLS files and credential store of server n0. If `initialMode` is undefined, the
+ * configuration has no `security` section.
+ */
 export async function createStore(t: Owner, initialMode: SecurityMode | undefined) {
   const folder = createScratchFolder(t);
   const security = await TestSecurity.create(folder, ['n0']);

@@ -50,7 +50,7 @@ const regressionSeeds = [
   1064, // Slow workers kept losing their leases, so a job missed the liveness deadline.
   9205, // A settle request was retried during the check that idle workers write nothing.
   10_130, // A leader replaying its log raised the feature level as if the cluster were new.
-  19_769, // A second removal made a server forget the first and assume log loss.
+  19_769, // A second log truncation made a server forget the first one and assume log loss.
   20_706, // The leader released a delivered job because the worker's ack was lost.
   510_934, // Commands above the cluster's feature level bypassed admission control.
 ];

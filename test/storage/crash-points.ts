@@ -211,7 +211,7 @@ function isAllowed(recovered: Log, { steps, durableSteps }: History): boolean {
     if (areSame(recovered, logAfter(steps, count))) return true;
     const next = steps[count];
     if (next?.type !== 'truncate') continue;
-    // A truncation across segments removes the newest first, so it may be partly done.
+    // A truncation deletes segments from newest to oldest, so a crash may leave it partly done.
     const { baseIndex, entries } = logAfter(steps, count);
     const part = { baseIndex, entries: entries.slice(0, getLastIndex(recovered) - baseIndex) };
     if (areSame(recovered, part) && getLastIndex(recovered) >= next.fromIndex - 1) return true;
@@ -287,8 +287,9 @@ async function verifyRecovery(disk: SimulatedDisk, history: History): Promise<st
 }
 
 /**
- * Builds replacements with the same sizes as the lost entries. They end exactly where an intact
- * record of the torn write, with the next index, may still be on disk.
+ * Builds new entries with the same sizes as those lost in the crash. The new entries then end
+ * exactly where a stale but intact record with the next index may remain on disk, which recovery
+ * must not accept.
  */
 function buildReplacements(found: Log, { steps, durableSteps }: History): Entry[][] {
   let count = durableSteps;
@@ -301,7 +302,10 @@ function buildReplacements(found: Log, { steps, durableSteps }: History): Entry[
   return replacements.map((_, offset) => replacements.slice(0, offset + 1));
 }
 
-/** Appends and recovers after a kill. A clean close would overwrite what follows with a mark. */
+/**
+ * Appends entries, simulates a kill and recovers the log. A clean close would write a durability
+ * mark over the stale bytes that follow the entries.
+ */
 async function appendAndKill(
   disk: SimulatedDisk,
   snapshot: SnapshotInfo | undefined,

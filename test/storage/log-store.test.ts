@@ -14,7 +14,7 @@ import { entriesFrom, read, readAll, readFrom, toComparable } from './log-entrie
 
 /* The conformance suite for every `LogStore` implementation. */
 
-/** Simulates a data directory that predates watermarks. */
+/** Simulates an old data directory whose metadata does not record how far the log extends. */
 const noWatermark: WatermarkStore = { logFloor: undefined, update: () => undefined };
 
 type Ack = { readonly generation: number; readonly index: number };

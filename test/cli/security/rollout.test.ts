@@ -38,7 +38,7 @@ const member = (security: Partial<NonNullable<RolloutMember['security']>> = {}):
   },
 });
 
-test('mode require is unsafe while it would lock out a member or a caller', t => {
+test('switching to security mode "require" is reported as unsafe if it would lock out a member or client', t => {
   const idle = member({ anonymousCallers: [{ host: 'app', ageMs: 60_000 }] });
   t.deepEqual(assessRollout(local, [idle]), { next: 'security mode require', blockers: [] });
   const cases: [RolloutMember, RegExp][] = [

@@ -15,7 +15,7 @@ import {
 
 export type ServerOverrides = Partial<ServerDescription> & {
   readonly own?: Partial<Fact>;
-  /** Age of this server's fact in the other servers' gossip maps. */
+  /** Age of the latest gossip about this server, as seen by the other servers. */
   readonly factAgeMs?: number;
   readonly member?: Partial<Member> | undefined;
   readonly isReachable?: boolean;

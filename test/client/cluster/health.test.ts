@@ -20,13 +20,13 @@ test('the health summary states how many more servers may fail', t => {
   t.is(formatHealth(two), 'YELLOW: n2 cannot be reached; no more server may fail');
 });
 
-test('a pending change reported by several servers is listed once', t => {
+test('the health report lists a pending membership change once, even if several servers report it', t => {
   const openChanges = ['the configuration file wants n3 removed: refused, there is no majority'];
   const { changes } = buildView({ n0: { openChanges }, n1: { openChanges }, n2: {} });
   t.deepEqual(changes, [`${openChanges[0]} (reported by n0, n1)`]);
 });
 
-test('a pending removal names the servers that block it', t => {
+test('the health report names the servers that block a pending member removal', t => {
   const leaving = { isLeaving: true };
   const blocked = buildView({ n0: {}, n1: { member: leaving }, n2: { factAgeMs: staleAgeMs } });
   t.deepEqual(blocked.changes, ['n1 will be removed once n2 can reach the leader']);

@@ -3,7 +3,7 @@ import { ClusterIdentity } from '../../../src/client/connection/cluster-identity
 
 const servers = ['n0', 'n1', 'n2'];
 
-test('one server of another cluster does not determine the cluster ID', t => {
+test('the client does not adopt the cluster ID of a single server from another cluster', t => {
   const identity = new ClusterIdentity('name');
   t.deepEqual(identity.cluster, { clusterName: 'name', clusterId: '' });
   identity.record('n1', 'other');
@@ -14,7 +14,7 @@ test('one server of another cluster does not determine the cluster ID', t => {
   t.is(identity.cluster.clusterId, 'ours');
 });
 
-test('a minority sets a provisional cluster ID, which a majority can correct', t => {
+test('the client treats a cluster ID from a minority of servers as provisional, and a majority can correct it', t => {
   const identity = new ClusterIdentity('name');
   identity.record('n1', 'other');
   t.true(identity.decide(servers, true));

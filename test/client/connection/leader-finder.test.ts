@@ -22,7 +22,7 @@ function createFinder(ids: readonly string[]): {
   return { finder: new LeaderFinder({ connections } as never), probes };
 }
 
-test('after a failed search, the finder long-polls and returns the election winner at once', async t => {
+test('after a failed search, LeaderFinder long-polls the servers and returns a new leader immediately', async t => {
   const { finder, probes } = createFinder(['n0', 'n1']);
   const first = finder.find();
   t.deepEqual(

@@ -31,7 +31,7 @@ const cases: readonly (readonly [LeaderSearch, code: ClusterErrorCode, pattern: 
   ],
 ];
 
-test('the no-leader error explains the result of the last search', t => {
+test('the noLeader error explains why the last search for a leader failed', t => {
   for (const [search, code, pattern] of cases) {
     const error = createNoLeaderError(search);
     t.is(error.code, code);

@@ -32,7 +32,7 @@ test('watches at the HTTP/2 stream limit do not block other calls', async t => {
   t.is((await connection.describe(10_000)).refused?.detail, 'it works');
 });
 
-test('work and backup streams beyond one connection are served and block no call', async t => {
+test('Work and Backup streams beyond the per-connection stream limit are served without blocking other calls', async t => {
   const [port = 0] = await freePorts(1);
   let streams = 0;
   const accept = (): void => {

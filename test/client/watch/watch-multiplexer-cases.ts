@@ -176,7 +176,7 @@ export const watchMultiplexerCases: readonly Case[] = [
     },
   },
   {
-    title: 'a watch beyond the limit ends with overloaded, and an ended watch frees its slot',
+    title: 'a watch beyond the watch limit fails as overloaded, and ending a watch makes space for another',
     async run() {
       const harness = new Harness({ watchesMax: 1 });
       const first = harness.watch(everything, 0);
@@ -190,7 +190,7 @@ export const watchMultiplexerCases: readonly Case[] = [
     },
   },
   {
-    title: 'a watch that cannot start its replay ends with overloaded',
+    title: 'a watch fails as overloaded if it cannot start replaying past changes',
     async run() {
       const harness = new Harness({ catchUpStallMs: 1 });
       harness.write(put('a'));

@@ -106,12 +106,12 @@ export const inFlightCases: readonly Case[] = [
       }),
   },
   {
-    title: 'the client switches from a silent leader to its successor while writes still flush',
+    title: 'the client switches to the new leader when the old one accepts writes but never acknowledges them',
     run: async () =>
       assert.deepEqual(await putToSilentLeader({ hasSuccessor: true }), ['n0', 'n1']),
   },
   {
-    title: 'the client stays with a slow leader that has no successor',
+    title: 'the client stays with a slow leader while no other server has been elected',
     run: async () => assert.deepEqual(await putToSilentLeader({ hasSuccessor: false }), ['n0']),
   },
 ];

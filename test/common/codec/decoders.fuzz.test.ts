@@ -99,7 +99,7 @@ function unwrap(element: Uint8Array): Uint8Array {
 fuzz('a stored batch reads as JSON with the same count and content', 4000, documents, bytes => {
   const elements = readStoredBatch(bytes);
   assert.equal(elements.length, splitJsonArray(bytes).length);
-  // No release admitted a batch without elements.
+  // Skip empty batches: every release rejected them, so they cannot occur in stored data.
   if (elements.length === 0) return;
   const content = (data: Buffer): string => data.toString('latin1').replace(/[[\], \t\r\n]/g, '');
   assert.equal(content(Buffer.concat(elements.map(unwrap))), content(bytes));

@@ -5,7 +5,9 @@ const boundaryBytes = [
 ] as const;
 const jsonBytes = Buffer.from('[]{}",:\\ \n-+.0eEu1');
 
-/** Multiplies the seeds of the fuzz tests: `FUZZ_SCALE=100 npx ava FILE` searches longer. */
+/**
+ * Multiplies the number of seeds per fuzz test. Use `FUZZ_SCALE=100 npx ava FILE` for a longer run.
+ */
 const scale = Number(process.env['FUZZ_SCALE'] ?? 1);
 
 /** Runs `check` for the seeds from 1 to `count`, and names the seed that fails. */

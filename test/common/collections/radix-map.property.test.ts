@@ -35,7 +35,7 @@ test('RadixMap behaves like a Map sorted by key', t => {
   fc.assert(property, { numRuns: 300, includeErrorInReport: true });
 });
 
-test('a snapshot is unaffected by later changes', t => {
+test('a RadixMap snapshot is unaffected by later changes to the map', t => {
   const steps = fc.array(step, { maxLength: 40 });
   const property = fc.property(fc.array(steps, { maxLength: 6 }), rounds => {
     const map = new RadixMap<number>();
@@ -52,7 +52,7 @@ test('a snapshot is unaffected by later changes', t => {
   fc.assert(property, { numRuns: 300, includeErrorInReport: true });
 });
 
-test('alarms are ordered by time, with ties broken by number', t => {
+test('IndexedHeap orders its items by due time, and breaks ties by item number', t => {
   const set = fc.record({
     number: fc.nat({ max: 30 }),
     atMs: fc.option(fc.nat({ max: 20 }), { nil: undefined }),

@@ -24,7 +24,7 @@ export const dumpCases: readonly {
   readonly lines: readonly string[];
 }[] = [
   {
-    title: 'a new leader waits for the old lease, then leads, then renews its own',
+    title: 'dump.txt shows a new leader waiting for the old lease, taking over and renewing its own lease',
     events: [won, leaseWait, round, round, leaseExpired, round],
     lines: [waiting, leads, renews],
   },
@@ -44,7 +44,7 @@ export const dumpCases: readonly {
     lines: [leads, renews, renews],
   },
   {
-    title: 'a winner deposed during the lease wait is never logged as leader',
+    title: 'an election winner deposed while waiting for the old lease is never logged as leader',
     events: [won, leaseWait, round, deposed, round],
     lines: [waiting, stepsDown, renews],
   },

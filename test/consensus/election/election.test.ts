@@ -45,7 +45,7 @@ test('a pre-vote quorum starts an election, and the vote is persisted before any
   t.true(kinds.indexOf('persistVote') < kinds.indexOf('send'));
 });
 
-test('a relayed vote counts like a direct one', t => {
+test('a vote relayed through gossip counts like a vote received directly', t => {
   const server = replica({ term: 3 });
   fireElectionTimer(server, 1500);
   receiveFacts(
@@ -119,7 +119,7 @@ test('a server denies pre-votes while it has recently heard from the leader', t 
   t.is(server.election.preVote, nodeId('n1'), 'the pre-vote is granted after an election timeout');
 });
 
-test('only a new leader round resets the election timer', t => {
+test('the election timer is reset only by a leader heartbeat round that the server has not seen before', t => {
   const server = replica({ term: 1 });
   const leader = (sequence: number, round: number) =>
     fact('n2', {
@@ -148,7 +148,7 @@ test('only a new leader round resets the election timer', t => {
   t.is(server.evidence.seenAt, monotonicMs(900));
 });
 
-test('a relayed leader round is backdated by its age', t => {
+test('a follower subtracts the age of a relayed leader heartbeat when it records the last leader contact', t => {
   const server = replica({ term: 1 });
   const relayed = fact('n1', {
     term: 1,
@@ -203,7 +203,7 @@ test('check-quorum deposes an isolated leader, but counts relayed acknowledgemen
   t.is(heard.role, 'leader');
 });
 
-test('a leader whose disk stalls starts no rounds', t => {
+test('a leader whose disk stalls starts no new heartbeat rounds', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   stepAt(server, 1010, {
@@ -234,7 +234,7 @@ test('a server postpones its election deadline after a process pause', t => {
   t.true(server.election.deadline > 9000);
 });
 
-test('a server halts when a peer knows a later incarnation of it', t => {
+test('a server halts when a peer remembers a later boot of that server than its own disk does', t => {
   const server = replica({ term: 1 });
   const effects = receiveFacts(
     server,

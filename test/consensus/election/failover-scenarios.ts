@@ -62,7 +62,10 @@ class Followers {
     for (const id of ids.slice(0, -1)) this.all.set(id, replica({ id, terms: [1], config }));
   }
 
-  /** Delivers a new leader round to the given followers, at slightly different times. */
+  /**
+   * Delivers a new heartbeat round of the leader to the given followers, at slightly different
+   * times.
+   */
   startRound(nowMs: number, receivers: readonly NodeId[] = [...this.all.keys()]): void {
     this.#round += 1;
     const { leader } = this;
@@ -114,7 +117,10 @@ class Followers {
   }
 }
 
-/** All followers see a round at 1000 ms, then the leader refuses their connections. */
+/**
+ * Returns followers that all received a leader heartbeat at 1000 ms, and whose connections the
+ * leader then refused.
+ */
 function refusedByAll(count: number, canDeliver?: Link): Followers {
   const followers = new Followers(count, canDeliver);
   followers.startRound(1000);
@@ -122,7 +128,10 @@ function refusedByAll(count: number, canDeliver?: Link): Followers {
   return followers;
 }
 
-/** All followers see a round at 1000 ms, then the leader goes silent. */
+/**
+ * Returns followers that all received a leader heartbeat at 1000 ms, and nothing from the leader
+ * since.
+ */
 function silentToAll(count: number): Followers {
   const followers = new Followers(count);
   followers.startRound(1000);
@@ -165,7 +174,7 @@ export const failoverScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'a pre-candidate with a quorum waits one heartbeat for a higher-ranked one to win',
+    title: 'a server with a pre-vote quorum delays its election by one heartbeat for a higher-priority candidate',
     holds: () => {
       const server = replica({ terms: [1] });
       fireElectionTimer(server, 3000);
@@ -178,7 +187,7 @@ export const failoverScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'failed pre-votes of an isolated server do not change its pre-candidate ranking',
+    title: 'failed pre-votes during a partition do not lower a server’s priority as a candidate',
     holds: () => {
       const server = replica({ terms: [1] });
       for (let nowMs = 3000; nowMs < 9000; nowMs += 100) fireElectionTimer(server, nowMs);
@@ -200,7 +209,7 @@ export const failoverScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'pre-votes move to the next pre-candidate when the first can send but not receive',
+    title: 'voters move their pre-votes to another server when the preferred candidate cannot receive messages',
     holds: () => {
       const followers = refusedByAll(5, (_, to) => to !== 'n0');
       const isEarly = followers.runUntil(1200 + timings.electionTimeoutMs).countOf('electionWon');
@@ -209,7 +218,7 @@ export const failoverScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'refused connections start no pre-vote while the leader’s rounds still arrive',
+    title: 'a follower starts no pre-vote on refused connections while the leader’s heartbeats still arrive',
     holds: () => {
       const followers = refusedByAll(3);
       for (let atMs = 1100; atMs < 3000; atMs += 100) followers.startRound(atMs);
@@ -217,7 +226,7 @@ export const failoverScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'a follower that the leader refuses starts no election while rounds are relayed to it',
+    title: 'a follower that cannot connect to the leader starts no election while peers relay the leader’s heartbeats',
     holds: () => {
       const followers = new Followers(3);
       followers.startRound(1000);
@@ -287,8 +296,8 @@ export const failoverScenarios: readonly Scenario[] = [
 ];
 
 /**
- * Runs n0 as a leader whose rounds are acknowledged but whose entries are not, from 1000 ms until
- * it steps down or 6000 ms.
+ * Runs n0 as a leader whose followers acknowledge heartbeats but no entries. The run starts at 1000
+ * ms and ends when n0 steps down, or at 6000 ms.
  */
 function runStalledLeader({
   others = ['n1', 'n2'],

@@ -36,7 +36,7 @@ function merged(...batches: Fact[][]): Record<string, Fact> {
   return Object.fromEntries(known.toSorted(([a], [b]) => a.localeCompare(b)));
 }
 
-test('merging facts is commutative, associative and idempotent', t => {
+test('merging gossip facts is commutative, associative and idempotent', t => {
   fc.assert(
     fc.property(fc.array(anyFact), fc.array(anyFact), fc.array(anyFact), (a, b, c) => {
       t.deepEqual(merged(a, b), merged(b, a));
@@ -47,7 +47,7 @@ test('merging facts is commutative, associative and idempotent', t => {
   );
 });
 
-test('a fact is resent to a peer only when its digest shows that the fact was lost', t => {
+test('a gossip fact is resent only when the peer’s digest shows that the peer never received it', t => {
   const server = replica({ remembered: { knownBoots: [] } });
   receiveFacts(server, 1, fact('n2', { sequence: 5 }));
   const peer = server.peers.get('n1' as never);
@@ -62,7 +62,7 @@ test('a fact is resent to a peer only when its digest shows that the fact was lo
   t.deepEqual(owners(), ['n0']);
 });
 
-test('a relay adds the time it held a fact to the fact’s age', t => {
+test('a server that relays a gossip fact increases the fact’s age by the time it held the fact', t => {
   const server = replica();
   mergeFact(server, makeGossipEntry(fact('n2', { sequence: 5 }), 30), monotonicMs(100));
   const peer = server.peers.get('n1' as never);
@@ -82,7 +82,7 @@ function mutateValue(value: unknown): unknown {
   return { ...value, [name]: mutateValue(part) };
 }
 
-test('fact comparison covers every field except the sequence and time-dependent ones', t => {
+test('gossip facts are compared on every field except the sequence number and time-dependent fields', t => {
   const value = fact('n0', { term: 2 });
   const ignoredFields = ['sequence', 'seenAgeMs', 'olderLeaseMs'];
   for (const [field, original] of Object.entries(value)) {
@@ -91,7 +91,7 @@ test('fact comparison covers every field except the sequence and time-dependent 
   }
 });
 
-test('a server publishes no new fact while its state is unchanged', t => {
+test('a server publishes no new gossip fact while its state is unchanged', t => {
   const server = replica({ term: 1 });
   const sequences = [10, 20, 30].map(nowMs => {
     receiveFacts(server, nowMs, fact('n1', { term: 1, sequence: nowMs }));
@@ -100,7 +100,7 @@ test('a server publishes no new fact while its state is unchanged', t => {
   t.deepEqual(sequences, [1, 1, 1]);
 });
 
-test('granting a pre-vote again publishes a new fact, so that relays forward it', t => {
+test('granting a pre-vote again publishes a new gossip fact, so that peers relay the pre-vote', t => {
   const server = replica({ term: 1 });
   const requestPreVote = (nowMs: number): Fact | undefined => {
     receiveFacts(server, nowMs, fact('n1', { term: 1, sequence: nowMs, role: 'preCandidate' }));

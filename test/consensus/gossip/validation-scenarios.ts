@@ -59,7 +59,7 @@ const makeConfig = (names: readonly string[], directory = directoryIdFor, term =
 
 const otherDirectory = (name: string): DirectoryId => `elsewhere-${name}` as DirectoryId;
 
-/** Whether n0 persists the configuration after receiving it from the fact's owner. */
+/** Returns whether n0 persists a configuration sent by the server that `senderFact` describes. */
 function isAdopted(config: Config, senderFact: Fact, fields: Partial<Envelope> = {}): boolean {
   const effects = deliver(replica({ term: 1 }), { config, ...fields }, senderFact);
   return ofType(effects, 'persistConfig').length > 0;
@@ -73,7 +73,7 @@ const isUntouched = (server: Replica, effects: readonly Effect[]): boolean =>
 
 const adoption: readonly Scenario[] = [
   {
-    title: 'a message from another cluster is ignored, even with a member’s data directory',
+    title: 'a message from another cluster is ignored, even if it carries a member’s data directory ID',
     holds: () => {
       const server = replica({ term: 1 });
       const fields = { clusterId: 'another' as ClusterId, term: 7 as never };
@@ -82,26 +82,26 @@ const adoption: readonly Scenario[] = [
     },
   },
   {
-    title: 'a configuration with the same names but other data directories is rejected',
+    title: 'a configuration with the same server names but different data directory IDs is rejected',
     holds: () => {
       const senderFact = fact('n1', { directoryId: otherDirectory('n1') });
       return !isAdopted(makeConfig(['n0', 'n1', 'n2'], otherDirectory), senderFact);
     },
   },
   {
-    title: 'a configuration that shares no voter is rejected, even from a member',
+    title: 'a configuration that shares no voter with the current one is rejected, even from a member',
     holds: () => !isAdopted(makeConfig(['n5', 'n6', 'n7']), fact('n1')),
   },
   {
-    title: 'a configuration that shares a voter is adopted from a current member',
+    title: 'a configuration that shares a voter with the current one is adopted from a current member',
     holds: () => isAdopted(makeConfig(['n1', 'n5', 'n6']), fact('n1')),
   },
   {
-    title: 'a configuration that shares a voter is adopted from one of its new members',
+    title: 'a configuration that shares a voter with the current one is adopted from a newly added member',
     holds: () => isAdopted(makeConfig(['n1', 'n5', 'n6']), fact('n5')),
   },
   {
-    title: 'a configuration is rejected if the sender is in neither it nor the current one',
+    title: 'a configuration is rejected if its sender is a member of neither the new nor the current configuration',
     holds: () =>
       !isAdopted(makeConfig(['n1', 'n2', 'n5']), fact('n9')) &&
       !isAdopted(makeConfig(['n1', 'n2', 'n5']), fact('n1', { directoryId: otherDirectory('n1') })),
@@ -116,7 +116,7 @@ const adoption: readonly Scenario[] = [
     },
   },
   {
-    title: 'a configuration is rejected if its cluster ID differs from the envelope’s',
+    title: 'a configuration is rejected if its cluster ID differs from that of the message carrying it',
     holds: () =>
       !isAdopted({ ...makeConfig(['n0', 'n1']), clusterId: 'another' as ClusterId }, fact('n1')),
   },

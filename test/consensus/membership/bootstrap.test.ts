@@ -93,7 +93,7 @@ function receiveBootstrapConfig(from: string, sponsor: string | undefined): stri
   return server.role;
 }
 
-test('a fresh server joins a bootstrap server only if it accepted that data directory', t => {
+test('a fresh server joins the bootstrap server only if that server has the data directory ID accepted earlier', t => {
   t.is(receiveBootstrapConfig('n0', 'another founder'), 'fresh');
   t.is(receiveBootstrapConfig('n0', directoryIdFor('n0')), 'follower');
 });

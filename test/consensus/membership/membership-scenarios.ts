@@ -87,10 +87,11 @@ export const membershipScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'a joining server becomes a learner only on a fact with the current configuration ID',
+    title: 'a joining server becomes a learner only after it gossips the current configuration ID',
     holds: () => {
       const server = leaderAdding('n3');
-      // A stale fact from a replaced directory that was joining under an older configuration.
+      // Deliver stale gossip from n3's previous data directory, which was joining under an older
+      // configuration.
       const fresh = { role: 'fresh', configId: threeServers.id } as const;
       receiveFacts(
         server,

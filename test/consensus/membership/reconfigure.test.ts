@@ -21,7 +21,8 @@ import {
 let sequence = 1000;
 
 /**
- * Makes `id` acknowledge n0's round, log and configuration. `fields` overrides parts of its fact.
+ * Makes server `id` acknowledge n0's heartbeat round, log and configuration. `fields` overrides
+ * parts of the state that the server gossips.
  */
 function acknowledge(
   server: Replica,
@@ -68,7 +69,7 @@ const freshFact = (id: string): Partial<Fact> => ({
   directoryId: directoryIdFor(id),
 });
 
-test('a leader writes its term into the configuration before it changes anything', t => {
+test('a new leader writes its term into the configuration before it changes the membership', t => {
   const server = establishedLeader();
   t.deepEqual(server.config?.id, { term: server.term, version: 1 });
 });
@@ -182,7 +183,7 @@ test('a leader that is being removed transfers leadership before the voters chan
   t.deepEqual(voterIds(server), ['n0', 'n1', 'n2']);
 });
 
-test('a membership change invalidates the lease until the next confirmed round', t => {
+test('a membership change invalidates the leader lease until a majority confirms the next heartbeat round', t => {
   const server = establishedLeader();
   t.true(leaseRemainingMs(server, monotonicMs(1020)) > 0);
   change(server, 1100, put('n3'));
@@ -194,7 +195,7 @@ test('a membership change invalidates the lease until the next confirmed round',
   );
 });
 
-test('a replaced data directory loses its vote and cannot rejoin on its own', t => {
+test('a replaced server loses its vote and cannot rejoin on its own with its old data directory', t => {
   const server = establishedLeader();
   const directoryId = directoryIdFor('n2');
   change(server, 1100, { type: 'replace', id: nodeId('n2'), directoryId });

@@ -38,7 +38,7 @@ function ackFact(id: string, fields: Omit<Partial<Fact>, 'term'> & { term?: numb
 
 const isRemoved = (effects: readonly Effect[]): boolean => ofType(effects, 'removed').length > 0;
 
-test('a removed server stops once a majority has the new configuration and its entries', t => {
+test('a removed server stops once a majority has both the new configuration and that server’s log entries', t => {
   const server = replica({ terms: [1, 1, 2] });
   const effects = receiveConfig(server, 10, configWithoutN0);
   t.is(ofType(effects, 'persistConfig')[0]?.config, configWithoutN0);
@@ -208,7 +208,7 @@ test('a replaced server does not count itself toward the quorum that confirms it
   t.true(isRemoved(fireHeartbeatTimer(server, 60)));
 });
 
-test('a non-member is sent all facts and the configuration in every reply', t => {
+test('every reply to a non-member includes all gossip facts and the configuration', t => {
   const server = replica({ config: configWithoutN0 });
   const other = replica();
   receiveFacts(other, 10, ackFact('n1', { configId: threeServers.id }));

@@ -29,7 +29,7 @@ import {
 const leaseMs = (timings.leaseMs * 0.99) / 1.01;
 const term = (value: number): Term => value as Term;
 
-/** Makes n1 acknowledge n0's current round and entire log. */
+/** Makes n1 acknowledge n0's current heartbeat round and entire log. */
 const acknowledge = (server: Replica, nowMs: number, sequence: number): void => {
   const { term, log, leadership } = server;
   receiveFacts(
@@ -59,7 +59,7 @@ function leaderWithTransferee(): Replica {
   return server;
 }
 
-test('a lease counts from the start of the round, not from its confirmation', t => {
+test('the leader lease starts when a heartbeat round is sent, not when it is confirmed', t => {
   const server = replica();
   makeLeader(server, 1000);
   t.is(leaseRemainingMs(server, monotonicMs(1000)), 0, 'no round is confirmed yet');
@@ -71,7 +71,7 @@ test('a lease counts from the start of the round, not from its confirmation', t 
   t.is(leaseRemainingMs(server, monotonicMs(startedAt + timings.leaseMs)), 0);
 });
 
-test('a clock jump invalidates the lease until the next round is confirmed', t => {
+test('a clock jump invalidates the leader lease until the next heartbeat round is confirmed', t => {
   const server = replica();
   makeLeader(server, 1000);
   acknowledge(server, 1010, 200);
@@ -84,7 +84,7 @@ test('a clock jump invalidates the lease until the next round is confirmed', t =
   t.true(leaseRemainingMs(server, monotonicMs(1040)) > 0);
 });
 
-test('replies to heartbeats sent before a clock jump give no staleness bound', t => {
+test('replies to heartbeats sent before a clock jump are not used to bound read staleness', t => {
   const server = replica();
   const answer = { type: 'heartbeatReply', staleMs: 5, upTo: at(0, 0) } as const;
   learnHorizon(server, { ...answer, probeMs: 1000 });
@@ -97,7 +97,7 @@ test('replies to heartbeats sent before a clock jump give no staleness bound', t
   t.not(getHorizon(server), undefined);
 });
 
-test('after a clock jump, a leader has no staleness bound until its next confirmed round', t => {
+test('after a clock jump, a leader cannot bound read staleness until a heartbeat round is confirmed', t => {
   const server = replica();
   makeLeader(server, 1000);
   acknowledge(server, 1010, 200);
@@ -129,7 +129,7 @@ test('a new leader defers commits until the old lease expires, then commits on a
   t.is(Number(server.commit.index), 1);
 });
 
-test('a restarted voter assumes a full lease, unless it is still in term 0', t => {
+test('a restarted voter assumes that a leader holds a full lease, unless the voter is still in term 0', t => {
   const candidate = fact('n1', { term: 2, role: 'candidate', last: at(9, 9) });
   const restarted = replica({ term: 1 });
   receiveFacts(restarted, 100, candidate);
@@ -140,7 +140,7 @@ test('a restarted voter assumes a full lease, unless it is still in term 0', t =
   t.is(fresh.facts.get(nodeId('n0'))?.fact.olderLeaseMs, 0);
 });
 
-/** Returns n0 after it has seen a round from a leader with the given lease duration. */
+/** Returns n0 after it has received a heartbeat from a leader with the given lease duration. */
 function followerWithLease(leaseMs: number, options: Parameters<typeof replica>[0] = {}): Replica {
   const server = replica({ term: 1, remembered: { leaseOwedMs: 0 }, ...options });
   const seen = { term: term(1), round: 1 };
@@ -158,7 +158,7 @@ test('a voter reports the leader’s lease duration, whether longer or shorter t
   }
 });
 
-test('followers relay the lease duration together with the round', t => {
+test('followers relay the leader’s lease duration together with its heartbeat round', t => {
   const server = replica({ term: 1, remembered: { leaseOwedMs: 0 } });
   const seen = { term: term(1), round: 1 };
   receiveFacts(server, 100, fact('n2', { term: 1, leader: nodeId('n1'), seen, seenLeaseMs: 5000 }));
@@ -171,7 +171,7 @@ test('followers relay the lease duration together with the round', t => {
   t.is(server.facts.get(nodeId('n0'))?.fact.olderLeaseMs, 4900);
 });
 
-test('a longer lease duration is persisted before its round is acknowledged', t => {
+test('a follower persists an increased leader lease duration before it acknowledges the heartbeat', t => {
   const server = replica({ term: 1, remembered: { leaseOwedMs: 900 } });
   const seen = { term: term(1), round: 1 };
   const leader = { term: 1, leader: nodeId('n1'), seen, seenLeaseMs: 5000 };
@@ -202,7 +202,7 @@ test('a restarted voter honours the longest persisted lease until it expires', t
   t.deepEqual(beat(5000), [{ type: 'remember', what: { leaseOwedMs: 900 } }]);
 });
 
-test('a leader persists its own lease duration with its first round', t => {
+test('a leader persists its own lease duration when it starts its first heartbeat round', t => {
   const server = replica({ term: 1, remembered: { leaseOwedMs: 0 } });
   makeLeader(server, 1000);
   t.is(server.leases.persistedMs, timings.leaseMs);
@@ -263,7 +263,7 @@ test('a leadership transfer releases the lease, refuses writes and ends when the
 test('after a transfer times out, the leader continues without a lease', t => {
   const server = leaderWithTransferee();
   stepAt(server, 1012, { type: 'transferLeadership', id: 7, to: nodeId('n1') });
-  // Keep a quorum acknowledging the leader's rounds.
+  // Keep a quorum acknowledging heartbeats, so that the leader does not step down.
   server.heartbeatDeadline = monotonicMs(1500);
   stepAt(server, 1500, { type: 'tick' });
   acknowledge(server, 1510, 250);
@@ -295,7 +295,7 @@ test('a transfer target campaigns immediately, and its voters report no old leas
   t.is(voter.facts.get(nodeId('n0'))?.fact.olderLeaseMs, 0);
 });
 
-test('staleness is measured from when the heartbeat was sent, plus the age in the reply', t => {
+test('a follower’s staleness is the time since it sent a heartbeat plus the staleness reported in the reply', t => {
   const server = replica({ terms: [1] });
   const leader = fact('n1', { term: 1, role: 'leader', leader: nodeId('n1'), sequence: 2 });
   receiveFacts(server, 900, leader);

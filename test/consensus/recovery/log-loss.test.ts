@@ -89,7 +89,7 @@ test('a server recovering from log loss does not vote, pre-vote or campaign', t 
   t.is(server.role, 'follower');
 });
 
-test('a recovering server reports no durable position', t => {
+test('a server recovering from log loss does not report a durable log position', t => {
   const server = recoveringReplica();
   receiveFacts(server, 10, fact('n1', { term: 1 }));
   t.deepEqual(ownFact(server)?.durable, noPosition);
@@ -140,7 +140,7 @@ test('the commit position is saved periodically when it has advanced', t => {
 const earlierBootFact = (fields: Partial<Fact>): Fact =>
   fact('n0', { incarnation: 0, sequence: 9, ...fields, term: 1 });
 
-test('a server enters recovery when a peer knows that its log was longer', t => {
+test('a server enters log-loss recovery when a peer remembers it having a longer log', t => {
   const server = replica({ terms: [1, 1] });
   const effects = receiveFacts(
     server,
@@ -166,7 +166,7 @@ test('a server does not mistake its own truncation for log loss', t => {
   t.true(server.recovery.isRecovering, 'entries written after the truncation count as lost');
 });
 
-test('the truncation record still covers an earlier truncation after older entries are removed', t => {
+test('a server still remembers an earlier log truncation after it truncates entries of an older term', t => {
   const truncateAfter = (removedFrom: ReturnType<typeof at>) => {
     const server = replica({ terms: [1, 2, 2], remembered: { removedFrom } });
     recordTruncation(server, { now: server.bootedAt, effects: [], outbox: [] }, at(2, 3).index);
@@ -177,13 +177,13 @@ test('the truncation record still covers an earlier truncation after older entri
   t.deepEqual(truncateAfter(at(1, 2)), at(2, 3), 'the record must not cover later writes');
 });
 
-test('truncation records are merged when the remaining log is older than the first truncation', t => {
+test('two log truncations are recorded as one if the remaining log ends in a term before the earlier truncation', t => {
   const server = replica({ terms: [1, 2, 2, 4], remembered: { removedFrom: at(3, 2) } });
   recordTruncation(server, { now: server.bootedAt, effects: [], outbox: [] }, at(4, 4).index);
   t.deepEqual(server.recovery.removedFrom, at(4, 2));
 });
 
-test('a truncation is recorded on disk before it happens', t => {
+test('a server persists a record of a log truncation before it removes the entries', t => {
   const server = replica({ terms: [1, 2, 2] });
   receiveFacts(server, 10, fact('n1', { term: 3, role: 'leader', leader: nodeId('n1') }));
   server.pulling.stream = undefined;
@@ -233,7 +233,7 @@ test('a server with a rolled-back data directory halts before it votes', t => {
   t.deepEqual(ofType(receiveFacts(replica({ term: 1 }), 20, candidate, another), 'halt'), []);
 });
 
-test('a peer is sent its own fact until it shows one that is at least as new', t => {
+test('a server echoes a peer’s last known gossip fact back until the peer sends one at least as new', t => {
   const server = replica({ term: 1 });
   const echoesN1Fact = (effects: readonly Effect[]): boolean[] =>
     ofType(effects, 'send')

@@ -62,7 +62,7 @@ test('a leader does not commit an entry of an older term by counting replicas', 
   t.deepEqual(committed(effects), []);
 });
 
-test('a leader ignores an acknowledgement from another data directory', t => {
+test('a leader ignores an acknowledgement from a server with an unexpected data directory ID', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   const wiped = { ...fact('n2', { term: 2, durable: at(2, 2) }), directoryId: 'new' as never };
@@ -118,7 +118,7 @@ test('entries are applied only when committed and locally durable', t => {
   t.deepEqual(ofType(effects, 'apply'), [{ type: 'apply', upTo: 2 as never }]);
 });
 
-test('a linearizable read waits for a round that a majority saw after it began', t => {
+test('a linearizable read waits until a majority confirms a heartbeat round started after the read', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   receiveFacts(server, 1001, fact('n1', { term: 2, sequence: 200, durable: at(2, 2) }));

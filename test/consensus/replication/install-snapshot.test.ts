@@ -68,7 +68,7 @@ test('a follower that needs compacted entries fetches a snapshot and pauses pull
   t.is(server.pulling.stream, undefined);
 });
 
-test('a snapshot ahead of the log resets it and starts a new log generation', t => {
+test('installing a snapshot beyond the end of the log resets the log and increments its generation', t => {
   const server = replica({ terms: [1, 1, 1] });
   refusedBy(server, 'tooOld');
   const effects = fetched(server, 100, at(4, 800));
@@ -86,7 +86,7 @@ test('a snapshot ahead of the log resets it and starts a new log generation', t 
   );
 });
 
-test('installing a snapshot keeps a log that durably holds the snapshot’s position', t => {
+test('installing a snapshot keeps the log if the snapshot’s last entry is already durable in it', t => {
   const server = replica({ terms: [1, 1, 1, 1] });
   refusedBy(server, 'tooOld');
   const effects = fetched(server, 100, at(1, 2));

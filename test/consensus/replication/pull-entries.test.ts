@@ -145,7 +145,7 @@ test('a follower ignores a duplicate batch', t => {
   t.deepEqual(logTerms(server), [1, 1, 2, 2]);
 });
 
-test('after a gap the follower opens a new stream where its log ends', t => {
+test('a follower that misses a batch opens a new replication stream from the end of its log', t => {
   const server = createFollower([1, 1], 2);
   const before = server.pulling.stream?.pullId ?? 0;
   const late = { prev: at(2, 5), entries: makeEntries([2], 6), sourceLast: at(2, 6) };
@@ -156,7 +156,7 @@ test('after a gap the follower opens a new stream where its log ends', t => {
   t.like(request, { type: 'pullEntries', prev: at(1, 2), pullId: before + 1 });
 });
 
-test('a follower drops a batch from an older stream', t => {
+test('a follower drops a batch from a superseded replication stream', t => {
   const server = createFollower([1, 1], 2);
   deliver(server, {
     pullId: (server.pulling.stream?.pullId ?? 0) - 1,
@@ -239,13 +239,13 @@ test('a diverged follower looks for the common entry before it removes anything'
   t.like(sentMessages(effects)[0], { type: 'pullEntries', prev: at(1, 2) });
 });
 
-test('a follower drops a lagging sync source instead of backtracking', t => {
+test('a follower leaves a sync source that is behind it, instead of searching for a common entry', t => {
   const server = createFollower([1, 1, 2, 2], 3);
   refuse(server, { sourceLast: at(2, 3) });
   t.not(server.pulling.stream?.source, nodeId('n1'));
 });
 
-test('a follower does not backtrack on a late refusal if its log has changed', t => {
+test('a follower does not backtrack on a refused pull if its log has changed since the request', t => {
   const server = createFollower([1, 1], 2);
   const request = { prev: at(1, 2), logGeneration: 0 };
   deliver(server, { prev: at(1, 2), entries: makeEntries([2, 2], 3), sourceLast: at(2, 4) });

@@ -131,7 +131,7 @@ function pullTimeoutAfter(latencyMs: number, nowMs: number, isLinkUp = true): nu
 
 const latencyScenarios: readonly Scenario[] = [
   {
-    title: 'the pull timeout is twice the source’s recent latency, until the sample expires',
+    title: 'the pull timeout is twice the sync source’s latest latency, until that measurement expires',
     holds: () =>
       pullTimeoutAfter(1500, 2000) === 3000 &&
       pullTimeoutAfter(1500, 20_000) === heartbeatIntervalMs &&
@@ -142,7 +142,7 @@ const latencyScenarios: readonly Scenario[] = [
     holds: () => pullTimeoutAfter(1500, 2000, false) === heartbeatIntervalMs,
   },
   {
-    title: 'a sync source holds a pull that is slightly ahead and serves it after catching up',
+    title: 'a sync source defers a pull slightly beyond the end of its log, and serves it after catching up',
     holds: () => {
       const { server, effects } = receiveEarlyPull();
       const { pullId = 0 } = server.pulling.stream ?? {};
@@ -154,7 +154,7 @@ const latencyScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'a sync source refuses a held pull if it has not caught up within a heartbeat',
+    title: 'a sync source refuses a deferred pull if it has not caught up within a heartbeat interval',
     holds: () => {
       const { server } = receiveEarlyPull();
       const effects = stepAt(server, 20 + heartbeatIntervalMs, { type: 'tick' });
@@ -162,7 +162,7 @@ const latencyScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'of two neighbours far from the leader, the higher ID switches to the other first',
+    title: 'of two nearby followers far from the leader, the one with the higher ID starts pulling from the other sooner',
     holds: () => {
       const [first, second] = [measureSwitchMs('n0'), measureSwitchMs('n2')];
       return second < 6000 && first > second + 2000 && first < 12_000;
@@ -172,7 +172,7 @@ const latencyScenarios: readonly Scenario[] = [
 
 export const syncSourceScenarios: readonly Scenario[] = [
   {
-    title: 'a follower switches back to the leader within a heartbeat of reaching it',
+    title: 'a follower resumes pulling from the leader within a heartbeat interval of reconnecting',
     holds: () => {
       const follower = followerViaRelay();
       const wasOnDetour = follower.pullsFrom('n2');
@@ -182,7 +182,7 @@ export const syncSourceScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'a follower switches to the leader when its source lags for a heartbeat',
+    title: 'a follower pulls from the leader when its sync source lags for a heartbeat interval',
     holds: () => {
       const follower = followerViaRelay();
       // Pretend that n2 was chosen for being closer, not because the leader was unreachable.

@@ -19,7 +19,10 @@ import {
 
 const otherClusterId = 'another cluster' as ClusterId;
 
-/** Delivers a heartbeat from the owner of the first fact, overriding the given envelope fields. */
+/**
+ * Delivers a heartbeat with the given envelope fields. The sender is the server that the first fact
+ * describes.
+ */
 function receiveEnvelope(
   server: Replica,
   nowMs: number,

@@ -3,7 +3,10 @@ import { createLog, findMatchHint, hasPosition, termAt } from '../../../src/cons
 import type { LogIndex, Term } from '../../../src/consensus/state/types.ts';
 import { at, makeEntries } from '../fixtures.ts';
 
-/** Entries 8 to 12 of terms 2 2 2 5 5; the base is the first of them, as after a restart. */
+/**
+ * Creates a log as after a restart, with entries 8 to 12 in terms 2, 2, 2, 5, 5. Entry 8 is the
+ * base, up to which the log is compacted.
+ */
 const compactedLog = () =>
   createLog({
     base: at(2, 8),
@@ -15,7 +18,7 @@ const compactedLog = () =>
     tail: makeEntries([2, 2, 2, 5, 5], 8),
   });
 
-test('a compacted log knows only its base and the entries after it', t => {
+test('a compacted log knows only the compaction point and the entries after it', t => {
   const log = compactedLog();
   t.deepEqual(
     [7, 8, 9, 11, 12, 13].map(index => termAt(log, index)),
@@ -29,7 +32,7 @@ test('a compacted log knows only its base and the entries after it', t => {
   );
 });
 
-test('the match hint lies within a compacted log for any requested position', t => {
+test('the backtracking hint for a diverged follower never points outside a compacted log', t => {
   const log = compactedLog();
   for (let term = 0; term <= 6; term += 1) {
     for (let index = 0; index <= 20; index += 1) {

@@ -52,7 +52,7 @@ if (isIsolated) {
     test.serial(`run.sh starts containers on data that user ${owner} owns`, async t => {
       const directory = createDirectory();
       mkdirSync(join(directory, 'n0'), { mode: 0o700 });
-      // As if user 1234 ran the script, with an engine that runs as root.
+      // Simulate user 1234 running the script against a container engine that runs as root.
       writeFileSync(join(directory, 'cluster-configuration.json'), '');
       await run('chown', '-R', '1234:1234', directory);
       chownSync(join(directory, 'n0'), owner, owner);

@@ -14,7 +14,7 @@ test('a standalone gateway, a voter and a learner are ready', t => {
   for (const server of [undefined, 'n1', 'n4']) t.notThrows(() => assertReady(view, server));
 });
 
-test('a wiped, a not yet joined and an unknown server are not ready', t => {
+test('a server is not ready if it was wiped, has not joined yet or is unknown to the cluster', t => {
   for (const server of ['n2', 'n3', 'n9']) {
     t.throws(() => assertReady(view, server), { code: 'notMember', message: new RegExp(server) });
   }

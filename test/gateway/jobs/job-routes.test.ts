@@ -103,7 +103,7 @@ test('adding a job returns 429 with the byte limit when job storage is full', as
   t.regex(String(full.body['detail']), /1000 bytes/);
 });
 
-test('a claim token ends an attempt once, and only an identical retry is accepted', async t => {
+test('a claim token can finish a job attempt only once, and only an identical retry is accepted', async t => {
   const app = new InMemoryGateway();
   await app.post('/v1/jobs', [{ payload: 1 }, { payload: 2 }, { payload: 3 }]);
   const [job1, job2, three] = (await claim(app, { max: 5 })) as [Claimed, Claimed, Claimed];

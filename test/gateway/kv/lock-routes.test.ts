@@ -107,7 +107,7 @@ test('held locks are listed in name order', async t => {
   });
 });
 
-test('two requests from one holder share a queue position, which survives one timing out', async t => {
+test('two lock requests from one holder share a queue position, which is kept if one of them times out', async t => {
   const held = await acquire('twice', { holder: 'a' });
   const first = acquire('twice', { holder: 'b', waitMs: 30_000 });
   await waitUntilQueued('twice', 'b');

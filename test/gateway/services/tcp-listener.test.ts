@@ -50,7 +50,7 @@ async function openListener(t: ExecutionContext, receiveTimeoutMs = 10_000, toke
   return { door: listener, dial, send, received };
 }
 
-test('a document ends at a half-close, a "..." line or an idle timeout', async t => {
+test('a Compose file sent over TCP ends at a half-close, a "..." line or an idle timeout', async t => {
   const { dial, send, received } = await openListener(t);
   t.is(await send(validFile), 'accepted shop\n');
   const withMarker = await dial();
@@ -64,7 +64,7 @@ test('a document ends at a half-close, a "..." line or an idle timeout', async t
   t.is(received.length, 3);
 });
 
-test('invalid, oversized and unterminated documents are rejected with a reason', async t => {
+test('the TCP listener rejects invalid, oversized and unterminated Compose files with a reason', async t => {
   const { dial, send } = await openListener(t, 1500);
   for (const [document, problem] of badDocuments.filter((_, index) => index % 6 === 0)) {
     const response = await send(document);
@@ -77,7 +77,7 @@ test('invalid, oversized and unterminated documents are rejected with a reason',
   t.regex(await text(open), /^rejected: timed out after 1.5 s/);
 });
 
-test('a listener with a token rejects documents that do not start with it', async t => {
+test('a TCP listener that requires a token rejects Compose files that do not start with the token', async t => {
   const { send, dial, received } = await openListener(t, 3000, 'a-word-for-friends');
   t.is(await send(`token a-word-for-friends\r\n${validFile}`), 'accepted shop\n');
   const silent = await dial();

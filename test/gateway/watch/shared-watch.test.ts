@@ -193,7 +193,8 @@ test("an event's ID is the last fully delivered revision", async t => {
   history.advance(4);
   await until('the reader is up to date', () => reader.seen === 4);
   const ids = [...reader.text.matchAll(/^id:(\d+)$/gm)].map(([, id]) => Number(id));
-  // Revisions 1 and 3 have two changes each, and the first carries the previous revision's ID.
+  // Revisions 1 and 3 have two changes each. The first change of each pair has the previous
+  // revision as its event ID, because its own revision is not fully delivered yet.
   t.deepEqual(ids, [0, 1, 2, 2, 3, 4]);
 });
 

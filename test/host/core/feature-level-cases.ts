@@ -7,7 +7,10 @@ import { createReplicatedState } from '../../../src/machines/runtime/replicated-
 import type { Case } from '../../fixtures/cases.ts';
 import { transactCommand, txn } from '../../fixtures/commands.ts';
 
-/** Creates a fake leader that supports level 3 in a cluster at level 1, and records its raises. */
+/**
+ * Creates a fake leader that supports feature level 3 in a cluster at level 1, and records its
+ * proposals to raise the level.
+ */
 function createLeader(levels: Readonly<Record<string, number>>) {
   const state = createReplicatedState();
   const world = { role: 'leader', levels, isBusy: false, commit: { term: 2, index: 0 } };
@@ -55,7 +58,7 @@ function createLeader(levels: Readonly<Record<string, number>>) {
   return {
     ...{ context, state, world, raises },
     advance: () => advance(),
-    /** Commits and applies the proposed raises. */
+    /** Commits and applies the proposed feature level increases. */
     apply(): void {
       state.level = Math.max(state.level, ...raises);
       for (const callback of applied.splice(0)) callback();

@@ -184,7 +184,8 @@ export class JournalFixture {
   }
 
   /**
-   * Compares a page with the model and describes any mismatch. Corruption excuses a failed read.
+   * Reads a journal page and describes any difference from the model. The read is allowed to fail
+   * if `isCorrupt` is set.
    */
   async checkPage(from: number, limit: number, isCorrupt: boolean): Promise<string | undefined> {
     const label = `page of ${limit} from ${from}`;

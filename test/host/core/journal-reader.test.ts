@@ -39,7 +39,7 @@ test('a server that lost its archive fails reads of old entries and does not reu
   t.deepEqual([last?.seq, Buffer.from(last?.data ?? '').toString()], [301, '{"a":301}']);
 });
 
-test('a missing archive file affects only its own entries, and the error names the first', async t => {
+test('a missing archive file affects only its own entries, and the error names the first missing entry', async t => {
   const server = await JournalFixture.create();
   for (let round = 0; round < 4; round += 1) {
     for (let count = 0; count < 10; count += 1) server.post(1);

@@ -33,7 +33,10 @@ function runLeaseRead(durationMs: number): string | undefined {
   return outcome;
 }
 
-/** A linearizability checker cannot catch this: the read is linearizable at its start. */
+/**
+ * Cases in which the leader lease expires during a read. A linearizability checker cannot cover
+ * them, because the result was valid when the read started.
+ */
 export const leaseReadCases: readonly Case[] = [
   {
     title: 'a read that outlasts its lease is answered only if a quorum confirms the leader',

@@ -5,7 +5,10 @@ import { quotaLevel } from '../../../src/machines/contract/memory-estimate.ts';
 import type { Case } from '../../fixtures/cases.ts';
 import { LogHarness } from '../../machines/runtime/log-harness.ts';
 
-/** Starts leader n0 of three members, with a budget of 500. Its proposals commit immediately. */
+/**
+ * Starts n0 as the leader of three members, with a memory budget of 500. Its proposals commit
+ * immediately.
+ */
 function startLeader() {
   const log = new LogHarness();
   log.state.level = quotaLevel;
@@ -45,7 +48,7 @@ function startLeader() {
 
 export const quotaManagerCases: readonly Case[] = [
   {
-    title: 'the quota follows the smallest budget, with one entry per change',
+    title: 'the memory quota equals the smallest member’s memory budget, and each change takes one log entry',
     run: () => {
       const { state, quotaWith } = startLeader();
       assert.equal(quotaWith(900, 300), 300);
@@ -55,7 +58,7 @@ export const quotaManagerCases: readonly Case[] = [
     },
   },
   {
-    title: 'the quota can fall but not rise while the budget of a member is unknown',
+    title: 'the memory quota can fall but not rise while a member’s memory budget is unknown',
     run: () => {
       const { quotaWith } = startLeader();
       assert.equal(quotaWith(900, 300), 300);
@@ -64,7 +67,7 @@ export const quotaManagerCases: readonly Case[] = [
     },
   },
   {
-    title: 'no quota is proposed below its feature level or during log replay',
+    title: 'the leader proposes no memory quota during log replay or before the feature level supports quotas',
     run: () => {
       const { state, world, quotaWith } = startLeader();
       state.level = quotaLevel - 1;

@@ -56,7 +56,7 @@ function stuckFollower() {
   return { read, pass: advanceTime, requests, timers };
 }
 
-test('a bounded read is rejected within its staleness bound if the entry is never applied', t => {
+test('a bounded-staleness read is rejected within its bound if the entry it waits for is never applied', t => {
   const { read, pass: advanceTime, timers } = stuckFollower();
   const results: (string | ReadRejection)[] = [];
   for (let count = 0; count < 100; count += 1) {
@@ -70,7 +70,7 @@ test('a bounded read is rejected within its staleness bound if the entry is neve
   t.is(timers.length, 0, 'no timers remain');
 });
 
-test('a bounded read waits at most ten seconds, and a NaN bound is rejected immediately', t => {
+test('a bounded-staleness read waits at most ten seconds, and a NaN bound is rejected immediately', t => {
   const { read, pass: advanceTime } = stuckFollower();
   const results: (string | ReadRejection)[] = [];
   read(1e9, result => results.push(result));

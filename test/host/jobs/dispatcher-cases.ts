@@ -164,7 +164,7 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'a request resent over another connection keeps its position and its jobs',
+    title: 'a claim request resent over another connection keeps its queue position and its claimed jobs',
     run: () => {
       const { open, add, commit, responses } = createLeader();
       const first = open('1');
@@ -197,7 +197,7 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'a new leader sends no empty response before it has applied earlier claims',
+    title: 'a new leader does not answer a claim request with no jobs until it has applied earlier claims',
     run: () => {
       const { open, add, commit, responses, reelect, append } = createLeader();
       open().claim(claimRequest('a'));
@@ -215,7 +215,7 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'requests keep their order and are retried after the leader rejects the proposal',
+    title: 'claim requests keep their order and are retried after the leader rejects the proposal',
     run: () => {
       const { open, add, commit, responses, wait, world } = createLeader();
       add('1', '2');
@@ -270,7 +270,7 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'a request that reconnects while its jobs are being released does not receive them',
+    title: 'a claim request resent after a reconnect does not receive jobs that are being released',
     run: () => {
       const { open, add, commit, responses } = createLeader();
       const connection = open();

@@ -92,7 +92,7 @@ const schedule = (
 
 export const schedulerCases: readonly Case[] = [
   {
-    title: 'a schedule creates exactly one job per slot, and never early',
+    title: 'a schedule creates exactly one job per scheduled time, and never early',
     run: () => {
       const { do: run, wait, jobs, slots, advance, world } = createLeader();
       run(schedule('one'));
@@ -106,7 +106,7 @@ export const schedulerCases: readonly Case[] = [
         slots(),
         [1, 2, 3, 4].map(n => 1_000_000 + n * secondMs),
       );
-      // Slots that have fired must not fire again after the clock is set back.
+      // Scheduled times that have fired must not fire again after the clock is set back.
       world.nowMs -= 2 * secondMs;
       advance();
       wait(2 * secondMs);
@@ -116,7 +116,7 @@ export const schedulerCases: readonly Case[] = [
     },
   },
   {
-    title: 'slots missed without a leader follow the policy of the schedule: skip, one or all',
+    title: 'scheduled runs missed without a leader follow the schedule’s policy: skip, run one or run all',
     run: () => {
       const counts = (['skip', 'one', 'all'] as const).map(missed => {
         const { do: run, wait, advance, jobs, world } = createLeader();

@@ -20,7 +20,10 @@ import type { Case } from '../../fixtures/cases.ts';
 
 type Proposal = { payload: Uint8Array; wallMs: number; onApplied?: (isApplied: boolean) => void };
 
-/** Successive leaders of one log, on a manual clock. Proposals wait until `commit`. */
+/**
+ * Simulates successive leaders of one log with a manual clock. Proposals stay pending until
+ * `commit` is called.
+ */
 export class FakeLeader {
   readonly state = createReplicatedState();
   readonly manager: LeaseManager;
@@ -105,7 +108,10 @@ export class FakeLeader {
     return this;
   }
 
-  /** Loses the uncommitted entries. The next leader starts from a snapshot. */
+  /**
+   * Simulates a leader change: uncommitted entries are lost, and the new leader starts from a
+   * snapshot.
+   */
   changeLeader(): this {
     for (const { onApplied } of this.#pending.splice(0)) onApplied?.(false);
     const builder = new StateBuilder();
@@ -149,7 +155,7 @@ export const leaseCheckpointCases: readonly Case[] = [
     },
   },
   {
-    title: 'a keep-alive after a checkpoint is confirmed only when the next leader will honour it',
+    title: 'a keep-alive for a checkpointed lease is confirmed only once it would survive a leader change',
     run: async () => {
       const leader = withLease(8000).wait(6000);
       const lost = await leader.keepAlive();
@@ -163,7 +169,7 @@ export const leaseCheckpointCases: readonly Case[] = [
     },
   },
   {
-    title: 'a keep-alive waits for the log while the first command of a term is in flight',
+    title: 'a keep-alive waits for a commit while the first command of the term is in flight',
     run: async () => {
       const leader = withLease(600_000);
       await leader.keepAlive();
@@ -174,7 +180,7 @@ export const leaseCheckpointCases: readonly Case[] = [
     },
   },
   {
-    title: 'regular keep-alives never wait for the log, and the lease ends after they stop',
+    title: 'regular keep-alives never wait for a commit, and the lease expires after they stop',
     run: async () => {
       const leader = withLease(30_000);
       await leader.keepAlive();
@@ -201,7 +207,7 @@ export const leaseCheckpointCases: readonly Case[] = [
     },
   },
   {
-    title: 'checkpoints resume after the leader has rejected proposals',
+    title: 'lease checkpoints resume after the leader has rejected proposals',
     run: async () => {
       const leader = withLease(8000);
       leader.isOverloaded = true;
@@ -211,7 +217,7 @@ export const leaseCheckpointCases: readonly Case[] = [
     },
   },
   {
-    title: 'holders get time to renew after an election and after a stall',
+    title: 'lease holders get time to renew after an election and after an event-loop stall',
     run: () => {
       const elected = withLease(8000).wait(7900).propose().commit().changeLeader();
       assert.equal(elected.manager.remainingMs(1), 1000);
@@ -229,7 +235,7 @@ export const leaseCheckpointCases: readonly Case[] = [
     },
   },
   {
-    title: 'below the checkpoint level, neither the log nor snapshots contain deadlines',
+    title: 'lease deadlines are in neither the log nor snapshots until the feature level supports checkpoints',
     run: async () => {
       const leader = withLease(8000, checkpointLevel - 1).wait(6000);
       assert.equal(await (await leader.keepAlive())(), 'confirmed');

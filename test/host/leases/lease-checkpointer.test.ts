@@ -22,7 +22,7 @@ test('200,000 leases need one small checkpoint per minute', t => {
   t.true(traffic.bytes < 100);
 });
 
-test('concurrent first keep-alives share checkpoints of at most 1,000 leases', async t => {
+test('the first keep-alives of many leases are batched into checkpoints of at most 1,000 leases', async t => {
   const leader = withLeases(2);
   const { entries } = leader.traffic;
   const outcomes = await Promise.all(

@@ -47,7 +47,7 @@ export const administrationCases: readonly Case[] = [
     },
   },
   {
-    title: 'bootstrap works once, and a server can recover access after the admin is removed',
+    title: 'auth can be bootstrapped only once, and a server can recover access after the admin is removed',
     run: () => {
       const log = new SecuredLog();
       const root = log.addUser('root', 'cluster:admin');
@@ -101,7 +101,7 @@ export const administrationCases: readonly Case[] = [
     },
   },
   {
-    title: 'users, roles, grants and invitations are limited',
+    title: 'the numbers of users, roles, grants and invitations are limited',
     run: () => {
       const log = new SecuredLog();
       const fill = (count: number, create: (name: string) => Operation): void => {
@@ -130,7 +130,7 @@ export const administrationCases: readonly Case[] = [
     },
   },
   {
-    title: 'a full token table allows recovery, and drops expired tokens to make space',
+    title: 'a full token table still allows admin recovery, and drops expired tokens to make space',
     run: () => {
       const log = new SecuredLog();
       const pending = times(authLimits.tokens - 1, id => createToken(id, 'admin', 10));

@@ -25,7 +25,7 @@ const attach = (operation: Operation, lease: number) =>
 
 export const enforcementCases: readonly Case[] = [
   {
-    title: 'a write that follows its revocation in one entry is denied, and the others apply',
+    title: 'a write is denied if its token was revoked earlier in the same log entry, and other writes still apply',
     run: () => {
       const log = new SecuredLog();
       const ann = log.addUser('ann', 'keys:read', 'keys:write');
@@ -60,7 +60,7 @@ export const enforcementCases: readonly Case[] = [
     },
   },
   {
-    title: 'a job created earlier in the transaction is checked against its own queue',
+    title: 'access to a job created earlier in the same transaction is checked against that job’s queue',
     run: () => {
       const log = new SecuredLog();
       const ann = log.addUser('ann', 'queues:submit:q', 'queues:manage:other');
@@ -154,7 +154,7 @@ export const enforcementCases: readonly Case[] = [
     },
   },
   {
-    title: 'a session belongs to its opener, or else to its first verified sender',
+    title: 'a session belongs to the user who opened it, or else to the first authenticated user who uses it',
     run: () => {
       const log = new SecuredLog();
       const ann = log.addUser('ann');

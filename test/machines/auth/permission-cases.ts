@@ -124,7 +124,7 @@ const ranges: readonly (readonly [string[], string, string, boolean])[] = [
 
 export const permissionCases: readonly Case[] = [
   ...(Object.keys(permissionTable) as Kind[]).map(kind => ({
-    title: `all ${kind} are in the permission table, and allow exactly its callers and grants`,
+    title: `all ${kind} are in the permission table, and allow exactly the callers and grants listed there`,
     run: () => {
       const rows = permissionTable[kind];
       assert.deepEqual(

@@ -29,7 +29,7 @@ export const createToken = (id: string, user: string, ttlMs?: number): Operation
   ttlMs,
 });
 
-/** The code of an abort, or else the type of the result. */
+/** Returns the error code if the transaction aborted, and the result's type otherwise. */
 export const outcome = (result: Result | undefined): string | undefined =>
   result?.type === 'aborted' ? result.reason.split(' ')[0] : result?.type;
 

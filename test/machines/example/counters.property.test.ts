@@ -82,7 +82,7 @@ test('an aborted transaction changes nothing in the table', t => {
   fc.assert(property, { includeErrorInReport: true });
 });
 
-test('a capture of the counter table is unaffected by later changes', t => {
+test('a snapshot of the counter table is unaffected by later changes', t => {
   const steps = fc.array(stepArbitrary, { maxLength: 10 });
   const property = fc.property(steps, steps, (first, second) => {
     const harness = createHarness();

@@ -33,10 +33,10 @@ function createQueue(count: number, delayMs = 0) {
 const idsFrom = (first: number, count: number): string[] =>
   Array.from({ length: count }, (_, index) => `j-${first + index}`);
 
-/** Scenarios that the random logs are too short to reach. */
+/** Scenarios that the randomized tests are too short to reach. */
 export const jobsCases: readonly Case[] = [
   {
-    title: 'job timers beyond the per-entry limit fire with the next entry',
+    title: 'job timers beyond the limit for one log entry fire with the next entry',
     run: () => {
       const { stage: harness, table } = createQueue(5, 10);
       harness.nowMs = 10;
@@ -53,7 +53,7 @@ export const jobsCases: readonly Case[] = [
     },
   },
   {
-    title: 'a snapshot contains the jobs as they were at capture time',
+    title: 'a snapshot contains the jobs as they were when the snapshot started',
     run: () => {
       const { do: run, table } = createQueue(200);
       const captured = rows.capture(table);

@@ -233,7 +233,7 @@ test('history older than the age limit is compacted', t => {
   t.is(text(harness, all, { revision: 1 }), 'a=1');
 });
 
-test('compaction by age respects the per-entry limit', t => {
+test('history compaction by age respects the limit on work per log entry', t => {
   const harness = new MachineHarness();
   harness.do(draft => operations.limit.apply(draft, { setsMax: 99, bytesMax: 99_999, ageMs: 100 }));
   for (let step = 1; step <= 25; step += 1) harness.do(draft => put(draft, 'a', String(step)));
@@ -249,7 +249,7 @@ test('compaction by age respects the per-entry limit', t => {
   t.is(text(harness, all, { revision: 25 }), 'a=25');
 });
 
-test('after a restore, revisions continue above the base index and the history is empty', t => {
+test('after a restore, revisions continue above the new cluster’s initial log index and the history is empty', t => {
   const harness = new MachineHarness();
   harness.do(draft => put(draft, 'a', '1'));
   harness.do(draft => [put(draft, 'a', '2'), put(draft, 'b', '1')]);
@@ -275,7 +275,7 @@ test('a transaction aborts if it would return more than 64 KiB of values', t => 
   t.is(get(all), 'answerTooLarge');
 });
 
-test('key operations are formatted as prompt commands, with binary data in base64', t => {
+test('key operations are formatted as kv commands, with binary data in base64', t => {
   const binary = '\u00ff' as ByteString;
   const line = (name: ByteString, value: ByteString, overrides: Partial<Put> = {}) =>
     operations.put.text({

@@ -58,7 +58,7 @@ test('a lock has one holder at a time, and its fencing tokens increase', t => {
   t.is(harness.leases.granted.size, 0);
 });
 
-test('a holder that repeats its acquire never shortens its lock', t => {
+test('acquiring a lock again as its holder never shortens the lock’s TTL', t => {
   const harness = new LockHarness();
   harness.acquire('x', 1000);
   const lease = harness.leaseOf('x');

@@ -122,7 +122,7 @@ test('a full idempotency table rejects new keys until the minimum retention has 
   t.deepEqual(putWithKey('d', 10_000), { type: 'idempotencyFull' });
   t.is(log.journal.lastSeq, 3);
   t.like(putWithKey('a', 11_000), { isReplay: true, index: 2 });
-  // The first key can now be evicted, which shortens the reported window.
+  // The oldest key can now be evicted, which shortens the reported deduplication window.
   t.like(putWithKey('d', minute), { isReplay: false, windowMs: minute });
   t.deepEqual(putWithKey('e', minute), { type: 'idempotencyFull' });
   t.like(putWithKey('b', minute + 500), { isReplay: true, windowMs: minute + 500 });

@@ -61,7 +61,10 @@ class TableWithModel {
     }
   }
 
-  /** Restores the table from a capture, which must not include a record added afterwards. */
+  /**
+   * Restores the table from a snapshot. A record added after the snapshot started must not be
+   * included.
+   */
   roundTripSnapshot(): void {
     const pages = this.#table.capture();
     this.#table.add('later', 'use', { ...this.#at, answer: Buffer.from('later') });

@@ -21,7 +21,7 @@ test('strings hash to the MurmurHash3 (x86, 128-bit) of their UTF-16 encoding', 
   for (const [text, hash] of vectors) t.deepEqual([...murmur3(text)], hash, text);
 });
 
-test('evicting part of a page reduces the table size, also after a restore', t => {
+test('evicting part of a page reduces the size of the idempotency table, also after a restore', t => {
   const createFilledTable = (from: number): IdempotencyTable => {
     const table = new IdempotencyTable();
     for (let index = 1; index <= 100; index += 1) {

@@ -11,7 +11,7 @@ const createLog = (): LogHarness => {
 };
 const singleKey = (key: string) => ({ start: encodeUtf8(key), end: endOfKey(encodeUtf8(key)) });
 
-test('conditions of several kinds decide which branch is taken', t => {
+test('conditions of several kinds decide which branch of a transaction runs', t => {
   const log = createLog();
   log.do(putKey('a', '5'));
   const branch = (condition: Condition): boolean | undefined => {
@@ -30,7 +30,7 @@ test('conditions of several kinds decide which branch is taken', t => {
   }
 });
 
-test('the branch that is not taken has no effect', t => {
+test('the transaction branch that is not taken has no effect', t => {
   const log = createLog();
   const compare = [{ on: 'keys.version', ...singleKey('a'), is: '=', number: 1 } as const];
   const result = log.transact({
@@ -51,7 +51,7 @@ test('incrementing a key preserves its lease', t => {
   t.like(log.do(incrementKey('n', 5)), [{ item: { value: '5', version: 1, lease: undefined } }]);
 });
 
-test('a holder that repeats its acquire never shortens its lock, and keeps its token', t => {
+test('acquiring a lock again as its holder keeps the fencing token and never shortens the TTL', t => {
   const log = createLog();
   const [first] = log.do(acquire('l', 'x', 1000));
   t.like(log.do(acquire('l', 'x', 50)), [{ ...first, ttlMs: 1000 }]);

@@ -112,18 +112,18 @@ function compareReplicas(seed: number): number {
 
 export const quotaCases: readonly Case[] = [
   ...stateFillers.map(filler => ({
-    title: `the quota limits ${filler.kind}, survives a restart, and a delete frees capacity`,
+    title: `the memory quota limits ${filler.kind} across a restart, and a delete frees capacity`,
     run: () => fillAndDelete(filler),
   })),
   {
-    title: 'a replica restored from a snapshot estimates and rejects like the others',
+    title: 'a replica restored from a snapshot has the same memory estimate and rejects the same writes',
     run: () => {
       const rejections = Array.from({ length: 24 }, (_, seed) => compareReplicas(seed + 1));
       assert.ok(rejections.some(count => count > 0));
     },
   },
   {
-    title: 'the estimate of the job indexes does not depend on deleted job numbers',
+    title: 'the memory estimate of the job indexes does not depend on which jobs were deleted',
     run: () => {
       const log = new QuotaLog();
       const random = new Random(1);
@@ -143,7 +143,7 @@ export const quotaCases: readonly Case[] = [
     },
   },
   {
-    title: 'the estimates of feature level 4 never change',
+    title: 'the memory estimates of feature level 4 keep their pinned values',
     run: () => {
       const log = new QuotaLog().setQuota(8_000_000);
       log.renewNodes(['n0']);
@@ -169,7 +169,7 @@ export const quotaCases: readonly Case[] = [
     },
   },
   {
-    title: 'writes that share an entry cannot overshoot the quota together',
+    title: 'writes batched in one log entry cannot exceed the memory quota together',
     run: () => {
       const log = new QuotaLog().setQuota(100_000);
       const items = [1, 2, 3, 4].map(sequence => ({
@@ -184,7 +184,7 @@ export const quotaCases: readonly Case[] = [
     },
   },
   {
-    title: 'a bulk add stops at the quota and leaves nothing behind',
+    title: 'a bulk add that reaches the memory quota adds no jobs',
     run: () => {
       const log = new QuotaLog().setQuota(100_000);
       const jobs = Array.from({ length: 100 }, (_, n) => newJob(`j${n}`, { queue: `q${n}` }));
@@ -194,7 +194,7 @@ export const quotaCases: readonly Case[] = [
     },
   },
   {
-    title: 'a retry of a committed write is not rejected above the quota',
+    title: 'a retry of a committed write is not rejected when the memory quota is exceeded',
     run: () => {
       const log = new QuotaLog();
       const transaction = txn(putKey('big', 'x'.repeat(200_000)), addJob('a'), {
@@ -211,7 +211,7 @@ export const quotaCases: readonly Case[] = [
     },
   },
   {
-    title: 'existing work continues far above the quota',
+    title: 'existing work can continue when memory use is far above the quota',
     run: () => {
       const log = new QuotaLog();
       log.deploy(2);
@@ -231,7 +231,7 @@ export const quotaCases: readonly Case[] = [
     },
   },
   {
-    title: 'large job results are accepted up to 125 % of the quota',
+    title: 'large job results are accepted up to 125 % of the memory quota',
     run: () => {
       const log = new QuotaLog();
       log.do(putKey('big', 'x'.repeat(350_000)), addJob('a'), addJob('b'), claimJobs('claim', 2));
@@ -241,7 +241,7 @@ export const quotaCases: readonly Case[] = [
     },
   },
   {
-    title: 'a schedule adds no job at the quota, and fires the slot after a delete',
+    title: 'a schedule adds no job at the memory quota, and adds the overdue job once a delete frees memory',
     run: () => {
       const log = new QuotaLog().setQuota(100_000);
       log.do(putKey('big', 'x'.repeat(60_000)), putSchedule('s', 20_000));
@@ -254,7 +254,7 @@ export const quotaCases: readonly Case[] = [
     },
   },
   {
-    title: 'history keeps a large range delete only until other state needs the memory',
+    title: 'the key history keeps the values of a large deleted range only until other state needs the memory',
     run: () => {
       const log = new QuotaLog().setQuota(100_000);
       log.do(putKey('k1', 'x'.repeat(40_000)), putKey('k2', 'x'.repeat(40_000)));

@@ -190,7 +190,7 @@ test('the feature level never decreases', t => {
   t.is(log.state.level, supportedLevel);
 });
 
-test('a tick applies the operations of the leader atomically', t => {
+test('the operations in a leader’s tick entry are applied atomically', t => {
   const log = createLog();
   log.tick([{ op: 'leases.grant', ttlMs: 5 }, putKey('a', '1')]);
   t.is(log.value('a'), '1');

@@ -82,7 +82,7 @@ test('a state restored from a backup round-trips through a snapshot', t => {
   t.like(again, { type: 'remembered', isReplay: true, index: 3 });
 });
 
-test('the base index stays 1e12 to 2e12 above the backup index over 4000 restores', t => {
+test('each of 4000 successive restores starts the log 1e12 to 2e12 above the index of its backup', t => {
   let index = 0;
   for (let restores = 0; restores < 4000; restores += 1) {
     const baseIndex = restoreBaseIndex(index);

@@ -91,7 +91,7 @@ class RuntimeWithModel {
     this.#open();
   }
 
-  /** Runs one step on both sides. Returns a description of any mismatch. */
+  /** Runs one step on the runtime and on the model, and describes any mismatch. */
   run({
     items,
     isLost,

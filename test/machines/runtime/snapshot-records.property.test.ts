@@ -126,7 +126,8 @@ test('a state restored from a snapshot equals the original and applies later ent
     run(original, plan, 0, index);
     const capture = captureState(original);
     const before = serializeState(original);
-    // Change the original before reading the capture, to check that the capture is isolated.
+    // Change the original state before reading its snapshot, to check that the snapshot is
+    // isolated.
     const expected = run(original, plan, index, plan.length);
     const copy = restoreState(capture, original);
     t.is(serializeState(copy), before);

@@ -68,7 +68,7 @@ const clockChanges = [
 const hourMs = 3_600_000;
 
 for (const [pattern, timezone, from, expected] of clockChanges) {
-  test(`"${pattern}" runs once per time across the DST change in ${timezone} after ${from}`, t => {
+  test(`cron pattern "${pattern}" fires once per scheduled time across the DST change in ${timezone} after ${from}`, t => {
     const timing = cron(pattern, timezone);
     const span = { throughMs: at(from), nowMs: at(from) + 20 * hourMs };
     const slots = occurrencesBetween(timing, span, 10, cronCalendar);

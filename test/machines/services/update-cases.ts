@@ -5,7 +5,9 @@ import type { Case } from '../../fixtures/cases.ts';
 import { ServicesHarness } from '../../fixtures/services-harness.ts';
 
 const newVersion = { content: encodeUtf8('{"is": "other"}') };
-/** Each node has 1000 MiB, so only one of these fits on it. */
+/**
+ * Resource needs of a large instance. Each node has 1000 MiB, so it fits only one such instance.
+ */
 const large = { needs: { cpuMille: 0, memoryMib: 600 } };
 
 const getState = (log: ServicesHarness, { id }: Pick<Instance, 'id'>): string | undefined =>

@@ -1,7 +1,10 @@
 import type { Instance } from '../../../src/machines/services/instance.ts';
 import { ServicesHarness } from '../../fixtures/services-harness.ts';
 
-/* Checks the placement of stop-first services, which may have a volume on their node. */
+/*
+ * Checks the placement of services that stop before their replacement starts. Such services may
+ * keep a volume on their node.
+ */
 
 const formatNodes = (instances: readonly Instance[]): string =>
   instances.map(({ node = 'nowhere' }) => node).join();

@@ -117,7 +117,7 @@ class AgentHarness {
 /** Test cases for the agent's reconciliation, lease expiry and shutdown. */
 export const agentCases: readonly Case[] = [
   {
-    title: 'the agent gives up instances placed before it registered instead of starting them',
+    title: 'the agent gives up, rather than starts, instances assigned to its node before it registered',
     run: async () => {
       const harness = new AgentHarness();
       harness.assign(instance(5, 'starting'), instance(6, 'running'), instance(12, 'starting'));
@@ -175,7 +175,7 @@ export const agentCases: readonly Case[] = [
     },
   },
   {
-    title: 'an instance that may overlap outlives the lease, even after an agent restart',
+    title: 'an instance allowed to overlap with its replacement keeps running after the agent’s lease expires, even across a restart',
     run: async () => {
       const harness = new AgentHarness();
       harness.savedState = { ...harness.savedState, overlapping: ['one-7 7'] };
@@ -186,7 +186,7 @@ export const agentCases: readonly Case[] = [
     },
   },
   {
-    title: 'close stops all instances and tells the cluster that the node has left',
+    title: 'closing the agent stops all instances and reports that the node has left',
     run: async () => {
       const harness = new AgentHarness();
       const agent = harness.open([7]);
@@ -200,7 +200,7 @@ export const agentCases: readonly Case[] = [
     },
   },
   {
-    title: 'close waits for a driver that has not listed its instances',
+    title: 'closing the agent waits for a driver that has not listed its instances yet',
     run: async () => {
       const harness = new AgentHarness();
       harness.isDriverDown = true;
@@ -218,7 +218,7 @@ export const agentCases: readonly Case[] = [
     },
   },
   {
-    title: 'instances of an unavailable driver are not reported missing, and still obey the lease',
+    title: 'instances of an unavailable driver are not reported missing, but still stop when the agent’s lease expires',
     run: async () => {
       const harness = new AgentHarness();
       harness.isDriverDown = true;

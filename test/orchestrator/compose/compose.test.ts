@@ -32,7 +32,7 @@ test('each invalid compose file is rejected with a one-line message giving locat
   }
 });
 
-test('short and long Compose syntax produce the same units', t => {
+test('short and long Compose syntax produce the same deployment', t => {
   const short = read(`ServiceType: Docker
 
 services:
@@ -146,7 +146,7 @@ services:
   });
 });
 
-test('services that share dependencies, volumes or networks form one unit, unless split', t => {
+test('services that share dependencies, volumes or networks are scheduled as one unit, unless explicitly split', t => {
   const text = `
 ServiceType: Docker
 services:

@@ -96,7 +96,7 @@ test('rotation keeps the tail of an oversized log, and keeps older files on a fu
   t.is(getSize(path), 0);
 });
 
-test('a sweep keeps the files of an instance that starts during its cluster query', async t => {
+test('log cleanup keeps the files of an instance that starts while the cleanup is querying the cluster', async t => {
   const logs = new InstanceLogs(createTempDir(t));
   const home = join(dirname(write(logs, 'fresh-3', 'words\n')), 'home');
   const agent = { instances: [] as string[] };
@@ -123,7 +123,7 @@ test('logs are found by deployment, service and instance after an agent restart'
   t.deepEqual(logs.find({ deployment: 'blog' }), []);
 });
 
-test('a sweep deletes logs older than a week unless the instance still exists', async t => {
+test('log cleanup deletes logs older than a week unless the instance still exists', async t => {
   const logs = new InstanceLogs(createTempDir(t));
   const driver = logs.wrapDriver(mock);
   const paths = ['running-1', 'ended-2', 'fresh-3'].map(name => write(logs, name, 'words\n'));
@@ -139,7 +139,7 @@ test('a sweep deletes logs older than a week unless the instance still exists', 
   t.deepEqual(logs.find({ deployment: 'shop' }), ['running-1', 'fresh-3']);
 });
 
-test('an ended instance keeps only its logs, and a reused ID inherits none', async t => {
+test('an ended instance keeps only its logs, and a new instance with the same ID does not inherit them', async t => {
   const logs = new InstanceLogs(createTempDir(t));
   const driver = logs.wrapDriver(mock);
   const paths = ['ended-2', 'fresh-3'].map(name => write(logs, name, 'words\n'));
@@ -152,7 +152,7 @@ test('an ended instance keeps only its logs, and a reused ID inherits none', asy
   t.false(existsSync(paths[1] ?? ''));
 });
 
-test('a reader splits an overlong line between characters', t => {
+test('the log reader splits an overlong line at a character boundary', t => {
   for (const missingBytes of [0, 1, 2, 3]) {
     const path = join(createTempDir(t), 'output.log');
     const line = '😀'.repeat(20_000);

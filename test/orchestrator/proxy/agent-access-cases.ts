@@ -119,7 +119,7 @@ export const agentAccessCases: readonly Case[] = [
     }
   }),
   {
-    title: 'below mode require, the deployment port admits only the senders that it did before',
+    title: 'until the security mode is "require", the deployment port admits the same clients as without security',
     run: () => {
       const line = `token ${createToken().token}\n`;
       const split = (input: string, policy: Partial<TokenPolicy>): string => {

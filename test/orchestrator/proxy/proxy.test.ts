@@ -67,7 +67,7 @@ test('the proxy balances connections, skips a dead instance and loses no data', 
   t.is((await exchange(port, large)).length, 'one'.length + large.length);
 });
 
-test('a connection waits for an instance, and disallowed addresses are not bound', async t => {
+test('the proxy holds a connection until an instance is available, and does not bind disallowed addresses', async t => {
   const [port = 0] = await freePorts(1);
   const ports = publish(t);
   const place = { host, port };

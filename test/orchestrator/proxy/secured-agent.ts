@@ -22,7 +22,10 @@ import { TestSecurity } from '../../fixtures/test-security.ts';
 
 export const host = '127.0.0.1';
 
-/** A case that gets the agent of server n0, with an echo service and stand-ins for the servers. */
+/**
+ * Defines a test case that runs against the agent of server n0, with an echo service and fake
+ * servers.
+ */
 export const agentCase = (
   title: string,
   mode: SecurityMode,

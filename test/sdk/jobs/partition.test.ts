@@ -22,7 +22,7 @@ test('a partitioned worker reports its job as lost after 80% of the lease', asyn
   t.true(performance.now() - beganAt >= 0.8 * leaseMs - 1);
 });
 
-test('settle is retried after a proxy error or a connection limit error', async t => {
+test('reporting a job’s outcome is retried after a proxy error or a connection limit error', async t => {
   const settled = { jobs: [{ accepted: true, cancelled: false }] };
   const problem = { code: 'tooManyConnections', detail: 'too many' };
   const responses = [

@@ -21,7 +21,7 @@ const raise = (value?: unknown): never => {
 };
 let queueCount = 0;
 
-/** A new queue over each of the two backends. */
+/** Creates one new queue that uses gRPC and one that uses HTTP. */
 function openBackends(t: ExecutionContext) {
   const client = connect({ config: join(getCluster().folder, 'client.json') });
   t.teardown(() => client.close());
@@ -48,7 +48,7 @@ function testBackends(
 }
 
 testBackends(
-  'a job with maxAttempts 1 runs once when close interrupts it',
+  'a job with maxAttempts 1 runs only once when closing the worker interrupts it',
   async (t, { queue, work }) => {
     let runs = 0;
     const handler = () => (++runs === 1 ? hang() : 'again');
@@ -65,7 +65,7 @@ testBackends(
   },
 );
 
-testBackends('any thrown or returned value settles the job', async (t, { queue, work }) => {
+testBackends('a job completes or fails whatever value its handler returns or throws', async (t, { queue, work }) => {
   const circular: { self?: unknown } = {};
   circular.self = circular;
   const revoked = Proxy.revocable({}, {});
@@ -119,7 +119,7 @@ testBackends('a hung handler is reported and frees its slot', async (t, { queue,
   t.deepEqual(events, ['stuck late', 'ended late', 'stuck cancelled', 'ended cancelled']);
 });
 
-test.serial('a job outlasts its lease when the renewal thread dies and is replaced', async t => {
+test.serial('a worker keeps a long-running job when its lease renewal thread dies and is replaced', async t => {
   const threads: Thread[] = [];
   const record = (thread: Thread): number => threads.push(thread);
   process.on('worker', record);
@@ -141,7 +141,7 @@ test.serial('a job outlasts its lease when the renewal thread dies and is replac
   t.is(threads.length, 4);
 });
 
-test.serial('finished, get and close keep their limits while the server is frozen', async t => {
+test.serial('finished(), get() and close() respect their timeouts while the server is suspended', async t => {
   let running = 0;
   const backends = await Promise.all(
     openBackends(t).map(async ({ cluster, queue, work }) => {
@@ -165,7 +165,7 @@ test.serial('finished, get and close keep their limits while the server is froze
     t.throwsAsync(new Queue(cluster, 'q', { requestTimeoutMs: 200 }).get(id), failure),
     worker.close({ graceMs: 0 }),
   ]);
-  // Without their own limits, these calls would wait for the default request timeout of 30 s.
+  // Without their own timeouts, these calls would wait for the default request timeout of 30 s.
   t.not(
     await Promise.race([Promise.all(calls), wait(25_000, 'pending', { ref: false })]),
     'pending',

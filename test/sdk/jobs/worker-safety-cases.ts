@@ -36,15 +36,15 @@ async function closeWorker(maxAttempts: number, when: 'unstarted' | 'running'): 
 
 export const workerSafetyCases: readonly Case[] = [
   {
-    title: 'close fails a started job with maxAttempts 1 instead of releasing it',
+    title: 'closing a worker fails a started job with maxAttempts 1 instead of releasing it',
     run: async () => assert.deepEqual(await closeWorker(1, 'running'), ['fail']),
   },
   {
-    title: 'close releases a job with maxAttempts 1 whose handler has not started',
+    title: 'closing a worker releases a job with maxAttempts 1 whose handler has not started',
     run: async () => assert.deepEqual(await closeWorker(1, 'unstarted'), ['release']),
   },
   {
-    title: 'a write keeps its key and its unknown outcome when a retry is rejected',
+    title: 'a retried write reuses its idempotency key, and its outcome stays unknown if the retry is rejected',
     run: async () => {
       const keys: unknown[] = [];
       const gateway: RequestListener = (request, response) => {
@@ -58,7 +58,7 @@ export const workerSafetyCases: readonly Case[] = [
     },
   },
   {
-    title: 'leases are renewed and the failure is reported when the thread cannot be created',
+    title: 'a worker that cannot create its renewal thread reports the error and still renews its leases',
     run: async () => {
       const events: string[] = [];
       const backend = {

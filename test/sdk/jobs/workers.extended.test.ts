@@ -152,7 +152,7 @@ testBackends('RetryError accepts fractional, negative and NaN delays', async (t,
   t.deepEqual(seen, [1, 2, 3, 4, 5]);
 });
 
-testBackends('finished resolves for 2000 jobs with zero retention', async (t, fixture) => {
+testBackends('finished() resolves for 2000 jobs that are removed as soon as they complete', async (t, fixture) => {
   await fixture.queue.configure({ keep: { done: 0 } });
   const jobs = await fixture.queue.addBulk(
     Array.from({ length: 2000 }, () => ({ type: 'work', data: 1 })),

@@ -13,7 +13,7 @@ const movedTo = (address: string): Config => ({
   ),
 });
 
-/** Returns the open addresses of a fake server, and a function that moves the server. */
+/** Returns the listen addresses of a fake server, and a function that changes its address. */
 function startListening() {
   const open = new Set<string>(['127.0.0.1:1']);
   const grpc = {
@@ -30,7 +30,7 @@ function startListening() {
   return { open, moveTo };
 }
 
-test.serial('a moved server closes its old address after 30 seconds', async t => {
+test.serial('a server whose address changes stops listening on the old address after 30 seconds', async t => {
   mock.timers.enable({ apis: ['setTimeout'] });
   t.teardown(() => mock.timers.reset());
   const { open, moveTo } = startListening();
@@ -41,7 +41,7 @@ test.serial('a moved server closes its old address after 30 seconds', async t =>
 });
 
 test.serial(
-  'a server moved back within the grace period keeps its original address open',
+  'a server that returns to its original address within the grace period keeps listening on it',
   async t => {
     mock.timers.enable({ apis: ['setTimeout'] });
     t.teardown(() => mock.timers.reset());

@@ -6,7 +6,10 @@ import { ClientToServer } from '../../../src/transport/grpc/proto-definitions.ts
 
 type Reply = { readonly refused?: Refused; readonly ended?: Refused };
 
-/** Has only the cluster identity, so a handler that uses anything else before rejecting throws. */
+/**
+ * A server context with only the cluster identity. A handler throws if it uses anything else before
+ * rejecting the request.
+ */
 const context = { cluster: () => ({ clusterId: 'an-id', clusterName: 'test' }) };
 const foreign = { clusterId: 'another-id', clusterName: 'test' };
 

@@ -23,7 +23,7 @@ async function writeAndRead(path: string, log: ServicesHarness): Promise<Decisio
   return JSON.parse(readFileSync(path, 'utf8'));
 }
 
-test('decision file keys stay the same after the leader is recorded and after a restart', async t => {
+test('the keys in the placement decision file stay the same after a leader change and a restart', async t => {
   const path = join(createTempDirectory(t), 'log', 'decisions.json');
   const log = new ServicesHarness();
   t.deepEqual(await writeAndRead(path, log), {}, 'the initial file is valid JSON');

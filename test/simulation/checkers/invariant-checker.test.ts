@@ -40,11 +40,11 @@ function checkerAfterRemoval(): InvariantChecker {
   return checker;
 }
 
-test('I13 allows a late leader of an older term to list a removed server as a voter', t => {
+test('invariant I13 allows a late leader of an older term to list a removed server as a voter', t => {
   t.notThrows(() => checkerAfterRemoval().checkStep(observe('n0', createLeader(5))));
 });
 
-test('I13 rejects a leader that lists a removed voter in or after the term of the removal', t => {
+test('invariant I13 rejects a leader that lists a removed voter in or after the term of the removal', t => {
   for (const term of [7, 8]) {
     t.throws(() => checkerAfterRemoval().checkStep(observe('n0', createLeader(term))), {
       message: `I13: n0 leads term ${term} with removed server n2 as a voter`,

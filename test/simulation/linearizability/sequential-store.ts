@@ -17,7 +17,7 @@ class SequentialStore {
   revision = 0;
   readonly keys = new Map<string, Record>();
   readonly leases = new Map<number, { endsAtMs: number }>();
-  /** All rows at each revision. */
+  /** The contents of the store at each revision. */
   readonly rowsByRevision: StoreRow[][] = [];
   #token = 0;
 

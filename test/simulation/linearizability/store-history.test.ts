@@ -296,7 +296,7 @@ for (const [name, addAnomaly] of Object.entries(anomalies)) {
   });
 }
 
-test('an undecided verdict reports the step limit', t => {
+test('the linearizability checker reports its step limit when it cannot decide', t => {
   const history = generateStoreHistory(1, 200);
   const verdict = checkLinearizability(new StoreSpecification(history, 0), history, 50);
   t.is(verdict.type, 'undecided');

@@ -153,7 +153,7 @@ test('a power loss while adding and dropping files loses no journal entries', as
   t.deepEqual(await checkArchiveCrashes(10), []);
 });
 
-test('retention measures age from the newest timestamp if it lags the server clock', async t => {
+test('archive retention measures age from the newest entry’s timestamp if that is behind the server clock', async t => {
   const disk = new SimulatedDisk();
   const archive = await filledArchive(disk);
   const newestMs = archive.files.at(-1)?.wallMs ?? 0;
@@ -194,7 +194,7 @@ test('sequence numbers continue after all archive files are lost', async t => {
   t.deepEqual(await readFrom(empty, 33), batches(33, 2));
 });
 
-test('extend adds a range completely and once, or not at all', async t => {
+test('extending the archive adds a range of entries completely and once, or not at all', async t => {
   t.is(await checkExtending(), undefined);
 });
 
@@ -206,7 +206,7 @@ test('reading a file dropped by retention does not report corruption', async t =
   t.is(await checkDropped(), undefined);
 });
 
-test('a hold protects only the files from its sequence number onward', async t => {
+test('a hold on the archive protects files from retention only from the held sequence number onward', async t => {
   const disk = new SimulatedDisk();
   const archive = await JournalArchive.open(disk, directory);
   for (let first = 1; first <= 31; first += 10)

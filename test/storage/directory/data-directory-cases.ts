@@ -19,7 +19,7 @@ import type { Case } from '../../fixtures/cases.ts';
 import { addForeignFiles, assertForeignFilesIntact } from '../../fixtures/foreign-files.ts';
 
 const owner = { clusterName: 'test', nodeId: 'n0' };
-/** Skips fsync: these cases interrupt a process, not the machine. */
+/** A file system that skips fsync. These cases simulate process crashes, not power loss. */
 const disk: FileSystem = {
   ...nodeFileSystem,
   syncDirectory: () => undefined,

@@ -51,7 +51,7 @@ async function startContender(
   return { child, lock };
 }
 
-test.serial('a stopped owner keeps the lock, and a killed owner loses it at once', async t => {
+test.serial('a suspended process keeps the directory lock, and a killed process loses it immediately', async t => {
   const path = createDirectory(t);
   const { child, lock } = await startContender(t, path);
   t.is(await lock(), 'locked');
@@ -62,7 +62,7 @@ test.serial('a stopped owner keeps the lock, and a killed owner loses it at once
   t.notThrows(() => lockDirectory(path).release());
 });
 
-test.serial('exactly one of several racing processes takes over from a killed owner', async t => {
+test.serial('exactly one of several racing processes acquires the directory lock of a killed process', async t => {
   const path = createDirectory(t);
   const contenders = await Promise.all(Array.from({ length: 6 }, () => startContender(t, path)));
   while (contenders.length > 0) {

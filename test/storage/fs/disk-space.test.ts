@@ -71,7 +71,7 @@ test('the disk counts as full before space runs out, and recovers only with ampl
   t.deepEqual(events, [85, true, false]);
 });
 
-test('an out-of-space write uses the reserve, which is refilled when space returns', async t => {
+test('a write on a full disk uses the reserved space, which is reserved again once space is free', async t => {
   const disk = new SmallDisk();
   const space = new DiskSpace(disk, directory, reserveBytes);
   await space.start({ filling: () => undefined, full: () => undefined });
@@ -149,7 +149,7 @@ test('the journal archive does not use the disk reserve', async t => {
   t.true(existsSync(join(path, 'reserve')));
 });
 
-test('an exhausted quota counts as a full disk and leaves no partial reserve', async t => {
+test('an exhausted disk quota counts as a full disk and leaves no partial reserve file', async t => {
   const disk = new SmallDisk();
   disk.isQuotaUsedUp = true;
   const space = new DiskSpace(disk, directory, reserveBytes);
@@ -166,7 +166,7 @@ test('an exhausted quota counts as a full disk and leaves no partial reserve', a
   t.deepEqual(disk.paths(), ['/data/reserve', '/data/reserve-metadata']);
 });
 
-test('an I/O error while creating the reserve fails startup and closes all files', async t => {
+test('an I/O error while reserving disk space fails startup and closes all files', async t => {
   const disk = new SmallDisk();
   disk.errorAt = disk.operationCount + 3;
   disk.errorCode = 'EIO';

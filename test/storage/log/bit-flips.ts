@@ -69,7 +69,8 @@ export async function checkBitFlips(): Promise<string[]> {
 }
 
 /**
- * After a kill, the watermark lacks the newest segment's length but still proves that it existed.
+ * Checks that losing the newest segment after a kill is detected. The metadata does not have that
+ * segment's length, but records that it existed.
  */
 async function checkNewestFile(): Promise<string[]> {
   const killed = await filledDisk(entryCount, false);

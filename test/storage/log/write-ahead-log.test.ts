@@ -15,7 +15,10 @@ import { checkBitFlips, filledDisk } from './bit-flips.ts';
 
 /* Tests segment handling and recovery, beyond the common `LogStore` contract. */
 
-/** Reads a segment's first index from its name. Idle marks make the boundaries depend on timing. */
+/**
+ * Reads a segment's first index from its name. Tests cannot hard-code it, because the marker
+ * records that an idle log writes make segment boundaries depend on timing.
+ */
 const getFirstIndex = (path: string): number => parseSegmentName(basename(path)) ?? 0;
 
 test('an entry appended just as the log goes idle is written without delay', async t => {
@@ -25,7 +28,8 @@ test('an entry appended just as the log goes idle is written without delay', asy
   const { log } = await openLog(disk, {
     persisted: async (_: number, index: number) => {
       durable.push(index);
-      // Delay each append by one more microtask, to hit every point in the end of the drain loop.
+      // Delay each append by one more microtask, so that appends arrive at every point while the
+      // log's write loop is finishing.
       for (let tick = 0; tick < index; tick += 1) await Promise.resolve();
       if (index < count) log.append([entry(index + 1, 1, 1)], 0);
     },
@@ -75,7 +79,7 @@ test('a torn durability mark at the end of a full segment is harmless', async t 
   const before = (): number => disk.content(first).findLastIndex(byte => byte !== 0);
   await until('the entries are written', () => before() > 700);
   const end = before();
-  // The log writes the mark when idle and does not sync it.
+  // The log writes a durability mark when it becomes idle, and does not sync the mark.
   await until('the mark is written', () => before() > end + 40);
   log.append(entriesFrom(9, 3), 0);
   await log.close();
@@ -101,7 +105,7 @@ test('losing every segment is reported instead of yielding a new, empty log', as
 test('a corrupt log that peers cannot rebuild fails startup and is left untouched', async t => {
   const disk = await filledDisk(24);
   const [first = ''] = disk.paths().filter(path => path.endsWith('.wal'));
-  // Truncate just after the first entry, whether or not an idle mark follows it.
+  // Truncate just after the first entry, whether or not a durability mark follows that entry.
   disk.overwrite(first, disk.content(first).subarray(0, 200));
   const before = disk.afterKill();
   const opening = WriteAheadLog.open({
@@ -139,7 +143,7 @@ test('corruption in entries that the snapshot covers loses nothing', async t => 
   );
 });
 
-test('a log that lost entries after the snapshot restarts from it and reports the loss', async t => {
+test('a log that lost entries after the snapshot restarts from the snapshot and reports the loss', async t => {
   const disk = await filledDisk(40);
   const snapshot = '/data/snapshot-0000000000000030.snap';
   await disk.openLogFile(snapshot);
@@ -192,7 +196,7 @@ const snapshotAt = (term: number, index: number, isFetched: boolean) => ({
   isFetched,
 });
 
-test('compaction removes covered segments, and the first remaining entry becomes the base', async t => {
+test('compaction removes the segments that a snapshot covers, and the log then starts at the first remaining entry', async t => {
   const disk = await filledDisk(40);
   const { log } = await openLog(disk);
   const before = disk.paths().length;
@@ -219,7 +223,7 @@ test('compaction removes covered segments, and the first remaining entry becomes
   await reopened.close();
 });
 
-test('a fetched snapshot resets the log unless the log contains its last entry', async t => {
+test('a fetched snapshot resets the log unless the log contains the snapshot’s last entry', async t => {
   const disk = await filledDisk(40);
   const { recovered: retained, log } = await openLog(disk, undefined, 200, snapshotAt(1, 30, true));
   t.is(retained.base.index, 0 as LogIndex);

@@ -28,7 +28,7 @@ function assertAllSurvives(disk: SimulatedDisk, { path }: Segment): void {
   }
 }
 
-/** A write with O_DSYNC makes its own bytes durable, and no others. */
+/** Test cases for log writes with O_DSYNC. Such a write makes only its own bytes durable. */
 export const writeThroughCases: readonly Case[] = [
   {
     title: 'records that fit in preallocated space are durable without an fdatasync',
@@ -40,7 +40,7 @@ export const writeThroughCases: readonly Case[] = [
     },
   },
   {
-    title: 'an unsynced mark becomes durable with the records that follow it',
+    title: 'an unsynced durability mark is persisted together with the log records that follow it',
     run: async () => {
       const { disk, segment } = await createFixture();
       await writeMark(segment, 0);
@@ -49,7 +49,7 @@ export const writeThroughCases: readonly Case[] = [
     },
   },
   {
-    title: 'a mark is skipped on a full disk, and the next records use its offset',
+    title: 'a durability mark is skipped on a full disk, and the next log records are written at its offset',
     run: async () => {
       const { disk, segment } = await createFixture();
       const { endOffset } = segment;

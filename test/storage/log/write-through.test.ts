@@ -23,7 +23,7 @@ const readDsyncFlags = (path: string): boolean[] =>
     try {
       if (readlinkSync(`/proc/self/fd/${descriptor}`) !== path) return [];
     } catch {
-      // This was the descriptor of the directory listing itself.
+      // Ignore the descriptor that was used to list the directory, which is closed by now.
       return [];
     }
     const [, flags = ''] =

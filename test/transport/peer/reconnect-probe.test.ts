@@ -4,8 +4,8 @@ import { ReconnectProbe } from '../../../src/transport/peer/reconnect-probe.ts';
 import { until } from '../../fixtures/until.ts';
 
 /**
- * Feeds probe results to a silent link and returns the number of probes before it reconnects, if it
- * does.
+ * Feeds TCP probe results to an unresponsive peer link. Returns the number of probes until the link
+ * reconnects, or undefined if it never does.
  */
 async function healedAfter(
   t: { teardown(run: () => void): void },

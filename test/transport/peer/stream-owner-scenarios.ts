@@ -81,8 +81,8 @@ export const streamOwnerScenarios: readonly Scenario[] = [
       const isRefused = /n1 is already connected with another data directory/.test(
         impostor.problem ?? '',
       );
-      // The message must be dropped, or the member would get a reply with a time from another
-      // clock.
+      // The impostor's heartbeat must be dropped. Otherwise the real member would get a reply that
+      // echoes a timestamp from the impostor's clock.
       return isRefused && !first.isEnded && received.length === 1;
     },
   },
@@ -105,7 +105,7 @@ export const streamOwnerScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'a disconnected member’s ID can be reused, and the member can still reconnect',
+    title: 'another server can open a stream with a disconnected member’s ID, and the member can still reconnect',
     holds: () => {
       const { open } = setUpStreams();
       open('n1').emit('end');

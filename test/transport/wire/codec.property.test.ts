@@ -180,7 +180,7 @@ const plain = (value: unknown): unknown =>
     ),
   );
 
-test('envelopes round-trip, 64-bit numbers exactly', t => {
+test('message envelopes round-trip through protobuf without losing precision in 64-bit numbers', t => {
   fc.assert(
     fc.property(anyEnvelope, envelope => {
       const wire = overWire('Heartbeat', 'request', { envelope: writeEnvelope(envelope) });
@@ -190,7 +190,7 @@ test('envelopes round-trip, 64-bit numbers exactly', t => {
   );
 });
 
-test('the fact codec is compatible with the protobuf library in both directions', t => {
+test('the gossip fact codec is compatible with the protobuf library in both directions', t => {
   fc.assert(
     fc.property(anyFact, fact => {
       const bytes = libraryCodec.write(toLibraryFact(fact));
@@ -201,7 +201,7 @@ test('the fact codec is compatible with the protobuf library in both directions'
   );
 });
 
-test('a relayed fact keeps unknown fields from newer versions', t => {
+test('a relayed gossip fact keeps unknown fields from newer versions', t => {
   const added = Buffer.of(0xc2, 0x3e, 2, 1, 2, 0xc8, 0x3e, 0xff, 1, 0xcd, 0x3e, 0, 0, 0, 0);
   const bytes = Buffer.concat([writeFact(fact('n1')), added]);
   t.deepEqual(readFact(bytes), fact('n1'));

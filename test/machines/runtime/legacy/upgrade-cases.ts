@@ -281,7 +281,7 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'a batch ID that was used twice has one row after the upgrade',
+    title: 'a batch ID that was used twice is stored only once after the upgrade',
     run: () => {
       const sessionFields = { session: 1, ackedBelow: 0 };
       const put = { kind: 'put', batchId: 'again', count: 1, ...sessionFields };

@@ -130,7 +130,8 @@ test('only listed host paths are allowed, not paths inside them', t => {
   t.throws(() => resolve('engine'), { message: /leads to the socket of a container engine$/ });
   t.throws(() => resolve('open/file'), { message: /open, which services may change$/ });
   t.throws(() => resolve('current'), { message: /open, which services may change$/ });
-  // A service that mounts `open` plants a symlink, which would expose the entire host to the next.
+  // Simulate a service that mounts `open` and creates a symlink to `/` in it. Mounting that path
+  // would expose the entire host to another service.
   rmdirSync(at('open/release'));
   symlinkSync('/', at('open/release'));
   t.throws(() => resolve('open/release'), { message: /is not allowed on this server$/ });

@@ -148,7 +148,7 @@ test('a failed start leaks no file descriptor', async t => {
     try {
       return readlinkSync(`/proc/self/fd/${file}`);
     } catch {
-      // This was the descriptor of the directory listing itself.
+      // Ignore the descriptor that was used to list the directory, which is closed by now.
       return [];
     }
   });
