@@ -16,7 +16,7 @@ export const showSecurityStatus = (options: ClientOptions): Promise<void> =>
     const { mode = 'off', tls } = client.credentials?.current ?? {};
     const local = {
       mode,
-      hasToken: client.token !== undefined,
+      hasToken: client.options.security?.token !== undefined,
       authorities: tls?.authorities.map(({ fingerprint }) => fingerprint) ?? [],
       nextAuthorities: security && tls ? readFingerprints(nextCaFile(security.tls)) : [],
     };

@@ -85,7 +85,7 @@ export const peerTlsCases: readonly Case[] = [
     await until('the link is connected', () => own.events.includes('connected'));
     own.revoked.add('n1');
     own.transport.send({ envelope: envelope('n0', 'n1'), body: { type: 'requestVote' } });
-    await until('the reply arrives', () => own.events.length + own.received.length > 1);
+    await until('the reply arrives', () => own.events.length > 2 || own.received.length > 0);
     assert.deepEqual(own.events, ['connected', 'tls: revoked', 'disconnected']);
     assert.equal(own.received.length, 0);
   }),
