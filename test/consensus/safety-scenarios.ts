@@ -206,7 +206,8 @@ const recovery: readonly Scenario[] = [
     holds: () => recovering({ commit: at(1, 2) }).recovery.isRecovering,
   },
   {
-    title: 'log-loss recovery waits for the leader’s commit position, even if a heartbeat reply has a lower `upTo`',
+    title:
+      'log-loss recovery waits for the leader’s commit position, even if a heartbeat reply has a lower `upTo`',
     holds: () => recovering({ commit: at(2, 4), upTo: at(2, 3) }).recovery.isRecovering,
   },
   {
@@ -255,7 +256,8 @@ const rollbacks: readonly Scenario[] = [
       ),
   },
   {
-    title: 'a restarted server remembers its peers’ boot counts and does not vote for a peer with a rolled-back disk',
+    title:
+      'a restarted server remembers its peers’ boot counts and does not vote for a peer with a rolled-back disk',
     holds: () => {
       const newest = nextIncarnation(4000, 0.5);
       const effects = receiveFacts(replica(), 10, nextFact('n1', { incarnation: newest }));
@@ -283,7 +285,8 @@ const rollbacks: readonly Scenario[] = [
     },
   },
   {
-    title: 'a peer with a rolled-back disk is sent its last known incarnation, regardless of the random suffix',
+    title:
+      'a peer with a rolled-back disk is sent its last known incarnation, regardless of the random suffix',
     holds: () =>
       [0.4, 0.6].every(random => {
         const server = replica();
@@ -296,7 +299,8 @@ const rollbacks: readonly Scenario[] = [
       }),
   },
   {
-    title: 'a disk rollback that repeats a boot count is detected by the random suffix of the incarnation number',
+    title:
+      'a disk rollback that repeats a boot count is detected by the random suffix of the incarnation number',
     holds: () => {
       const [own, other] = [nextIncarnation(4000, 0.9), nextIncarnation(4000, 0.1)];
       const server = replica({ incarnation: own });

@@ -43,7 +43,8 @@ const health = { intervalMs: 500, timeoutMs: 2000, retries: 10, startMs: 0 };
 
 export const containerCases: readonly ContainerCase[] = [
   {
-    title: 'a group of containers starts in dependency order, is adopted by a restarted driver and is cleaned up',
+    title:
+      'a group of containers starts in dependency order, is adopted by a restarted driver and is cleaned up',
     run: async (t, podman) => {
       const { open, start } = createDriver(t, podman);
       const { web, image } = podman;

@@ -102,36 +102,39 @@ test.serial('a server survives empty and undecodable requests on every RPC', asy
   t.notRegex(cluster.output('n0'), /a request failed/);
 });
 
-testUnless(missingRelease('0.3.0'))('malformed journal entries written by 0.3.0 are returned as valid JSON', async t => {
-  const cluster = await upgradeFrom(t, '0.3.0', async old => {
-    await connectTo(t, old).transact(
-      txn(append('a', 1, '{"a":1}'), append('b', 1, '[{\n"b":2}]')),
-      options,
+testUnless(missingRelease('0.3.0'))(
+  'malformed journal entries written by 0.3.0 are returned as valid JSON',
+  async t => {
+    const cluster = await upgradeFrom(t, '0.3.0', async old => {
+      await connectTo(t, old).transact(
+        txn(append('a', 1, '{"a":1}'), append('b', 1, '[{\n"b":2}]')),
+        options,
+      );
+    });
+    const expected = [
+      { seq: 1, data: { malformed: '{"a":1}' } },
+      { seq: 2, data: { b: 2 } },
+    ];
+    t.like(await cluster.entries(), expected);
+    cluster.signal('n0', 'SIGTERM');
+    await cluster.waitForExit('n0');
+    const file = join(cluster.folder, 'export.jsonl');
+    execFileSync(process.execPath, [
+      'dist/main.js',
+      'export',
+      join(cluster.folder, 'data', 'n0'),
+      file,
+    ]);
+    const lines = readFileSync(file, 'utf8')
+      .trim()
+      .split('\n')
+      .map(line => JSON.parse(line));
+    t.like(
+      lines.filter(({ type }) => type === 'object'),
+      expected,
     );
-  });
-  const expected = [
-    { seq: 1, data: { malformed: '{"a":1}' } },
-    { seq: 2, data: { b: 2 } },
-  ];
-  t.like(await cluster.entries(), expected);
-  cluster.signal('n0', 'SIGTERM');
-  await cluster.waitForExit('n0');
-  const file = join(cluster.folder, 'export.jsonl');
-  execFileSync(process.execPath, [
-    'dist/main.js',
-    'export',
-    join(cluster.folder, 'data', 'n0'),
-    file,
-  ]);
-  const lines = readFileSync(file, 'utf8')
-    .trim()
-    .split('\n')
-    .map(line => JSON.parse(line));
-  t.like(
-    lines.filter(({ type }) => type === 'object'),
-    expected,
-  );
-});
+  },
+);
 
 testUnless(missingRelease('0.1.0'))('a migrated key of 1,025 bytes stays usable', async t => {
   const oldKey = `\0${'z'.repeat(1023)}`;

@@ -88,18 +88,24 @@ test.serial('watches of locks, jobs and history work beyond 1,000 streams', asyn
   );
 });
 
-test.serial('every kind of event stream is rejected at the stream limit until another stream closes', async t => {
-  const cluster = await TestCluster.start(t, { count: 1, limits: { httpStreamsMax: 1 } });
-  const [first] = await openStreams(t, cluster, ['/v1/watch']);
-  for (const path of ['watch', 'jobs/events', 'locks/l/watch', 'deployments/d/logs?follow=1']) {
-    const { body, headers } = await cluster.get<{ hint: string }>(`/v1/${path}`);
-    t.like(body, { status: 503, code: 'tooManyConnections', outcome: 'rejected' }, path);
-    t.regex(body.hint, /httpStreamsMax/);
-    t.is(headers.get('retry-after'), '1');
-  }
-  first?.socket.destroy();
-  await until('a free slot', async () => (await cluster.send('HEAD', '/v1/watch')).status === 200);
-});
+test.serial(
+  'every kind of event stream is rejected at the stream limit until another stream closes',
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1, limits: { httpStreamsMax: 1 } });
+    const [first] = await openStreams(t, cluster, ['/v1/watch']);
+    for (const path of ['watch', 'jobs/events', 'locks/l/watch', 'deployments/d/logs?follow=1']) {
+      const { body, headers } = await cluster.get<{ hint: string }>(`/v1/${path}`);
+      t.like(body, { status: 503, code: 'tooManyConnections', outcome: 'rejected' }, path);
+      t.regex(body.hint, /httpStreamsMax/);
+      t.is(headers.get('retry-after'), '1');
+    }
+    first?.socket.destroy();
+    await until(
+      'a free slot',
+      async () => (await cluster.send('HEAD', '/v1/watch')).status === 200,
+    );
+  },
+);
 
 test.serial('a revision too large for one message ends only the watches it affects', async t => {
   const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });

@@ -80,25 +80,31 @@ for (const filler of stateFillers) {
   );
 }
 
-test.serial('repeatedly overwriting one key stays within a 128 MB heap, even if the text log grows larger', async t => {
-  const cluster = await TestCluster.create(t, { count: 1, hasTextRecords: true });
-  cluster.startServer('n0', smallHeap);
-  cluster.startGateway();
-  await cluster.leader();
-  for (let count = 0; count < 300; count += 1) t.true((await put(cluster, 'key')) < 300);
-  await cluster.kill('n0');
-  cluster.startServer('n0', smallHeap);
-  t.is(await put(cluster, 'key'), 200);
-});
+test.serial(
+  'repeatedly overwriting one key stays within a 128 MB heap, even if the text log outgrows the heap',
+  async t => {
+    const cluster = await TestCluster.create(t, { count: 1, hasTextRecords: true });
+    cluster.startServer('n0', smallHeap);
+    cluster.startGateway();
+    await cluster.leader();
+    for (let count = 0; count < 300; count += 1) t.true((await put(cluster, 'key')) < 300);
+    await cluster.kill('n0');
+    cluster.startServer('n0', smallHeap);
+    t.is(await put(cluster, 'key'), 200);
+  },
+);
 
-test.serial('writing heavily escaped values to the text log stays within a 128 MB heap', async t => {
-  const cluster = await TestCluster.create(t, { count: 1, timing: 'wan', hasTextRecords: true });
-  cluster.startServer('n0', smallHeap);
-  const write = connectWriter(t, cluster);
-  for (const value of ['"a",'.repeat(2_000_000), '\0'.repeat(8_000_000), 'small']) {
-    t.truthy(await write([putKey('key', value)]));
-  }
-});
+test.serial(
+  'writing heavily escaped values to the text log stays within a 128 MB heap',
+  async t => {
+    const cluster = await TestCluster.create(t, { count: 1, timing: 'wan', hasTextRecords: true });
+    cluster.startServer('n0', smallHeap);
+    const write = connectWriter(t, cluster);
+    for (const value of ['"a",'.repeat(2_000_000), '\0'.repeat(8_000_000), 'small']) {
+      t.truthy(await write([putKey('key', value)]));
+    }
+  },
+);
 
 async function assertAllInterfacesReject(t: ExecutionContext, cluster: TestCluster): Promise<void> {
   const { status, body } = await cluster.send('PUT', '/v1/kv/new', largeValue);
@@ -109,33 +115,38 @@ async function assertAllInterfacesReject(t: ExecutionContext, cluster: TestClust
   await t.throwsAsync(promisify(execFile)(process.execPath, command), { message: /memory quota/ });
 }
 
-test.serial('the member with the smallest heap sets the memory quota, and can install a snapshot at that quota', async t => {
-  const limits = { snapshotIntervalBytes: 4 * mebibyte };
-  const cluster = await TestCluster.create(t, { timing: 'default', limits });
-  const start = (id: string) => cluster.startServer(id, id === 'n2' ? smallHeap : []);
-  for (const id of cluster.ids) start(id);
-  cluster.startGateway();
-  await waitForMetric(cluster, 'quota_bytes', 32 * mebibyte);
-  await waitForMetric(cluster, 'quota_warning', 0);
-  for (let count = 0; count < 50; count += 1) t.true((await put(cluster, `k${count}`)) < 300);
-  await waitForMetric(cluster, 'quota_warning', 1);
-  t.regex((await cluster.waitForHealth('YELLOW')).reason, /8\d % of the memory quota/);
-  const burst = await Promise.all(Array.from({ length: 16 }, (_, n) => put(cluster, `burst${n}`)));
-  t.is(burst.filter(status => status === 507).length, 8);
+test.serial(
+  'the member with the smallest heap sets the memory quota, and can install a snapshot at that quota',
+  async t => {
+    const limits = { snapshotIntervalBytes: 4 * mebibyte };
+    const cluster = await TestCluster.create(t, { timing: 'default', limits });
+    const start = (id: string) => cluster.startServer(id, id === 'n2' ? smallHeap : []);
+    for (const id of cluster.ids) start(id);
+    cluster.startGateway();
+    await waitForMetric(cluster, 'quota_bytes', 32 * mebibyte);
+    await waitForMetric(cluster, 'quota_warning', 0);
+    for (let count = 0; count < 50; count += 1) t.true((await put(cluster, `k${count}`)) < 300);
+    await waitForMetric(cluster, 'quota_warning', 1);
+    t.regex((await cluster.waitForHealth('YELLOW')).reason, /8\d % of the memory quota/);
+    const burst = await Promise.all(
+      Array.from({ length: 16 }, (_, n) => put(cluster, `burst${n}`)),
+    );
+    t.is(burst.filter(status => status === 507).length, 8);
 
-  await cluster.kill(...cluster.ids);
-  for (const id of ['n0', 'n1']) start(id);
-  for (let count = 0; count < 150; count += 1) t.is(await put(cluster, 'k1'), 200);
-  t.is(await put(cluster, 'new'), 507);
-  start('n2');
-  const { commit_index: commitIndex } = await cluster.view();
-  await until('n2 to catch up', async () =>
-    (await cluster.view()).members.every(member => (member.applied_index ?? 0) >= commitIndex),
-  );
-  t.regex(cluster.output('n2'), /fetched the snapshot at index/);
-  t.is((await cluster.send('DELETE', '/v1/kv/k0')).status, 200);
-  t.true((await put(cluster, 'new')) < 300);
-});
+    await cluster.kill(...cluster.ids);
+    for (const id of ['n0', 'n1']) start(id);
+    for (let count = 0; count < 150; count += 1) t.is(await put(cluster, 'k1'), 200);
+    t.is(await put(cluster, 'new'), 507);
+    start('n2');
+    const { commit_index: commitIndex } = await cluster.view();
+    await until('n2 to catch up', async () =>
+      (await cluster.view()).members.every(member => (member.applied_index ?? 0) >= commitIndex),
+    );
+    t.regex(cluster.output('n2'), /fetched the snapshot at index/);
+    t.is((await cluster.send('DELETE', '/v1/kv/k0')).status, 200);
+    t.true((await put(cluster, 'new')) < 300);
+  },
+);
 
 testUnless(missingRelease('0.3.0'))(
   'a cluster that exceeded the memory quota while a member ran 0.3.0 still starts and processes jobs',

@@ -75,25 +75,28 @@ test.serial('/metrics reports stored queues after a restart, and without a leade
   t.true(/^gossip_raft_health 0$/m.test((await waitForBody(url, depth)).body));
 });
 
-testUnless(missingRelease('0.1.0'))('/readyz explains that the cluster is unavailable because of an unfinished upgrade from 0.1', async t => {
-  const { main } = buildRelease('0.1.0');
-  const cluster = await TestCluster.create(t, { timing: 'default' });
-  for (const id of cluster.ids) cluster.startServer(id, [], main);
-  cluster.startGateway(main);
-  await cluster.leader();
-  await until('a write', async () => (await cluster.send('PUT', '/v1/kv/a', '1')).status < 300);
-  await cluster.kill('client');
-  cluster.startGateway();
-  const url = `${cluster.url}/readyz`;
-  t.is((await waitForBody(url, /n0, n1, n2, still running version 0\.1/)).status, 503);
-  await cluster.kill(...cluster.ids);
-  for (const id of ['n0', 'n1']) cluster.startServer(id);
-  await cluster.leader();
-  t.is((await waitForBody(url, /being upgraded: waiting for n2/)).status, 503);
-  t.is((await cluster.view()).health, 'RED');
-  cluster.startServer('n2');
-  t.is((await waitForBody(url, /"ready"/)).status, 200);
-});
+testUnless(missingRelease('0.1.0'))(
+  '/readyz explains that the cluster is unavailable because of an unfinished upgrade from 0.1',
+  async t => {
+    const { main } = buildRelease('0.1.0');
+    const cluster = await TestCluster.create(t, { timing: 'default' });
+    for (const id of cluster.ids) cluster.startServer(id, [], main);
+    cluster.startGateway(main);
+    await cluster.leader();
+    await until('a write', async () => (await cluster.send('PUT', '/v1/kv/a', '1')).status < 300);
+    await cluster.kill('client');
+    cluster.startGateway();
+    const url = `${cluster.url}/readyz`;
+    t.is((await waitForBody(url, /n0, n1, n2, still running version 0\.1/)).status, 503);
+    await cluster.kill(...cluster.ids);
+    for (const id of ['n0', 'n1']) cluster.startServer(id);
+    await cluster.leader();
+    t.is((await waitForBody(url, /being upgraded: waiting for n2/)).status, 503);
+    t.is((await cluster.view()).health, 'RED');
+    cluster.startServer('n2');
+    t.is((await waitForBody(url, /"ready"/)).status, 200);
+  },
+);
 
 const hasIPv6 = Object.values(networkInterfaces())
   .flat()

@@ -111,10 +111,15 @@ test('a transaction with only put_all has a null revision', async t => {
   t.like(reply, { status: 200, body: { revision: null } });
 });
 
-test.serial('the log index in X-Raft-Index cannot be used as a revision in reads or watches', async t => {
-  const index = (await send('PUT', '/v1/kv/index', '1')).headers['x-raft-index'];
-  t.like((await send('GET', `/v1/kv/index?revision=${index}`)).body, { code: 'future' });
-  const watch = new EventReader(`${getCluster().url}/v1/watch?key=index&after=${index}`);
-  t.teardown(() => watch.close());
-  t.like(await until('the watch ends', () => watch.ofType('end')[0]), { data: { code: 'future' } });
-});
+test.serial(
+  'the log index in X-Raft-Index cannot be used as a revision in reads or watches',
+  async t => {
+    const index = (await send('PUT', '/v1/kv/index', '1')).headers['x-raft-index'];
+    t.like((await send('GET', `/v1/kv/index?revision=${index}`)).body, { code: 'future' });
+    const watch = new EventReader(`${getCluster().url}/v1/watch?key=index&after=${index}`);
+    t.teardown(() => watch.close());
+    t.like(await until('the watch ends', () => watch.ofType('end')[0]), {
+      data: { code: 'future' },
+    });
+  },
+);

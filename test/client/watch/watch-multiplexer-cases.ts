@@ -176,7 +176,8 @@ export const watchMultiplexerCases: readonly Case[] = [
     },
   },
   {
-    title: 'a watch beyond the watch limit fails as overloaded, and ending a watch makes space for another',
+    title:
+      'a watch beyond the watch limit fails as overloaded, and ending a watch makes space for another',
     async run() {
       const harness = new Harness({ watchesMax: 1 });
       const first = harness.watch(everything, 0);

@@ -106,7 +106,8 @@ export const inFlightCases: readonly Case[] = [
       }),
   },
   {
-    title: 'the client switches to the new leader when the old one accepts writes but never acknowledges them',
+    title:
+      'the client switches to the new leader when the old one accepts writes but never acknowledges them',
     run: async () =>
       assert.deepEqual(await putToSilentLeader({ hasSuccessor: true }), ['n0', 'n1']),
   },

@@ -24,7 +24,8 @@ export const dumpCases: readonly {
   readonly lines: readonly string[];
 }[] = [
   {
-    title: 'dump.txt shows a new leader waiting for the old lease, taking over and renewing its own lease',
+    title:
+      'dump.txt shows a new leader waiting for the old lease, taking over and renewing its own lease',
     events: [won, leaseWait, round, round, leaseExpired, round],
     lines: [waiting, leads, renews],
   },

@@ -174,7 +174,8 @@ export const failoverScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'a server with a pre-vote quorum delays its election by one heartbeat for a higher-priority candidate',
+    title:
+      'a server with a pre-vote quorum delays its election by one heartbeat for a higher-priority candidate',
     holds: () => {
       const server = replica({ terms: [1] });
       fireElectionTimer(server, 3000);
@@ -209,7 +210,8 @@ export const failoverScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'voters move their pre-votes to another server when the preferred candidate cannot receive messages',
+    title:
+      'voters move their pre-votes to another server when the preferred candidate cannot receive messages',
     holds: () => {
       const followers = refusedByAll(5, (_, to) => to !== 'n0');
       const isEarly = followers.runUntil(1200 + timings.electionTimeoutMs).countOf('electionWon');
@@ -218,7 +220,8 @@ export const failoverScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'a follower starts no pre-vote on refused connections while the leader’s heartbeats still arrive',
+    title:
+      'a follower starts no pre-vote on refused connections while the leader’s heartbeats still arrive',
     holds: () => {
       const followers = refusedByAll(3);
       for (let atMs = 1100; atMs < 3000; atMs += 100) followers.startRound(atMs);
@@ -226,7 +229,8 @@ export const failoverScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'a follower that cannot connect to the leader starts no election while peers relay the leader’s heartbeats',
+    title:
+      'a follower that cannot connect to the leader starts no election while peers relay the leader’s heartbeats',
     holds: () => {
       const followers = new Followers(3);
       followers.startRound(1000);

@@ -73,7 +73,8 @@ const isUntouched = (server: Replica, effects: readonly Effect[]): boolean =>
 
 const adoption: readonly Scenario[] = [
   {
-    title: 'a message from another cluster is ignored, even if it carries a member’s data directory ID',
+    title:
+      'a message from another cluster is ignored, even if it carries a member’s data directory ID',
     holds: () => {
       const server = replica({ term: 1 });
       const fields = { clusterId: 'another' as ClusterId, term: 7 as never };
@@ -82,26 +83,31 @@ const adoption: readonly Scenario[] = [
     },
   },
   {
-    title: 'a configuration with the same server names but different data directory IDs is rejected',
+    title:
+      'a configuration with the same server names but different data directory IDs is rejected',
     holds: () => {
       const senderFact = fact('n1', { directoryId: otherDirectory('n1') });
       return !isAdopted(makeConfig(['n0', 'n1', 'n2'], otherDirectory), senderFact);
     },
   },
   {
-    title: 'a configuration that shares no voter with the current one is rejected, even from a member',
+    title:
+      'a configuration that shares no voter with the current one is rejected, even from a member',
     holds: () => !isAdopted(makeConfig(['n5', 'n6', 'n7']), fact('n1')),
   },
   {
-    title: 'a configuration that shares a voter with the current one is adopted from a current member',
+    title:
+      'a configuration that shares a voter with the current one is adopted from a current member',
     holds: () => isAdopted(makeConfig(['n1', 'n5', 'n6']), fact('n1')),
   },
   {
-    title: 'a configuration that shares a voter with the current one is adopted from a newly added member',
+    title:
+      'a configuration that shares a voter with the current one is adopted from a newly added member',
     holds: () => isAdopted(makeConfig(['n1', 'n5', 'n6']), fact('n5')),
   },
   {
-    title: 'a configuration is rejected if its sender is a member of neither the new nor the current configuration',
+    title:
+      'a configuration is rejected if its sender is a member of neither the new nor the current configuration',
     holds: () =>
       !isAdopted(makeConfig(['n1', 'n2', 'n5']), fact('n9')) &&
       !isAdopted(makeConfig(['n1', 'n2', 'n5']), fact('n1', { directoryId: otherDirectory('n1') })),
@@ -116,7 +122,8 @@ const adoption: readonly Scenario[] = [
     },
   },
   {
-    title: 'a configuration is rejected if its cluster ID differs from that of the message carrying it',
+    title:
+      'a configuration is rejected if its cluster ID differs from that of the message carrying it',
     holds: () =>
       !isAdopted({ ...makeConfig(['n0', 'n1']), clusterId: 'another' as ClusterId }, fact('n1')),
   },

@@ -51,7 +51,8 @@ const roundOfN1 = { term: 1, role: 'leader', leader: nodeId('n1'), seen } as con
 
 export const leaseScenarios: readonly Scenario[] = [
   {
-    title: 'a read waits until a majority has seen a heartbeat round that started after the read arrived',
+    title:
+      'a read waits until a majority has seen a heartbeat round that started after the read arrived',
     holds: () => {
       const server = leader();
       const isAnswered = (effects: readonly Effect[]): boolean =>
@@ -67,7 +68,8 @@ export const leaseScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'the leader lease runs from the start of a heartbeat round and is shortened for clock drift',
+    title:
+      'the leader lease runs from the start of a heartbeat round and is shortened for clock drift',
     holds: () => {
       const server = leader(1000 + timings.leaseMs / 2);
       const hasLease = leaseRemainingMs(server, monotonicMs(1000 + 0.9 * timings.leaseMs)) > 0;
@@ -102,7 +104,8 @@ export const leaseScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'a clock jump suspends lease reads and bounded-staleness reads until the next heartbeat round',
+    title:
+      'a clock jump suspends lease reads and bounded-staleness reads until the next heartbeat round',
     holds: () => {
       const server = leader();
       stepAt(server, 1020, { type: 'clockJumped' });
@@ -135,7 +138,8 @@ export const leaseScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'a new leader waits for the previous leader’s lease even if no other voter reports that lease',
+    title:
+      'a new leader waits for the previous leader’s lease even if no other voter reports that lease',
     holds: () => {
       const longerMs = 50 * timings.leaseMs;
       const server = replica({ term: 1, remembered: { leaseOwedMs: 0 } });

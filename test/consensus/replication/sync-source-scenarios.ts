@@ -131,7 +131,8 @@ function pullTimeoutAfter(latencyMs: number, nowMs: number, isLinkUp = true): nu
 
 const latencyScenarios: readonly Scenario[] = [
   {
-    title: 'the pull timeout is twice the sync source’s latest latency, until that measurement expires',
+    title:
+      'the pull timeout is twice the sync source’s latest latency, until that measurement expires',
     holds: () =>
       pullTimeoutAfter(1500, 2000) === 3000 &&
       pullTimeoutAfter(1500, 20_000) === heartbeatIntervalMs &&
@@ -142,7 +143,8 @@ const latencyScenarios: readonly Scenario[] = [
     holds: () => pullTimeoutAfter(1500, 2000, false) === heartbeatIntervalMs,
   },
   {
-    title: 'a sync source defers a pull slightly beyond the end of its log, and serves it after catching up',
+    title:
+      'a sync source defers a pull slightly beyond the end of its log, and serves it after catching up',
     holds: () => {
       const { server, effects } = receiveEarlyPull();
       const { pullId = 0 } = server.pulling.stream ?? {};
@@ -154,7 +156,8 @@ const latencyScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'a sync source refuses a deferred pull if it has not caught up within a heartbeat interval',
+    title:
+      'a sync source refuses a deferred pull if it has not caught up within a heartbeat interval',
     holds: () => {
       const { server } = receiveEarlyPull();
       const effects = stepAt(server, 20 + heartbeatIntervalMs, { type: 'tick' });
@@ -162,7 +165,8 @@ const latencyScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'of two nearby followers far from the leader, the one with the higher ID starts pulling from the other sooner',
+    title:
+      'of two nearby followers far from the leader, the one with the higher ID starts pulling from the other sooner',
     holds: () => {
       const [first, second] = [measureSwitchMs('n0'), measureSwitchMs('n2')];
       return second < 6000 && first > second + 2000 && first < 12_000;

@@ -48,7 +48,8 @@ function startLeader() {
 
 export const quotaManagerCases: readonly Case[] = [
   {
-    title: 'the memory quota equals the smallest member’s memory budget, and each change takes one log entry',
+    title:
+      'the memory quota equals the smallest member’s memory budget, and each change takes one log entry',
     run: () => {
       const { state, quotaWith } = startLeader();
       assert.equal(quotaWith(900, 300), 300);
@@ -67,7 +68,8 @@ export const quotaManagerCases: readonly Case[] = [
     },
   },
   {
-    title: 'the leader proposes no memory quota during log replay or before the feature level supports quotas',
+    title:
+      'the leader proposes no memory quota during log replay or before the feature level supports quotas',
     run: () => {
       const { state, world, quotaWith } = startLeader();
       state.level = quotaLevel - 1;

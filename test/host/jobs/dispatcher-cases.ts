@@ -164,7 +164,8 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'a claim request resent over another connection keeps its queue position and its claimed jobs',
+    title:
+      'a claim request resent over another connection keeps its queue position and its claimed jobs',
     run: () => {
       const { open, add, commit, responses } = createLeader();
       const first = open('1');
@@ -197,7 +198,8 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'a new leader does not answer a claim request with no jobs until it has applied earlier claims',
+    title:
+      'a new leader does not answer a claim request with no jobs until it has applied earlier claims',
     run: () => {
       const { open, add, commit, responses, reelect, append } = createLeader();
       open().claim(claimRequest('a'));

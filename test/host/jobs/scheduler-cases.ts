@@ -116,7 +116,8 @@ export const schedulerCases: readonly Case[] = [
     },
   },
   {
-    title: 'scheduled runs missed without a leader follow the schedule’s policy: skip, run one or run all',
+    title:
+      'scheduled runs missed without a leader follow the schedule’s policy: skip, run one or run all',
     run: () => {
       const counts = (['skip', 'one', 'all'] as const).map(missed => {
         const { do: run, wait, advance, jobs, world } = createLeader();

@@ -155,7 +155,8 @@ export const leaseCheckpointCases: readonly Case[] = [
     },
   },
   {
-    title: 'a keep-alive for a checkpointed lease is confirmed only once it would survive a leader change',
+    title:
+      'a keep-alive for a checkpointed lease is confirmed only once it would survive a leader change',
     run: async () => {
       const leader = withLease(8000).wait(6000);
       const lost = await leader.keepAlive();
@@ -235,7 +236,8 @@ export const leaseCheckpointCases: readonly Case[] = [
     },
   },
   {
-    title: 'lease deadlines are in neither the log nor snapshots until the feature level supports checkpoints',
+    title:
+      'lease deadlines are in neither the log nor snapshots until the feature level supports checkpoints',
     run: async () => {
       const leader = withLease(8000, checkpointLevel - 1).wait(6000);
       assert.equal(await (await leader.keepAlive())(), 'confirmed');

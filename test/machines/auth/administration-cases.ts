@@ -47,7 +47,8 @@ export const administrationCases: readonly Case[] = [
     },
   },
   {
-    title: 'auth can be bootstrapped only once, and a server can recover access after the admin is removed',
+    title:
+      'auth can be bootstrapped only once, and a server can recover access after the admin is removed',
     run: () => {
       const log = new SecuredLog();
       const root = log.addUser('root', 'cluster:admin');

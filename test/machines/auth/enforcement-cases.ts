@@ -25,7 +25,8 @@ const attach = (operation: Operation, lease: number) =>
 
 export const enforcementCases: readonly Case[] = [
   {
-    title: 'a write is denied if its token was revoked earlier in the same log entry, and other writes still apply',
+    title:
+      'a write is denied if its token was revoked earlier in the same log entry, and other writes still apply',
     run: () => {
       const log = new SecuredLog();
       const ann = log.addUser('ann', 'keys:read', 'keys:write');
@@ -60,7 +61,8 @@ export const enforcementCases: readonly Case[] = [
     },
   },
   {
-    title: 'access to a job created earlier in the same transaction is checked against that job’s queue',
+    title:
+      'access to a job created earlier in the same transaction is checked against that job’s queue',
     run: () => {
       const log = new SecuredLog();
       const ann = log.addUser('ann', 'queues:submit:q', 'queues:manage:other');
@@ -154,7 +156,8 @@ export const enforcementCases: readonly Case[] = [
     },
   },
   {
-    title: 'a session belongs to the user who opened it, or else to the first authenticated user who uses it',
+    title:
+      'a session belongs to the user who opened it, or else to the first authenticated user who uses it',
     run: () => {
       const log = new SecuredLog();
       const ann = log.addUser('ann');

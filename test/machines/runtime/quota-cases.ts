@@ -116,7 +116,8 @@ export const quotaCases: readonly Case[] = [
     run: () => fillAndDelete(filler),
   })),
   {
-    title: 'a replica restored from a snapshot has the same memory estimate and rejects the same writes',
+    title:
+      'a replica restored from a snapshot has the same memory estimate and rejects the same writes',
     run: () => {
       const rejections = Array.from({ length: 24 }, (_, seed) => compareReplicas(seed + 1));
       assert.ok(rejections.some(count => count > 0));
@@ -241,7 +242,8 @@ export const quotaCases: readonly Case[] = [
     },
   },
   {
-    title: 'a schedule adds no job at the memory quota, and adds the overdue job once a delete frees memory',
+    title:
+      'a schedule adds no job at the memory quota, and adds the overdue job once a delete frees memory',
     run: () => {
       const log = new QuotaLog().setQuota(100_000);
       log.do(putKey('big', 'x'.repeat(60_000)), putSchedule('s', 20_000));
@@ -254,7 +256,8 @@ export const quotaCases: readonly Case[] = [
     },
   },
   {
-    title: 'the key history keeps the values of a large deleted range only until other state needs the memory',
+    title:
+      'the key history keeps the values of a large deleted range only until other state needs the memory',
     run: () => {
       const log = new QuotaLog().setQuota(100_000);
       log.do(putKey('k1', 'x'.repeat(40_000)), putKey('k2', 'x'.repeat(40_000)));

@@ -117,7 +117,8 @@ class AgentHarness {
 /** Test cases for the agent's reconciliation, lease expiry and shutdown. */
 export const agentCases: readonly Case[] = [
   {
-    title: 'the agent gives up, rather than starts, instances assigned to its node before it registered',
+    title:
+      'the agent gives up, rather than starts, instances assigned to its node before it registered',
     run: async () => {
       const harness = new AgentHarness();
       harness.assign(instance(5, 'starting'), instance(6, 'running'), instance(12, 'starting'));
@@ -175,7 +176,8 @@ export const agentCases: readonly Case[] = [
     },
   },
   {
-    title: 'an instance allowed to overlap with its replacement keeps running after the agent’s lease expires, even across a restart',
+    title:
+      'an instance allowed to overlap with its replacement keeps running after the agent’s lease expires, even across a restart',
     run: async () => {
       const harness = new AgentHarness();
       harness.savedState = { ...harness.savedState, overlapping: ['one-7 7'] };
@@ -218,7 +220,8 @@ export const agentCases: readonly Case[] = [
     },
   },
   {
-    title: 'instances of an unavailable driver are not reported missing, but still stop when the agent’s lease expires',
+    title:
+      'instances of an unavailable driver are not reported missing, but still stop when the agent’s lease expires',
     run: async () => {
       const harness = new AgentHarness();
       harness.isDriverDown = true;

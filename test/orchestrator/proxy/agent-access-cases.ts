@@ -119,7 +119,8 @@ export const agentAccessCases: readonly Case[] = [
     }
   }),
   {
-    title: 'until the security mode is "require", the deployment port admits the same clients as without security',
+    title:
+      'the deployment port still restricts its clients when the security mode is below "require"',
     run: () => {
       const line = `token ${createToken().token}\n`;
       const split = (input: string, policy: Partial<TokenPolicy>): string => {

@@ -65,45 +65,48 @@ testBackends(
   },
 );
 
-testBackends('a job completes or fails whatever value its handler returns or throws', async (t, { queue, work }) => {
-  const circular: { self?: unknown } = {};
-  circular.self = circular;
-  const revoked = Proxy.revocable({}, {});
-  revoked.revoke();
-  const failures: readonly (readonly [() => unknown, RegExp])[] = [
-    [() => raise(Object.assign(new Error('x'), { message: { field: 'email' } })), /email/],
-    [
-      () => raise(Object.defineProperty(new Error('x'), 'message', { get: raise })),
-      /cannot be read/,
-    ],
-    [() => raise(Object.create(null)), /null prototype/],
-    [() => raise(revoked.proxy), /cannot be read/],
-    [() => raise(undefined), /undefined/],
-    [() => raise(Symbol('odd')), /odd/],
-    [() => raise(circular), /Circular/],
-    [() => raise({ message: 'refused', token: 'secret' }), /^refused$/],
-    [() => raise(`\ud800${'€'.repeat(5000)}`), /^\ufffd€+$/],
-    [() => 1n, /BigInt/],
-    [() => circular, /circular/],
-    [() => ({ toJSON: () => raise(null) }), /cannot be stored: null/],
-    [
-      () => ({ toJSON: () => raise(new ClusterError('noLeader', 'mine')) }),
-      /cannot be stored: mine/,
-    ],
-  ];
-  const results = [undefined, null, hang, Symbol('odd'), Number.NaN, '\ud800'];
-  work(({ type, data }) =>
-    type === 'bad' ? failures[Number(data)]?.[0]() : results[Number(data)],
-  );
-  for (const [index, [, message]] of failures.entries()) {
-    const job = await queue.finished((await queue.add('bad', index, atMostOnce)).id);
-    t.is(job.state, 'dead');
-    t.regex(job.attempts[0]?.error ?? '', message);
-  }
-  for (const index of results.keys()) {
-    t.like(await queue.finished((await queue.add('good', index)).id), { state: 'done' });
-  }
-});
+testBackends(
+  'a job completes or fails whatever value its handler returns or throws',
+  async (t, { queue, work }) => {
+    const circular: { self?: unknown } = {};
+    circular.self = circular;
+    const revoked = Proxy.revocable({}, {});
+    revoked.revoke();
+    const failures: readonly (readonly [() => unknown, RegExp])[] = [
+      [() => raise(Object.assign(new Error('x'), { message: { field: 'email' } })), /email/],
+      [
+        () => raise(Object.defineProperty(new Error('x'), 'message', { get: raise })),
+        /cannot be read/,
+      ],
+      [() => raise(Object.create(null)), /null prototype/],
+      [() => raise(revoked.proxy), /cannot be read/],
+      [() => raise(undefined), /undefined/],
+      [() => raise(Symbol('odd')), /odd/],
+      [() => raise(circular), /Circular/],
+      [() => raise({ message: 'refused', token: 'secret' }), /^refused$/],
+      [() => raise(`\ud800${'€'.repeat(5000)}`), /^\ufffd€+$/],
+      [() => 1n, /BigInt/],
+      [() => circular, /circular/],
+      [() => ({ toJSON: () => raise(null) }), /cannot be stored: null/],
+      [
+        () => ({ toJSON: () => raise(new ClusterError('noLeader', 'mine')) }),
+        /cannot be stored: mine/,
+      ],
+    ];
+    const results = [undefined, null, hang, Symbol('odd'), Number.NaN, '\ud800'];
+    work(({ type, data }) =>
+      type === 'bad' ? failures[Number(data)]?.[0]() : results[Number(data)],
+    );
+    for (const [index, [, message]] of failures.entries()) {
+      const job = await queue.finished((await queue.add('bad', index, atMostOnce)).id);
+      t.is(job.state, 'dead');
+      t.regex(job.attempts[0]?.error ?? '', message);
+    }
+    for (const index of results.keys()) {
+      t.like(await queue.finished((await queue.add('good', index)).id), { state: 'done' });
+    }
+  },
+);
 
 testBackends('a hung handler is reported and frees its slot', async (t, { queue, work }) => {
   const worker = work(async ({ id, type }) => {
@@ -119,58 +122,64 @@ testBackends('a hung handler is reported and frees its slot', async (t, { queue,
   t.deepEqual(events, ['stuck late', 'ended late', 'stuck cancelled', 'ended cancelled']);
 });
 
-test.serial('a worker keeps a long-running job when its lease renewal thread dies and is replaced', async t => {
-  const threads: Thread[] = [];
-  const record = (thread: Thread): number => threads.push(thread);
-  process.on('worker', record);
-  t.teardown(() => process.off('worker', record));
-  let running = 0;
-  const checks = openBackends(t).map(async ({ queue, work }) => {
-    const worker = work(() => {
-      running += 1;
-      return wait(9000);
-    });
-    const reported = once(worker, 'error');
-    const { id } = await queue.add('long', 1, { leaseMs: 6000, ...atMostOnce });
-    t.regex(String(await reported), /lease renewal thread failed/);
-    t.like(await queue.finished(id), { state: 'done' });
-  });
-  await until('both handlers', () => running === 2);
-  await Promise.all(threads.map(thread => thread.terminate()));
-  await Promise.all(checks);
-  t.is(threads.length, 4);
-});
-
-test.serial('finished(), get() and close() respect their timeouts while the server is suspended', async t => {
-  let running = 0;
-  const backends = await Promise.all(
-    openBackends(t).map(async ({ cluster, queue, work }) => {
-      const worker = work((_, { signal }) => {
+test.serial(
+  'a worker keeps a long-running job when its lease renewal thread dies and is replaced',
+  async t => {
+    const threads: Thread[] = [];
+    const record = (thread: Thread): number => threads.push(thread);
+    process.on('worker', record);
+    t.teardown(() => process.off('worker', record));
+    let running = 0;
+    const checks = openBackends(t).map(async ({ queue, work }) => {
+      const worker = work(() => {
         running += 1;
-        return once(signal, 'abort');
-      }).on('error', () => undefined);
-      return { cluster, worker, id: (await queue.add('long', 1)).id };
-    }),
-  );
-  await until('both handlers', () => running === 2);
-  const [server = ''] = getCluster().ids;
-  getCluster().signal(server, 'SIGSTOP');
-  t.teardown(() => getCluster().signal(server, 'SIGCONT'));
-  const failure = { instanceOf: ClusterError };
-  const calls = backends.flatMap(({ cluster, worker, id }) => [
-    t.throwsAsync(
-      new Queue(cluster, 'q', { requestTimeoutMs: 1e9 }).finished(id, { waitMs: 1500 }),
-      failure,
-    ),
-    t.throwsAsync(new Queue(cluster, 'q', { requestTimeoutMs: 200 }).get(id), failure),
-    worker.close({ graceMs: 0 }),
-  ]);
-  // Without their own timeouts, these calls would wait for the default request timeout of 30 s.
-  t.not(
-    await Promise.race([Promise.all(calls), wait(25_000, 'pending', { ref: false })]),
-    'pending',
-  );
-});
+        return wait(9000);
+      });
+      const reported = once(worker, 'error');
+      const { id } = await queue.add('long', 1, { leaseMs: 6000, ...atMostOnce });
+      t.regex(String(await reported), /lease renewal thread failed/);
+      t.like(await queue.finished(id), { state: 'done' });
+    });
+    await until('both handlers', () => running === 2);
+    await Promise.all(threads.map(thread => thread.terminate()));
+    await Promise.all(checks);
+    t.is(threads.length, 4);
+  },
+);
+
+test.serial(
+  'finished(), get() and close() respect their timeouts while the server is suspended',
+  async t => {
+    let running = 0;
+    const backends = await Promise.all(
+      openBackends(t).map(async ({ cluster, queue, work }) => {
+        const worker = work((_, { signal }) => {
+          running += 1;
+          return once(signal, 'abort');
+        }).on('error', () => undefined);
+        return { cluster, worker, id: (await queue.add('long', 1)).id };
+      }),
+    );
+    await until('both handlers', () => running === 2);
+    const [server = ''] = getCluster().ids;
+    getCluster().signal(server, 'SIGSTOP');
+    t.teardown(() => getCluster().signal(server, 'SIGCONT'));
+    const failure = { instanceOf: ClusterError };
+    const calls = backends.flatMap(({ cluster, worker, id }) => [
+      t.throwsAsync(
+        new Queue(cluster, 'q', { requestTimeoutMs: 1e9 }).finished(id, { waitMs: 1500 }),
+        failure,
+      ),
+      t.throwsAsync(new Queue(cluster, 'q', { requestTimeoutMs: 200 }).get(id), failure),
+      worker.close({ graceMs: 0 }),
+    ]);
+    // Without their own timeouts, these calls would wait for the default request timeout of 30 s.
+    t.not(
+      await Promise.race([Promise.all(calls), wait(25_000, 'pending', { ref: false })]),
+      'pending',
+    );
+  },
+);
 
 test('worker --exec survives huge output and a hung command, and runs a job at most once', async t => {
   const marker = join(getCluster().folder, 'charged');

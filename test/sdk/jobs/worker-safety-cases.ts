@@ -44,7 +44,8 @@ export const workerSafetyCases: readonly Case[] = [
     run: async () => assert.deepEqual(await closeWorker(1, 'unstarted'), ['release']),
   },
   {
-    title: 'a retried write reuses its idempotency key, and its outcome stays unknown if the retry is rejected',
+    title:
+      'a retried write reuses its idempotency key, and its outcome stays unknown if the retry is rejected',
     run: async () => {
       const keys: unknown[] = [];
       const gateway: RequestListener = (request, response) => {
@@ -58,7 +59,8 @@ export const workerSafetyCases: readonly Case[] = [
     },
   },
   {
-    title: 'a worker that cannot create its renewal thread reports the error and still renews its leases',
+    title:
+      'a worker that cannot create its renewal thread reports the error and still renews its leases',
     run: async () => {
       const events: string[] = [];
       const backend = {

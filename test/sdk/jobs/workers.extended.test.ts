@@ -152,19 +152,22 @@ testBackends('RetryError accepts fractional, negative and NaN delays', async (t,
   t.deepEqual(seen, [1, 2, 3, 4, 5]);
 });
 
-testBackends('finished() resolves for 2000 jobs that are removed as soon as they complete', async (t, fixture) => {
-  await fixture.queue.configure({ keep: { done: 0 } });
-  const jobs = await fixture.queue.addBulk(
-    Array.from({ length: 2000 }, () => ({ type: 'work', data: 1 })),
-  );
-  const waiting = Promise.all(jobs.map(({ id }) => fixture.queue.finished(id)));
-  const worker = new Worker(fixture.cluster, fixture.queue.name, () => 'done', {
-    concurrency: 100,
-  });
-  t.teardown(() => worker.close({ graceMs: 0 }));
-  const states = new Set((await waiting).map(({ state }) => state));
-  t.deepEqual([...states], ['done']);
-});
+testBackends(
+  'finished() resolves for 2000 jobs that are removed as soon as they complete',
+  async (t, fixture) => {
+    await fixture.queue.configure({ keep: { done: 0 } });
+    const jobs = await fixture.queue.addBulk(
+      Array.from({ length: 2000 }, () => ({ type: 'work', data: 1 })),
+    );
+    const waiting = Promise.all(jobs.map(({ id }) => fixture.queue.finished(id)));
+    const worker = new Worker(fixture.cluster, fixture.queue.name, () => 'done', {
+      concurrency: 100,
+    });
+    t.teardown(() => worker.close({ graceMs: 0 }));
+    const states = new Set((await waiting).map(({ state }) => state));
+    t.deepEqual([...states], ['done']);
+  },
+);
 
 testBackends('a throwing listener emits error and the worker continues', async (t, fixture) => {
   const worker = fixture.work(() => 1);

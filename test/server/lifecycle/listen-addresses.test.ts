@@ -30,15 +30,18 @@ function startListening() {
   return { open, moveTo };
 }
 
-test.serial('a server whose address changes stops listening on the old address after 30 seconds', async t => {
-  mock.timers.enable({ apis: ['setTimeout'] });
-  t.teardown(() => mock.timers.reset());
-  const { open, moveTo } = startListening();
-  await moveTo('127.0.0.1:2');
-  t.deepEqual([...open], ['127.0.0.1:1', '127.0.0.1:2']);
-  mock.timers.tick(30_000);
-  t.deepEqual([...open], ['127.0.0.1:2']);
-});
+test.serial(
+  'a server whose address changes stops listening on the old address after 30 seconds',
+  async t => {
+    mock.timers.enable({ apis: ['setTimeout'] });
+    t.teardown(() => mock.timers.reset());
+    const { open, moveTo } = startListening();
+    await moveTo('127.0.0.1:2');
+    t.deepEqual([...open], ['127.0.0.1:1', '127.0.0.1:2']);
+    mock.timers.tick(30_000);
+    t.deepEqual([...open], ['127.0.0.1:2']);
+  },
+);
 
 test.serial(
   'a server that returns to its original address within the grace period keeps listening on it',

@@ -51,32 +51,38 @@ async function startContender(
   return { child, lock };
 }
 
-test.serial('a suspended process keeps the directory lock, and a killed process loses it immediately', async t => {
-  const path = createDirectory(t);
-  const { child, lock } = await startContender(t, path);
-  t.is(await lock(), 'locked');
-  child.kill('SIGSTOP');
-  t.throws(() => lockDirectory(path), { message: new RegExp(`in use by process ${child.pid};`) });
-  child.kill('SIGKILL');
-  await once(child, 'exit');
-  t.notThrows(() => lockDirectory(path).release());
-});
+test.serial(
+  'a suspended process keeps the directory lock, and a killed process loses it immediately',
+  async t => {
+    const path = createDirectory(t);
+    const { child, lock } = await startContender(t, path);
+    t.is(await lock(), 'locked');
+    child.kill('SIGSTOP');
+    t.throws(() => lockDirectory(path), { message: new RegExp(`in use by process ${child.pid};`) });
+    child.kill('SIGKILL');
+    await once(child, 'exit');
+    t.notThrows(() => lockDirectory(path).release());
+  },
+);
 
-test.serial('exactly one of several racing processes acquires the directory lock of a killed process', async t => {
-  const path = createDirectory(t);
-  const contenders = await Promise.all(Array.from({ length: 6 }, () => startContender(t, path)));
-  while (contenders.length > 0) {
-    const results = await Promise.all(contenders.map(({ lock }) => lock()));
-    t.deepEqual(
-      results.filter(result => !result.includes('is in use')),
-      ['locked'],
-    );
-    for (const { child } of contenders.splice(results.indexOf('locked'), 1)) {
-      child.kill('SIGKILL');
-      await once(child, 'exit');
+test.serial(
+  'exactly one of several racing processes acquires the directory lock of a killed process',
+  async t => {
+    const path = createDirectory(t);
+    const contenders = await Promise.all(Array.from({ length: 6 }, () => startContender(t, path)));
+    while (contenders.length > 0) {
+      const results = await Promise.all(contenders.map(({ lock }) => lock()));
+      t.deepEqual(
+        results.filter(result => !result.includes('is in use')),
+        ['locked'],
+      );
+      for (const { child } of contenders.splice(results.indexOf('locked'), 1)) {
+        child.kill('SIGKILL');
+        await once(child, 'exit');
+      }
     }
-  }
-});
+  },
+);
 
 for (const kind of ['server', 'agent'] as const) {
   testUnless(missingNamespaces())(

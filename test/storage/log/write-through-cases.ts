@@ -49,7 +49,8 @@ export const writeThroughCases: readonly Case[] = [
     },
   },
   {
-    title: 'a durability mark is skipped on a full disk, and the next log records are written at its offset',
+    title:
+      'a durability mark is skipped on a full disk, and the next log records are written at its offset',
     run: async () => {
       const { disk, segment } = await createFixture();
       const { endOffset } = segment;

@@ -105,7 +105,8 @@ export const streamOwnerScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'another server can open a stream with a disconnected member’s ID, and the member can still reconnect',
+    title:
+      'another server can open a stream with a disconnected member’s ID, and the member can still reconnect',
     holds: () => {
       const { open } = setUpStreams();
       open('n1').emit('end');

@@ -5,7 +5,8 @@ import type { Case } from '../../fixtures/cases.ts';
 
 export const factCases: readonly Case[] = [
   {
-    title: 'the cached encoding of a gossip fact is not reused for a later fact from the same server',
+    title:
+      'the cached encoding of a gossip fact is not reused for a later fact from the same server',
     run: () => {
       const facts = [1, 2].map(sequence => fact('n1', { sequence, durable: at(1, sequence) }));
       const read = facts.map(writeFact).map(bytes => readFact(bytes).durable);
