@@ -6,7 +6,7 @@ import { fail } from './support/fail.ts';
 // Keep running, and keep writing the log file, if the terminal or pipe is closed.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => undefined);
 
-// Commands that use no token start child processes too, such as a server's agent.
+// Remove the token from the environment for every command, so that no child process inherits it.
 takeEnvironmentToken();
 
 await createProgram().parseAsync().catch(fail);

@@ -57,7 +57,7 @@ function formatUsageError(text: string): string {
   return `gossip-raft: ${[first, ...more.map(line => line.replace(/^\(?/, '('))].join(' ')}\n`;
 }
 
-/** These commands fsync directories or signal process groups. */
+/** Commands that need a POSIX system, because they fsync directories or signal process groups. */
 const posixCommands = ['server', 'dev', 'evaluate', 'backup', 'restore', 'recover', 'worker'];
 
 /** Rejects a command that cannot work on this operating system before it changes anything. */

@@ -45,7 +45,10 @@ type ClientView = {
 const transferPollMs = 5;
 const describeTimeoutMs = 1000;
 
-/** A longer timer would fire immediately. */
+/**
+ * Caps a timeout at the maximum delay of `setTimeout`, above which the timer would fire
+ * immediately.
+ */
 const capTimeout = (timeoutMs: number): number => Math.min(timeoutMs, timerMaxMs);
 
 /**
@@ -59,7 +62,10 @@ export class ClusterClient {
   readonly #token: ForwardedToken;
   readonly #checks: typeof clientChecks | undefined;
 
-  /** `view` is internal: see `uncheckedClient` and `withToken`. */
+  /**
+   * The `view` parameter is internal. `withToken` and `uncheckedClient` use it to create a client
+   * that shares another client's connections.
+   */
   constructor(options: ClusterClientOptions, view?: ClientView) {
     const { shared, token, isChecked = true } = view ?? {};
     if (shared === undefined) clientChecks.create(options);
@@ -79,16 +85,20 @@ export class ClusterClient {
   }
 
   /**
-   * Returns a view that acts for the holder of `token`, or for an anonymous caller if it is
-   * undefined, and never with this client's own rights. Views are cheap, share connections and
-   * batches, and need no closing. Throws `unauthenticated` for a malformed token or without TLS.
+   * Returns a client that sends requests with the permissions of `token`, or anonymously if `token`
+   * is undefined, and never with this client's own permissions. The returned client shares this
+   * client's connections and batches, so it is cheap and needs no closing. Throws `unauthenticated`
+   * for a malformed token or without TLS.
    */
   withToken(token: string | undefined): ClusterClient {
     const isChecked = this.#checks !== undefined;
     return new ClusterClient(this.#options, { shared: this, token: token ?? '', isChecked });
   }
 
-  /** The token of a view. It is empty in an anonymous view, and undefined if this is no view. */
+  /**
+   * The token that was passed to `withToken`; empty for an anonymous caller. Undefined if this
+   * client was not created by `withToken`.
+   */
   get token(): ForwardedToken {
     return this.#token;
   }
@@ -268,7 +278,7 @@ export class ClusterClient {
     return await changeMembers(this.#link.calls, changes, timeoutMs, this.#token);
   }
 
-  /** The newest configuration that any server knows. */
+  /** Returns the newest membership configuration that any server knows. */
   async currentConfig(timeoutMs: number): Promise<Config> {
     this.#checks?.currentConfig(timeoutMs);
     const responses = await Promise.allSettled(
@@ -338,8 +348,9 @@ export class ClusterClient {
 }
 
 /**
- * The same connections and session without argument checks, for code in this package that has
- * validated its input already. Closing either client closes both.
+ * Returns a client that shares the connections and session of `client` but skips argument checks.
+ * It is for code in this package that has validated its input already. Closing either client closes
+ * both.
  */
 export const uncheckedClient = (client: ClusterClient): ClusterClient =>
   // The private fields of a client from another copy of this package are not accessible.

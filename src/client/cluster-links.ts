@@ -39,8 +39,9 @@ export type ClusterLink = {
 };
 
 /**
- * The links that a client and its views share. While security is being enabled, the main link may
- * use plaintext and a session without an owner, so forwarded tokens get a link of their own.
+ * The connections and write sessions that a client shares with the clients derived from it by
+ * `withToken`. While security is being enabled, the main link may use plaintext and an anonymous
+ * session, so requests with a forwarded token use a second link.
  */
 export class ClusterLinks {
   readonly main: ClusterLink;

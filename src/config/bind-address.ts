@@ -24,7 +24,10 @@ export const resolveListenAddress = (advertised: Endpoint, bind?: BindAddress): 
   port: bind?.port ?? advertised.port,
 });
 
-/** Returns the address for clients on the server's machine. NAT may not route them back to it. */
+/**
+ * Returns the address at which clients on the same machine reach the server. Behind NAT, the
+ * advertised address may not be reachable from that machine.
+ */
 export function resolveLocalAddress(advertised: Endpoint, bind: BindAddress): Endpoint {
   const { host, port } = resolveListenAddress(advertised, bind);
   return { host: connectableHost(host), port };

@@ -112,7 +112,10 @@ const omitUndefined = <T extends object>(values: T): { [Key in keyof T]?: NonNul
     [Key in keyof T]?: NonNullable<T[Key]>;
   };
 
-/** A smaller quota could be filled by state that clients cannot delete. */
+/**
+ * The minimum memory quota. A smaller quota could be filled entirely by state that clients cannot
+ * delete.
+ */
 export const memoryQuotaMinBytes = 16 * mebibyte;
 
 const limitsSchema = z.strictObject(

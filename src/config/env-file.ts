@@ -11,14 +11,20 @@ import { positionAt } from './json-document.ts';
 const fileMaxBytes = mebibyte;
 
 const blank = String.raw`[^\S\n]*`;
-/** The second form is for a Windows path that ends in a backslash. */
+/**
+ * Matches a double-quoted value. The second alternative ignores escapes, for a Windows path that
+ * ends in a backslash.
+ */
 const doubleQuoted = String.raw`"(?:\\[^]|[^"\\])*"|"[^"]*"`;
 const anyQuoted = `${doubleQuoted}|'[^']*'|\`[^\`]*\``;
 const unquoted = '[^\\s#"\'`](?:[^\\n#]*[^\\s#])?';
 const value = `(?:(?<quoted>${anyQuoted})|(?<plain>${unquoted}))${blank}`;
 const variable = String.raw`(?:export[ \t]+)?(?<name>[\w.-]+)`;
 const assignment = `${variable}${blank}(?<rest>=${blank}(?:${value})?)?`;
-/** `\s` includes the byte order mark. */
+/**
+ * Matches a line with an optional assignment and an optional comment. A leading byte order mark
+ * counts as whitespace.
+ */
 const validLine = String.raw`${blank}(?:${assignment})?(?:#[^\n]*)?\n`;
 const statement = new RegExp(String.raw`${validLine}|(?<invalid>[^\n]*)\n`, 'gy');
 const leadingName = new RegExp(`^${blank}${variable}`);

@@ -135,7 +135,8 @@ function findWarning(name: string, value: string): string | undefined {
     return hasRaftPrefix ? 'is not read from this file; set it in the environment' : undefined;
   }
   if (nearest !== name) {
-    // Short names are close to unrelated ones: NAME and HOME to TIME.
+    // Report a typo only for a difference in case or for a setting with an underscore. Short names
+    // give false matches: NAME and HOME both resemble TIME.
     const isTypo = nearest === name.toUpperCase() || nearest.includes('_');
     return isTypo ? `is ignored; did you mean ${nearest}?` : undefined;
   }

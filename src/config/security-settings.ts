@@ -2,7 +2,10 @@ import { dirname, resolve } from 'node:path';
 import { z } from 'zod';
 import { objectError } from './object-error.ts';
 
-/** In rollout order. Processes in adjacent modes can communicate. */
+/**
+ * The security modes, in the order in which a running cluster is secured. Processes in adjacent
+ * modes can communicate.
+ */
 export const securityModes = ['off', 'accept', 'connect', 'require'] as const;
 export type SecurityMode = (typeof securityModes)[number];
 

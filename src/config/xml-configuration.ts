@@ -87,7 +87,10 @@ export function readXmlConfiguration(file: string, text: string): XmlConfigurati
 const isSame = (server: Server, other: Server): boolean =>
   server.id === other.id && isReachableAt(other, server);
 
-/** A wildcard listener is reachable under any host name with its port. */
+/**
+ * Whether `address` refers to the listener. For a wildcard listener such as 0.0.0.0, only the port
+ * has to match.
+ */
 const isReachableAt = (listener: Endpoint, address: Endpoint): boolean =>
   isWildcard(listener.host) ? listener.port === address.port : isSameEndpoint(listener, address);
 

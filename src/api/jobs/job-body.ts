@@ -11,7 +11,10 @@ import { toRetryPolicyBody } from './retry-policy.ts';
 type ListedJob = QueryResult<'jobs.list'>['jobs'][number];
 type JobDetails = NonNullable<QueryResult<'jobs.get'>['found']>;
 
-/** Capped at year 9999: releases up to 0.3.0 stored times that `Date` cannot represent. */
+/**
+ * Formats a Unix time in milliseconds as an ISO date, capped at year 9999. Releases up to 0.3.0
+ * could store times that `Date` cannot represent.
+ */
 export const formatDate = (ms: number): string => new Date(Math.min(ms, dateMaxMs)).toISOString();
 
 export const toJobSummary = (job: ListedJob) => ({
@@ -76,7 +79,10 @@ const toAttemptBody = ({ token, worker, startedAtMs, endedAtMs, end, error }: At
   error: error === undefined ? null : decodeUtf8(error),
 });
 
-/** Returns the fields sent to a worker, except the raw payload and progress. */
+/**
+ * Returns the fields of a claimed job that are sent to the worker. The payload and progress are
+ * left out, because they are appended as raw JSON.
+ */
 export const toClaimedJob = (job: ClaimedJob) => ({
   id: getJobId(job),
   token: job.run.token,

@@ -68,7 +68,10 @@ export const newJobsSchema = z
 /** Returns the raw bytes of a payload. Throws if they exceed the limit. */
 export type PayloadReader = (limit: JsonSizeLimit) => ByteString | undefined;
 
-/** Validates jobs and converts them for `jobs.add`. Errors for a single job omit its index. */
+/**
+ * Validates jobs and converts them to the input of `jobs.add`. If there are several jobs, an error
+ * message includes the index of the invalid one.
+ */
 export function parseNewJobs(
   values: readonly unknown[],
   payloadAt: (index: number) => PayloadReader,

@@ -38,14 +38,20 @@ export function toRetryPolicy({
   return { maxAttempts, backoff: backoff && resolveBackoff(backoff), leaseMs, timeoutMs };
 }
 
-/** Raises the default `maxMs` if the initial delay exceeds it. */
+/**
+ * Fills in the backoff's `maxMs` if it is omitted. The default is raised to the initial delay `ms`
+ * if that delay is longer.
+ */
 const resolveBackoff = ({ kind, ms, maxMs }: NonNullable<RetryPolicyBody['backoff']>) => ({
   kind,
   ms,
   maxMs: maxMs ?? Math.max(ms, defaultRules.backoff.maxMs),
 });
 
-/** Builds the response fields. Null means that the queue or global default applies. */
+/**
+ * Builds the retry and timeout fields of a response. Null means that the queue's default or the
+ * global default applies.
+ */
 export const toRetryPolicyBody = ({
   maxAttempts,
   backoff,

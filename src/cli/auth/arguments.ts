@@ -11,7 +11,8 @@ export const collect =
   (text: string, previous: readonly Value[] = []): readonly Value[] => [...previous, parse(text)];
 
 export function parseName(text: string): string {
-  // A token is a valid name, and names are stored and logged.
+  // A token pasted by mistake would pass the name check, and the secret would then be stored and
+  // logged as a name.
   if (text.startsWith('grt_')) throw new InvalidArgumentError('Expected a name, not a token.');
   if (isAuthName(text)) return text;
   throw new InvalidArgumentError(`Expected ${authNameRule}.`);
@@ -33,7 +34,9 @@ export function parseLabel(text: string): string {
   throw new InvalidArgumentError(`Expected at most ${authLimits.labelBytes} bytes.`);
 }
 
-/** A number without a unit means seconds, as in the other commands. */
+/**
+ * Parses a duration such as `90m` or `7d` to milliseconds. A number without a unit means seconds.
+ */
 export function parseTtlMs(text: string): number {
   const [, count, unit = 's'] = /^(\d+)([smhd])?$/.exec(text) ?? [];
   const ttlMs = Number(count) * (msPerUnit[unit] ?? 0);

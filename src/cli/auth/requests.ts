@@ -31,7 +31,10 @@ export function requireSecurity({ path, security }: LoadedConfiguration): Securi
   throw new StartupError(`security is off in ${path}; enable it with "gossip-raft ${command}"`);
 }
 
-/** Commits an `auth` operation, whose abort reason is a code followed by a message. */
+/**
+ * Commits a change to users, roles or tokens, and throws if it aborts. The abort reason of such an
+ * operation is an error code followed by a message.
+ */
 export async function commit(client: ClusterClient, operation: Operation): Promise<void> {
   const result = await submitOperation(client, operation);
   if (result.type === 'aborted') throw new StartupError(result.reason.replace(/^\w+ /, ''));

@@ -14,7 +14,7 @@ import { formatGrants } from './users.ts';
 
 type IssueOptions = ClientOptions & { readonly out?: string };
 
-/** `gossip-raft token create USER` */
+/** `gossip-raft token create USER`: issues a new token for the user. */
 export const createUserToken = (
   user: string,
   {
@@ -29,11 +29,15 @@ export const createUserToken = (
     ),
   );
 
-/** `gossip-raft token recover SERVER`. Other tokens stay valid, including the lost one. */
+/**
+ * `gossip-raft token recover SERVER`: issues a new admin token, authenticating with the server's
+ * certificate. Existing tokens stay valid, including a lost admin token.
+ */
 export async function recoverAdminToken(name: string, options: IssueOptions): Promise<void> {
   if (!serverName.test(name)) throw new StartupError(`${serverNameRule}, got "${name}"`);
   const configuration = loadConfiguration(resolve(options.config));
-  // In mode `accept` a client without a token would use plaintext and present no certificate.
+  // Force TLS. In security mode `accept`, a client without a token would connect in plaintext and
+  // never present the server's certificate.
   const security = { ...requireSecurity(configuration), mode: 'require' } as const;
   const client = new ClusterClient({
     connectsAtOnce: false,
@@ -70,7 +74,7 @@ export const listTokens = (user: string | undefined, options: ClientOptions): Pr
     }
   });
 
-/** `gossip-raft whoami` */
+/** `gossip-raft whoami`: prints the identity behind the caller's token. */
 export const showOwnToken = (options: ClientOptions): Promise<void> =>
   withUserClient(options, async (client, token) => {
     const id = parseToken(token)?.id ?? '';
@@ -89,7 +93,10 @@ function formatStatus(expiresAtMs: number | undefined, revokedAtMs?: number): st
   return `${Date.now() < expiresAtMs ? 'valid until' : 'expired'} ${formatTime(expiresAtMs)}`;
 }
 
-/** Generates a token and registers its digest. The file comes first, so a bad path has no effect. */
+/**
+ * Generates a token and registers its hash with the cluster. The token file, if requested, is
+ * written first, so that an unwritable path leaves the cluster unchanged.
+ */
 async function issue(
   user: string,
   file: string | undefined,

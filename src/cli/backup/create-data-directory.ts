@@ -121,7 +121,8 @@ async function writeState(
     const header = { clusterName, clusterId: config?.clusterId, position, origin, commandLevel };
     const records = captureState(restoredState);
     const saved = await writeSnapshot(nodeFileSystem, path, header, records);
-    // Install it like a snapshot from a peer, so that the log starts after it.
+    // Install the restored snapshot as if a peer had sent it, so that the log starts after the
+    // snapshot's position.
     if (saved !== undefined) await installFetched(nodeFileSystem, path, saved.path, position);
     opened.metadata.persistVote(position.term, undefined);
     if (config !== undefined) opened.metadata.persistConfig(config);

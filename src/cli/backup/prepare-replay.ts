@@ -8,8 +8,9 @@ import { singleOperation, type Transaction } from '../../machines/runtime/transa
 import { validateBatch, validateTransaction } from '../../server/validation/transaction.ts';
 
 /**
- * Turns a line of logs.txt into a transaction that the leader admits. Malformed data from releases
- * up to 0.3.0 is wrapped and keeps its sequence numbers. Throws UnreadableLine.
+ * Converts a command parsed from logs.txt to a transaction that passes the leader's validation.
+ * Malformed journal data from releases up to 0.3.0 is wrapped rather than dropped, so that sequence
+ * numbers do not shift. Throws UnreadableLine.
  */
 export function prepareReplay(command: RestoredCommand): Transaction {
   const { compare, success, failure } =

@@ -168,8 +168,8 @@ function buildContent(
   inspection: Inspection,
   firstMember: { readonly clusterId: ClusterId; readonly nodeId: string; readonly address: string },
 ): DirectoryContent {
-  // Exceed every term recorded here. Higher terms elsewhere in the old cluster are harmless,
-  // because its messages carry a different cluster ID.
+  // Start at a term above every term in this data directory. Higher terms on other servers of the
+  // old cluster are harmless, because their messages carry a different cluster ID.
   const term = (getHighestTerm(inspection) + 1) as Term;
   const { clusterId, nodeId, address } = firstMember;
   return {

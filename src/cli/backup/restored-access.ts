@@ -21,7 +21,10 @@ export function checkRestoredSecurity(
   );
 }
 
-/** Returns warnings about the revocations that are undone by going back to this state. */
+/**
+ * Returns warnings that tokens revoked after this state was saved become valid again when the state
+ * is restored.
+ */
 export function describeRevivedTokens(states: States, since: string): string[] {
   const { users, tokens } = authState(states);
   if (users.size === 0) return [];

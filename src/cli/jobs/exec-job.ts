@@ -4,15 +4,24 @@ import { type Job, type JobEnded, UnrecoverableError } from '../../sdk/jobs/job.
 
 /** Time between SIGTERM and SIGKILL when a command is aborted. */
 const graceMs = 10_000;
-/** A command keeps its worker slot until SIGKILL has taken effect. */
+/**
+ * How long the worker waits for an aborted command. It exceeds `graceMs`, so that the command
+ * counts towards the worker's concurrency until SIGKILL has ended it.
+ */
 export const commandAbortGraceMs = graceMs + 2000;
 const errorMaxLength = 2000;
-/** Far above the result limit, because whitespace in JSON output is not stored. */
+/**
+ * Maximum number of characters kept from a command's output. It is far above the size limit of a
+ * job result, because whitespace in JSON output is not stored.
+ */
 const outputMaxLength = 1024 * 1024;
 
 const runningCommands = new Set<() => void>();
 
-/** Commands have their own process groups, so they would outlive the worker. */
+/**
+ * Kills all running job commands. They have their own process groups and would otherwise outlive
+ * the worker.
+ */
 export function killRunningCommands(): void {
   for (const kill of runningCommands) kill();
 }

@@ -21,7 +21,8 @@ export async function runWorker(
     readonly grace: number;
   },
 ): Promise<void> {
-  // An unset shell variable would otherwise use up every job in the queue.
+  // An empty command, as from an unset shell variable, succeeds at once and would complete every
+  // job in the queue without doing any work.
   if (options.exec.trim() === '') {
     throw new StartupError('--exec is empty; pass the command to run for each job');
   }
@@ -48,7 +49,8 @@ export async function runWorker(
   );
   worker.on('ended', ({ id }, { message }) => log(`${id}: ${message}`));
   worker.on('error', error => {
-    // An invalid token never becomes valid again, and it can neither renew nor settle a job.
+    // Exit if the access token is rejected. It will not become valid again, and without it the
+    // worker cannot renew leases or report results.
     if ('code' in error && error.code === 'unauthenticated') fail(new StartupError(error.message));
     log(error.message);
   });

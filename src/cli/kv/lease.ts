@@ -15,7 +15,10 @@ type Options = { readonly config: string };
 
 const msPerSecond = 1000;
 const pageLimit = 1000;
-/** These reads go to the leader, because only the leader tracks lease deadlines. */
+/**
+ * Read options for lease queries. They must go to the leader, because only the leader tracks lease
+ * deadlines.
+ */
 const leaseRead = { consistency: 'lease' } as const;
 
 /** `gossip-raft lease grant SECONDS`: grants a lease and prints its ID. */

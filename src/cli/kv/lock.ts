@@ -97,7 +97,8 @@ async function runWhileHeld(
   });
   // Forward signals to the command. The lock is released only after the command exits.
   const forwardSignal = (signal: NodeJS.Signals): void => {
-    // A terminal sends SIGINT to the child itself, and a second one force-quits many programs.
+    // On Ctrl-C the terminal already sends SIGINT to the child. Do not forward it, because a second
+    // SIGINT force-quits many programs.
     if (signal !== 'SIGINT' || !process.stdin.isTTY) child.kill(signal);
   };
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, forwardSignal);

@@ -6,11 +6,12 @@ import { mainPath } from '../node-command.ts';
 const restartAfterMs = 1000;
 const checkIntervalMs = 2000;
 /**
- * Checks without a heartbeat before the agent is killed. Counting checks instead of elapsed time
- * avoids killing a healthy agent after this process has stalled.
+ * Number of consecutive liveness checks without a heartbeat after which the agent is killed.
+ * Counting checks instead of elapsed time avoids killing a healthy agent after this process has
+ * stalled.
  */
 const missedChecksMax = 5;
-/** Checks to wait for the first heartbeat of a new agent. */
+/** Number of liveness checks within which a new agent must send its first heartbeat. */
 const startupChecksMax = 30;
 /** Limits attempts at a clean shutdown, in case the agent cannot start at all. */
 const stopAttemptsMax = 3;

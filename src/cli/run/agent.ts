@@ -59,8 +59,8 @@ export async function runAgent(name: string): Promise<void> {
   };
   sendHeartbeat();
   setInterval(sendHeartbeat, heartbeatIntervalMs).unref();
-  // An orphaned agent keeps its instances until the lease expires, because a restarted server may
-  // bring a new agent that adopts them.
+  // After its server exits, the agent keeps the service instances running until its lease expires.
+  // If the server restarts in time, the new agent adopts those instances.
   setInterval(() => {
     if (!hasServer && !agent.isBusy && agent.isLeaseExpired) process.exit(0);
   }, orphanPollMs).unref();
@@ -126,7 +126,10 @@ async function startAgent(node: string, configuration: LoadedConfiguration, dire
   return { agent, close };
 }
 
-/** The client and the agent's listeners share one credential store, so they agree on the mode. */
+/**
+ * Creates a cluster client that authenticates with the server's certificate. The agent's listeners
+ * share the client's credential store, so that both use the same security mode.
+ */
 function connectAsServer(name: string, configuration: LoadedConfiguration) {
   const identity = { kind: 'server', name } as const;
   const client = createClusterClient(configuration, { connectsAtOnce: true, identity });
@@ -135,7 +138,10 @@ function connectAsServer(name: string, configuration: LoadedConfiguration) {
   return { client, credentials };
 }
 
-/** Cleans up the logs of instances that no longer exist. Runs hourly, which retries a failure. */
+/**
+ * Cleans up the logs of service instances that no longer exist. It is called hourly, so a failed
+ * cleanup needs no retry of its own.
+ */
 export async function sweepLogs(
   client: Pick<ClusterClient, 'query'>,
   logs: InstanceLogs,

@@ -27,7 +27,8 @@ export async function openDeploymentGateway(
 ): Promise<DeploymentListener | undefined> {
   if (workloads === undefined) return undefined;
   const { gatewayPort: port, gatewayHost: host, gatewayToken: token } = workloads;
-  // Views act for the sender, never with the rights of the agent's certificate.
+  // Deploy with the sender's token, so that the request never gets the permissions of the agent's
+  // certificate.
   const answer = (text: Uint8Array, sender: DocumentSender) =>
     deploy(text, { client: client.withToken(sender.userToken), workloads, ...sender }).catch(
       formatFailure,

@@ -61,7 +61,8 @@ export async function runLocalCluster(options: Options): Promise<void> {
   });
   servers.setDesired(Object.keys(configuration.nodes));
   let hasFileChanged = false;
-  // Running servers propose the membership change themselves. This only starts added servers.
+  // Start the servers that are added to the configuration file. The running servers propose the
+  // membership change themselves.
   const unwatch = watchConfiguration(configuration.path, {
     changed: ({ nodes }) => {
       hasFileChanged ||= !isDeepStrictEqual(nodes, configuration.nodes);

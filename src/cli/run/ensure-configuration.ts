@@ -2,7 +2,10 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { nextFreePort } from '../support/next-free-port.ts';
 
-/** Below the ephemeral port range, which starts at 32768. */
+/**
+ * First port to try for the local servers. It is below the ephemeral port range, which starts at
+ * 32768.
+ */
 const firstPort = 17_051;
 const serverCount = 3;
 

@@ -57,11 +57,13 @@ export async function reconcileAsServer(
 }
 
 /**
- * Applies edits made to the server list while a single-machine cluster was stopped. Servers only
- * propose edits that they observe while running. The caller starts the listed servers.
+ * Updates the membership of a single-machine cluster whose server list was edited while the cluster
+ * was stopped. Servers only propose edits that they observe while running. The caller starts the
+ * listed servers.
  *
- * An unlisted member is removed only if it is stopped and its data directory is here. It runs once
- * more for that, because the change needs a majority of the old membership.
+ * A member that is no longer listed is removed only if it is stopped and its data directory is on
+ * this machine. That member is started temporarily, because its removal needs a majority of the old
+ * membership.
  */
 export class LocalMembership {
   readonly #options: Options;
@@ -71,7 +73,10 @@ export class LocalMembership {
     this.#options = options;
   }
 
-  /** Resolves when the membership matches. Throws a StartupError if progress stalls. */
+  /**
+   * Resolves when the cluster's membership matches the configured server list. Throws a
+   * StartupError if progress stalls.
+   */
   async reconcile(): Promise<void> {
     try {
       let previous = '';
@@ -89,7 +94,10 @@ export class LocalMembership {
     }
   }
 
-  /** Returns the reason to keep waiting, or undefined when the membership matches. */
+  /**
+   * Runs one reconciliation step. Returns the reason to keep waiting, or undefined once the
+   * membership matches the configuration.
+   */
   async #step(): Promise<string | undefined> {
     const { client, configuration } = this.#options;
     const view = await fetchClusterView(client);
@@ -158,7 +166,10 @@ export class LocalMembership {
     this.#retiring.set(id, child);
   }
 
-  /** Returns undefined if the server has no readable metadata here. */
+  /**
+   * Reads the data directory ID from the server's metadata.json. Returns undefined if the file is
+   * missing or unreadable.
+   */
   #readDirectoryId(id: string): unknown {
     const path = join(this.#options.configuration.dataRoot, id, 'metadata.json');
     try {

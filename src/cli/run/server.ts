@@ -34,7 +34,10 @@ type ServeOptions = HttpFlags & {
   readonly unlistedAddress?: Endpoint;
 };
 
-/** Returns the server list as announced to peers, and the listen address if it differs. */
+/**
+ * Returns the server list as announced to peers, and this server's listen address if it differs
+ * from the announced one.
+ */
 function resolveAddresses(
   { nodes }: LoadedConfiguration,
   id: string,
@@ -50,8 +53,9 @@ function resolveAddresses(
 
 /** `gossip-raft server NAME`: runs one server until a signal stops it. */
 export async function serve(options: ServeOptions): Promise<void> {
-  // All B+ tree nodes loaded from a snapshot survive, so V8 would allocate later nodes directly in
-  // old space, including the short-lived copies that every write makes.
+  // Disable V8's pretenuring. The B+ tree nodes loaded from a snapshot are all long-lived, so V8
+  // would allocate later nodes directly in old space, including the short-lived copies that every
+  // write makes.
   setFlagsFromString('--no-allocation-site-pretenuring');
   const configuration = loadConfiguration(resolve(options.config));
   const settings = serverSettings(configuration.path, process.env);

@@ -37,7 +37,10 @@ export function setField(text: string, field: readonly string[], value: unknown)
 export const formatConfiguration = (value: object): string =>
   `${JSON.stringify(value, undefined, 2)}\n`;
 
-/** Gateways reject requests for host names that `allowedHosts` does not list. */
+/**
+ * Builds the `allowedHosts` setting from `hosts`. Gateways reject requests for unlisted host names;
+ * IP addresses and localhost need no entry.
+ */
 export function allowHostNames(hosts: readonly string[]) {
   const allowedHosts = [...new Set(hosts)].filter(host => !isIP(host) && host !== 'localhost');
   return allowedHosts.length === 0 ? {} : { allowedHosts };

@@ -33,7 +33,10 @@ type InitOptions = {
   readonly caKey?: string;
 };
 
-/** `gossip-raft init`: works offline and overwrites nothing. */
+/**
+ * `gossip-raft init`: creates the configuration and credentials of a new cluster. It contacts no
+ * server and overwrites no file.
+ */
 export async function initCluster(
   servers: readonly string[],
   options: InitOptions & { readonly dir: string; readonly name: string },

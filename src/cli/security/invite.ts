@@ -39,7 +39,10 @@ type Options = ClientOptions & {
   readonly caKey?: string;
 };
 
-/** `gossip-raft member invite`. Only the invitation goes to stdout. */
+/**
+ * `gossip-raft member invite`: creates an invitation with which a new server can join. Nothing but
+ * the invitation is printed to stdout, so it can be piped.
+ */
 export async function inviteMember(server: string, options: Options): Promise<void> {
   const [name, endpoint] = parseServerArgument(server);
   const configuration = loadSecuredConfiguration(options.config);
@@ -74,7 +77,7 @@ export async function inviteMember(server: string, options: Options): Promise<vo
       sealed: toByteString(sealed),
       ttlMs: 1000 * options.ttl,
     });
-    // A CA rotation reissues the certificates that it finds in this directory.
+    // Keep a copy in the TLS directory, so that a later CA rotation reissues this certificate too.
     writeFiles(keyPairOutput(security.tls, identity, pair));
     const ca = formatCertificates(readCaBundle(security.tls));
     print(formatInvitation({ clusterName, servers, ca, secret }));
@@ -85,7 +88,7 @@ export async function inviteMember(server: string, options: Options): Promise<vo
   });
 }
 
-/** `gossip-raft member uninvite` */
+/** `gossip-raft member uninvite`: cancels a server's invitation to join the cluster. */
 export async function cancelInvitation(name: string, options: ClientOptions): Promise<void> {
   assertValidName(name);
   await withClient(options, async client => {
@@ -112,7 +115,10 @@ function assertUnused(servers: Invitation['servers'], name: string, endpoint: En
   throw new StartupError(`${formatAddress(endpoint)} is already used by ${owner.id}`);
 }
 
-/** The operator's settings with the new member list, and without paths on the operator's machine. */
+/**
+ * Builds the configuration for the invited server: the operator's settings with the new member
+ * list, without paths that exist only on the operator's machine.
+ */
 function deriveConfiguration(
   configuration: SecuredConfiguration,
   servers: Invitation['servers'],

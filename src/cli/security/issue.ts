@@ -44,7 +44,7 @@ export async function issueCertificate(identity: Identity, options: Options): Pr
   for (const { path } of files) print(`  ${path}`);
 }
 
-/** Loads the CA in the directory's `ca.pem` that the key file belongs to. */
+/** Loads the CA private key and finds the matching certificate in the directory's `ca.pem`. */
 export function loadAuthority(
   directory: string,
   key = caKeyFile(directory),
@@ -54,7 +54,10 @@ export function loadAuthority(
   return CertificateAuthority.load(readPem(cert), keyPem, { cert, key });
 }
 
-/** A server's own host, or every server's host for a gateway, plus `allowedHosts`. */
+/**
+ * Returns the hosts that a certificate must cover: `allowedHosts`, plus the server's own host or,
+ * for a gateway, the hosts of all servers.
+ */
 export function configuredHosts(
   { nodes, allowedHosts }: ClusterConfiguration,
   { kind, name }: Identity,

@@ -20,7 +20,10 @@ import { runOperation } from '../support/run-operation.ts';
 import { commandTimeoutMs, withClient } from '../support/with-client.ts';
 import { configurationFileName } from './configuration-file.ts';
 
-/** `gossip-raft join`. The invitation is removed last, so an interrupted run can be repeated. */
+/**
+ * `gossip-raft join`: sets up a new server from an invitation read from stdin. The invitation is
+ * invalidated last, so an interrupted run can be repeated.
+ */
 export async function joinCluster({ dir }: { readonly dir: string }): Promise<void> {
   const invitation = parseInvitation(await readSecretLine());
   const { name, address, configuration, ...pair } = await fetchJoinFiles(invitation);

@@ -4,7 +4,7 @@ import { writeFiles } from '../../security/issuing/write-files.ts';
 import { print } from '../support/print.ts';
 import { loadSecuredConfiguration, readConfigurationText, setField } from './configuration-file.ts';
 
-/** `gossip-raft security mode MODE` */
+/** `gossip-raft security mode MODE`: sets the security mode in the configuration file. */
 export function setSecurityMode(
   mode: SecurityMode,
   options: { readonly config: string; readonly force?: boolean },

@@ -2,7 +2,10 @@ import type { MemberView } from '../../client/cluster/member-view.ts';
 import type { SecurityMode } from '../../config/security-settings.ts';
 import { authLevel } from '../../machines/auth/state.ts';
 
-/** The state of the operator's files. CAs are given by fingerprint. */
+/**
+ * The security settings in the operator's local configuration and TLS files. CAs are identified by
+ * fingerprint.
+ */
 export type LocalState = {
   readonly mode: SecurityMode;
   readonly hasToken: boolean;
@@ -15,13 +18,16 @@ export type RolloutMember = Pick<
   'id' | 'reachable' | 'isFollowing' | 'commandLevel' | 'security'
 >;
 export type Rollout = {
-  /** The next command; undefined if the cluster is secured and no rotation is in progress. */
+  /**
+   * The command that the operator should run next; undefined if the cluster is secured and no CA
+   * rotation is in progress.
+   */
   readonly next: string | undefined;
-  /** Why the next step is unsafe, or the last one is incomplete. */
+  /** Reasons not to run the next command yet: it is unsafe, or the previous step is incomplete. */
   readonly blockers: readonly string[];
 };
 
-/** An anonymous caller counts as active for this long. */
+/** A client without a token counts as still active for this long after its last request. */
 const activeMs = 5000;
 const nextModeCommands = {
   off: 'security init',

@@ -18,10 +18,16 @@ import { configuredHosts, previousHosts } from './issue.ts';
 
 type Options = { readonly config: string };
 
-/** Replaces `ca.key` at `reissue`. Before that, not every machine trusts its signatures. */
+/**
+ * Path of the new CA's key during a rotation. It replaces `ca.key` only in the `reissue` step,
+ * because until then not every machine trusts the new CA.
+ */
 const nextKeyFile = (directory: string): string => join(directory, 'ca.next.key');
 
-/** `gossip-raft tls rotate-ca start`. It does not need the old key. */
+/**
+ * `gossip-raft tls rotate-ca start`: adds a new CA to the trusted CAs. The old CA's key is not
+ * needed.
+ */
 export async function startRotation(
   options: Options & { readonly caCert?: string },
 ): Promise<void> {
@@ -43,7 +49,7 @@ export async function startRotation(
   printNextStep('reissue');
 }
 
-/** `gossip-raft tls rotate-ca reissue` */
+/** `gossip-raft tls rotate-ca reissue`: reissues the certificates, signed by the new CA. */
 export async function reissueCertificates(
   options: Options & { readonly caKey?: string; readonly days?: number },
 ): Promise<void> {
@@ -68,7 +74,7 @@ export async function reissueCertificates(
   printNextStep('finish');
 }
 
-/** `gossip-raft tls rotate-ca finish` */
+/** `gossip-raft tls rotate-ca finish`: removes the old CA from the trusted CAs. */
 export function finishRotation(options: Options): void {
   const configuration = loadSecuredConfiguration(options.config);
   const { tls } = configuration.security;

@@ -21,7 +21,10 @@ export function parseServerArgument(text: string): [name: string, endpoint: Endp
   throw new StartupError(`${name}: expected an address that others can reach, got ${address}`);
 }
 
-/** Names become file names and parts of URIs. */
+/**
+ * Throws unless `name` is a valid server or gateway name. Names are restricted because they appear
+ * in file names and URIs.
+ */
 export function assertValidName(name: string): void {
   if (serverName.test(name)) return;
   throw new StartupError(`${serverNameRule}, got ${JSON.stringify(name.slice(0, 64))}`);

@@ -9,7 +9,10 @@ import { print } from '../support/print.ts';
 import { withClient } from '../support/with-client.ts';
 import { assessRollout } from './rollout.ts';
 
-/** `gossip-raft security status`. Exits with code 1 unless the next step is safe. */
+/**
+ * `gossip-raft security status`: prints the progress of enabling security or rotating the CA. Exits
+ * with code 1 unless the next step is safe.
+ */
 export const showSecurityStatus = (options: ClientOptions): Promise<void> =>
   withClient(options, async (client, { security }) => {
     const { members, reason } = await fetchClusterView(client);

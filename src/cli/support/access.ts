@@ -17,14 +17,20 @@ export function readAccess({ tokenFile, ca }: AccessOptions): { token?: string; 
   };
 }
 
-/** Also decodes UTF-16 with a byte order mark, which `>` writes in Windows PowerShell. */
+/**
+ * Reads a text file as UTF-8, or as UTF-16 if it has that byte order mark. Windows PowerShell
+ * writes UTF-16 when output is redirected with `>`.
+ */
 function readSavedText(file: string): string {
   const bytes = readBytes(file);
   const mark = bytes.subarray(0, 2).toString('hex');
   return new TextDecoder({ fffe: 'utf-16le', feff: 'utf-16be' }[mark] ?? 'utf-8').decode(bytes);
 }
 
-/** The error never quotes the text, which may be most of a token or another secret. */
+/**
+ * Returns the trimmed token, or throws if it is malformed. The error never quotes the input, which
+ * may contain a secret.
+ */
 function requireToken(text: string, source: string): string {
   const token = text.trim();
   if (parseToken(token) !== undefined) return token;

@@ -17,7 +17,7 @@ type Options = AccessOptions & {
 };
 
 const microsecondsPerMs = 1000;
-/** Twice the gateway's own deadline. */
+/** Timeout of a benchmark request: twice the gateway's default request deadline. */
 const requestTimeoutMs = 10_000;
 const detailMaxLength = 500;
 

@@ -12,7 +12,10 @@ import { transactionCodec } from '../../machines/runtime/transaction.ts';
 import { permissionNames } from '../../transport/wire/access.ts';
 import { codecSchema, integerSchema, nameSchema } from './codec-schema.ts';
 
-/** `Infinity` is allowed: the client caps a timeout at the longest timer of Node.js. */
+/**
+ * A duration in milliseconds. `Infinity` is allowed, because the client caps timeouts at the
+ * maximum delay of `setTimeout`.
+ */
 export const durationSchema = z.custom(
   value => typeof value === 'number' && value >= 0,
   'expected milliseconds, 0 or more',
@@ -38,7 +41,10 @@ export function createArgumentCheck(call: string, parameters: Readonly<Record<st
   };
 }
 
-/** Checks `token` and `ca` without quoting them, as a schema's message would. */
+/**
+ * Validates the `token` and `ca` options. It uses no schema, because a schema's error message would
+ * quote the secret.
+ */
 export function assertSecrets(call: string, name: string, options: unknown): void {
   if (typeof options !== 'object')
     throw new InvalidArgumentError(`${call}: ${name}: expected an object`);

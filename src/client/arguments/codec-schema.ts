@@ -8,8 +8,9 @@ import { optionsSchema, suggestName } from '../../common/errors/arguments.ts';
 const schemas = new WeakMap<HasLayout, z.ZodType>();
 
 /**
- * The schema of the values that a codec encodes faithfully. Encoders trust their input: they skip
- * unknown fields, take any truthy value for `true` and truncate wide characters in byte strings.
+ * Builds a zod schema that accepts only values that the codec can encode without loss. Encoders do
+ * not validate: they skip unknown fields, treat any truthy value as `true` and truncate wide
+ * characters in byte strings.
  */
 export function codecSchema(codec: HasLayout): z.ZodType {
   const cached = schemas.get(codec);
@@ -27,7 +28,7 @@ export function fieldSchemas({ layout }: HasLayout): Record<string, z.ZodType> {
   return Object.fromEntries(entries.map(([name, codec]) => [name, codecSchema(codec)]));
 }
 
-/** One of `names`; the error suggests the nearest. */
+/** A schema that accepts one of `names`. Its error message suggests the most similar name. */
 export const nameSchema = (names: readonly string[]): z.ZodType =>
   z.enum(names, { error: ({ input }) => suggest(input, names) });
 
@@ -76,7 +77,10 @@ function buildSchema(layout: Layout): z.ZodType {
   }
 }
 
-/** `measure` returns the size in bytes, or -1 for a value of another type. */
+/**
+ * Builds a schema for a value with a size limit. `measure` returns the value's size in bytes, or -1
+ * if the value has the wrong type.
+ */
 function sizedSchema(
   kind: string,
   { min, max }: { readonly min: number; readonly max: number },

@@ -15,7 +15,10 @@ export const rangeQueryFields = z.object(fieldSchemas(queryCodec('keys.range')))
 
 const allKeysHint = "to select all keys, pass { start: '', end: '' }";
 
-/** A selector that is present but undefined is usually an unset variable. */
+/**
+ * Lists the selector fields that are explicitly set to undefined, which usually means that the
+ * caller passed an unset variable.
+ */
 const undefinedFields = (selector: Selector): string[] =>
   (['prefix', 'start', 'end'] as const).filter(
     name => name in selector && selector[name] === undefined,

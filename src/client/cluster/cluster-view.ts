@@ -19,7 +19,10 @@ export type ClusterView = HealthReport & {
   readonly foreigners: readonly ForeignPeerView[];
   /** Clients that currently write through the leader. */
   readonly callers: ServerDescription['callers'];
-  /** From the leader, or else the most up-to-date server. Empty unless requested. */
+  /**
+   * Job activity per queue, as reported by the leader or else by the most up-to-date server. Empty
+   * unless requested.
+   */
   readonly queues: ServerDescription['queues'];
   readonly staleJobTokens: number;
   /** Number of queues left out of `queues` because of the reporting limit. */
@@ -69,7 +72,10 @@ const hasKnownCause = (error: unknown, server: string): error is ClusterError =>
   error.code === 'serverUnreachable' &&
   error.message !== unreachableError(server).message;
 
-/** A 0.1 server rejects newer clients without stating its version. Only 0.1 uses this wording. */
+/**
+ * Detects a rejection from a version 0.1 server. Such a server does not state its version, but no
+ * later version uses this wording.
+ */
 const isLegacyRejection = (error: unknown): boolean =>
   error instanceof ClusterError && error.message.startsWith('this is cluster "');
 

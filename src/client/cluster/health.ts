@@ -67,7 +67,9 @@ function describeMissingLeader(members: readonly MemberView[]): string {
     : `the leader ${leader.id} cannot be reached from here`;
 }
 
-/** Lists a member's problems, each worded to follow the member's name. */
+/**
+ * Lists a member's problems as phrases without a subject. The caller prepends the member's name.
+ */
 function findProblems(member: MemberView, leader: string | undefined): string[] {
   const { standing, address, isRecovering, fact } = member;
   if (standing === 'outside') return ['is not a member'];

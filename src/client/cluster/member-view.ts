@@ -33,7 +33,10 @@ export type MemberView = {
   /** The server will be removed as soon as that is safe. */
   readonly isLeaving: boolean;
   readonly fact: Fact | undefined;
-  /** Age of `fact` in milliseconds; 0 if the server responded directly. */
+  /**
+   * Age in milliseconds of the server's gossiped status (`fact`); 0 if the server responded
+   * directly.
+   */
   readonly ageMs: number;
   /** Activity counters since the server started; undefined if it is unreachable. */
   readonly counters: ServerDescription['counters'];

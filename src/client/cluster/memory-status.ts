@@ -18,7 +18,10 @@ export function readMemoryStatus(metrics: readonly MachineMetric[]): MemoryStatu
   return { usedBytes, quotaBytes, isNearQuota: usedBytes >= warningFraction * quotaBytes };
 }
 
-/** Health warnings about the quota, worded to follow the server's name. */
+/**
+ * Returns health warnings about the memory quota, as phrases to which the caller prepends the
+ * server's name.
+ */
 export function quotaWarnings(metrics: readonly MachineMetric[]): string[] {
   const status = readMemoryStatus(metrics);
   if (!status?.isNearQuota) return [];

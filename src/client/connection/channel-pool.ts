@@ -15,7 +15,10 @@ type Target = Endpoint & { readonly id: string };
 type Call = CallProperties<unknown, unknown>['call'];
 type Channel = { readonly client: ClientToServerClient; streamCount: number };
 
-/** Long-lived streams per channel. The rest is reserved for reads and writes. */
+/**
+ * Maximum number of long-lived streams per gRPC channel. The other half of the channel's HTTP/2
+ * streams is reserved for reads and writes.
+ */
 const longStreamsMax = streamsMax / 2;
 
 /** The channels to one server. They are replaced when the security mode or a certificate changes. */
@@ -40,7 +43,10 @@ export class ChannelPool {
     return this.#channels[0].client;
   }
 
-  /** Why TLS failed, unless a call has succeeded or a connection was refused since. */
+  /**
+   * The cause of the last TLS failure. It is cleared when a call succeeds or a connection is
+   * refused.
+   */
   get tlsFailure(): string | undefined {
     return this.#tlsFailure;
   }
@@ -50,7 +56,10 @@ export class ChannelPool {
     return this.openLongStream(open, this.#watchChannels);
   }
 
-  /** Adds a channel when all are full, because HTTP/2 would queue the stream without an error. */
+  /**
+   * Opens a long-lived stream. If all channels are at their stream limit, it adds a channel,
+   * because HTTP/2 would silently queue the stream.
+   */
   openLongStream<Stream extends EventEmitter>(
     open: (client: ClientToServerClient) => Stream,
     channels: Channel[] = this.#channels,
@@ -80,7 +89,8 @@ export class ChannelPool {
     this.#channels = [{ client: this.#connect(), streamCount: 0 }];
     this.#watchChannels = [];
     this.#tlsFailure = undefined;
-    // Streams outlive a closed channel, and a plaintext one must not go on to carry tokens.
+    // Closing a channel does not end its streams. Cancel them, so that no token is sent over an old
+    // plaintext stream.
     for (const { call } of calls) call?.cancelWithStatus(status.UNAVAILABLE, 'credentials changed');
   }
 

@@ -18,7 +18,10 @@ export type ClientAccess = {
   readonly isGateway?: boolean | undefined;
 };
 
-/** Plain data, so that another thread can create an equivalent client. */
+/**
+ * A client's token and TLS settings. They are plain data, so that another thread can create an
+ * equivalent client from them.
+ */
 export type ClientSecurity = ClientAccess & CredentialSource;
 
 const malformedMessage = 'the token is malformed: expected grt_ID_SECRET, 64 characters in total';
@@ -26,7 +29,7 @@ const plaintextMessage =
   'a token is sent only over TLS, but security is off in the configuration; ' +
   'use the configuration or the CA of the secured cluster, or omit the token';
 
-/** The credentials that the connections of one directory share. */
+/** The TLS credentials and token shared by all connections of one `ServerDirectory`. */
 export class ClientCredentials {
   readonly store: CredentialStore;
   /** The connections carry tokens, so they must never use plaintext. */

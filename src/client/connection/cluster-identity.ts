@@ -27,7 +27,9 @@ export class ClusterIdentity {
     this.#reportedIds.set(server, clusterId);
   }
 
-  /** Adopts the ID that most of `servers` reported. Returns true if the ID changed. */
+  /**
+   * Adopts the cluster ID that most of `servers` reported. Returns true if the adopted ID changed.
+   */
   decide(servers: readonly string[], isFinal: boolean): boolean {
     for (const server of this.#reportedIds.keys()) {
       if (!servers.includes(server)) this.#reportedIds.delete(server);
@@ -35,7 +37,8 @@ export class ClusterIdentity {
     const [best] = [...this.#countVotes()].sort(([, a], [, b]) => b - a);
     if (best === undefined || best[0] === this.#clusterId) return false;
     const isMajority = best[1] > servers.length / 2;
-    // A plurality suffices once all requests have finished, but only a majority changes a known ID.
+    // If no cluster ID is known and all requests have finished, the most common ID wins. Replacing
+    // a known ID takes a majority of the servers.
     const isEnough = isMajority || (isFinal && !this.isKnown);
     if (isEnough) [this.#clusterId] = best;
     return isEnough;

@@ -14,7 +14,9 @@ const probeTimeoutMs = 300;
 const successorWaitMs = 20;
 /** Minimum time for which a server holds a repeated probe open, in case it wins an election. */
 const electionWaitMs = 500;
-/** Time allowed for the response after that long poll ends. */
+/**
+ * Extra time for a probe's response to arrive after the server has stopped waiting for an election.
+ */
 const responseMarginMs = 100;
 /**
  * Exponential backoff between searches. Without it, probes from thousands of clients could keep the
@@ -137,7 +139,10 @@ function probeAll(
   });
 }
 
-/** Returns the server's term if it is leader. Older servers report this only in their own fact. */
+/**
+ * Returns the server's term if it is the leader. Older servers report their role only in their own
+ * entry of the gossip map.
+ */
 function getLeaderTerm({ description }: DescribeReply): number | undefined {
   const [ownEntry] = description?.facts ?? [];
   if (ownEntry === undefined || description?.leadsTerm !== undefined) return description?.leadsTerm;

@@ -43,7 +43,10 @@ export type ServerAddress = Endpoint & {
 
 type Callback<Reply> = (error: ServiceError | null, reply?: Reply) => void;
 
-/** After this long, try the query stream again: the server may have been upgraded. */
+/**
+ * How long queries use unary calls to a server that has no query stream. After that the client
+ * tries the stream again, in case the server was upgraded.
+ */
 const unaryFallbackMs = 60_000;
 
 /** The channel to one server, with its calls as promises. A failed call rejects. */
@@ -199,7 +202,10 @@ export class ServerConnection {
     return this.#credentials?.createMetadata() ?? new Metadata();
   }
 
-  /** Resolves with a refusal if the server denied access: every unary reply has that field. */
+  /**
+   * Makes a unary gRPC call. If the server denies access, the promise resolves with a reply whose
+   * `refused` field is set.
+   */
   #call<Reply>(
     timeoutMs: number,
     start: (options: { deadline: number }, done: Callback<Reply>) => void,

@@ -14,7 +14,7 @@ export type ServerDescription = {
   readonly leader: string | undefined;
   /** Undefined while the server belongs to no cluster. */
   readonly config: Config | undefined;
-  /** The server's gossip map, starting with its own fact. */
+  /** The gossiped status of each server that this server knows, starting with its own. */
   readonly facts: readonly GossipEntry[];
   readonly connectedPeers: readonly string[];
   readonly startedAtWallMs: number;

@@ -70,7 +70,7 @@ export class ServerDirectory {
     return this.#isClosed;
   }
 
-  /** Registers a stream to be closed together with the directory. */
+  /** Registers a stream to be closed when this `ServerDirectory` closes. */
   register(stream: { close(): void }): void {
     this.#streams.add(stream);
   }
@@ -179,8 +179,8 @@ export class ServerDirectory {
   }
 
   async #poll(connection: ServerConnection): Promise<void> {
-    // A refusal of a request without an ID means that the cluster name differs, so the ID in that
-    // refusal must not count.
+    // If a server refuses a request that carried no cluster ID, its cluster name differs from ours.
+    // Its cluster ID must then not count towards the majority.
     const hasIdentity = this.#identity.isKnown;
     const { description, refused } = await connection.describe(pollTimeoutMs, { isBrief: true });
     const config = description?.config ? readConfig(description.config) : undefined;

@@ -25,7 +25,10 @@ export type WorkListener = {
 };
 
 const retryMs = 50;
-/** The leader sends a keep-alive every second. */
+/**
+ * The stream counts as dead after this long without a message. The leader sends a keep-alive every
+ * second.
+ */
 const idleTimeoutMs = 3500;
 
 type Call = ClientDuplexStream<WorkRequest, WorkReply>;

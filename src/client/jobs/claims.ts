@@ -30,7 +30,10 @@ type ClaimAction =
 type ClaimOptions = {
   readonly waitMs: number;
   readonly signal: AbortSignal;
-  /** The caller's view of the client. Defaults to the client itself. */
+  /**
+   * The client that carries the caller's token (see `withToken`). Defaults to the client passed to
+   * the constructor.
+   */
   readonly client?: ClusterClient;
 };
 
@@ -46,11 +49,14 @@ type PendingClaim = {
   timer: NodeJS.Timeout;
 };
 
-/** The view that claimed each job. Only its caller may release the job or renew its lease. */
+/**
+ * The client that claimed each job. Releasing the job or renewing its lease must use the same
+ * client, because only the claiming user is allowed to.
+ */
 const claimants = new WeakMap<ClaimedJob, ClusterClient>();
 const findClaimant = ([job]: Claim): ClusterClient | undefined => job && claimants.get(job);
 
-/** Claims jobs for the workers of a client and of its views. */
+/** Claims jobs for workers, using either the client's own credentials or a forwarded token. */
 export class JobClaims {
   readonly #client: ClusterClient;
   readonly #streams: Readonly<Record<'own' | 'anonymous' | 'forwarded', ClaimStream>>;
@@ -214,7 +220,8 @@ class ClaimStream {
   #abandon({ request, timer, reject }: PendingClaim, error: ClusterError): void {
     clearTimeout(timer);
     this.#pending.delete(request.id);
-    // Beyond this limit, lease expiry recovers the jobs instead.
+    // Remember the request, so that jobs granted to it later can be released. Beyond `abandonedMax`
+    // requests, such jobs wait for their leases to expire.
     if (this.#abandoned.size < abandonedMax) this.#abandoned.set(request.id, request);
     reject(error);
   }

@@ -35,7 +35,7 @@ export class CompletionWaiters {
    */
   async wait(id: string, signal: AbortSignal, client = this.#client): Promise<WaitResult> {
     let queue: string | undefined;
-    // A user may not be allowed to watch other queues.
+    // Watch only the job's own queue, because the user may have no permission for other queues.
     if (client.hasUser) {
       const job = await this.#limitReads(() => readJob(client, id));
       if (job === undefined || isTerminal(job)) return { job };
@@ -51,7 +51,10 @@ async function readJob(client: ClusterClient, id: string): Promise<FoundJob | un
   return answer.found;
 }
 
-/** The waiters of one caller that share a watch, on one queue or on all. */
+/**
+ * One caller's pending waits for job completion. They share a single watch, which covers one queue
+ * or all queues.
+ */
 class CompletionGroup {
   readonly #queue: string | undefined;
   readonly #client: ClusterClient;
@@ -140,7 +143,8 @@ class CompletionGroup {
     const waiters = this.#waiters.get(id);
     waiters?.delete(waiter);
     if (waiters?.size === 0) this.#waiters.delete(id);
-    // If the watch is still opening, `#open` makes this check when it finishes.
+    // Close the watch after the last waiter has left. If the watch is still opening, `#open` closes
+    // it instead.
     if (this.#waiters.size === 0 && this.#watch !== undefined) this.#close();
   }
 }

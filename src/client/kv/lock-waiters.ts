@@ -51,7 +51,10 @@ const reopenDelayMs = 300;
 type WaitOptions = {
   readonly waitMs: number;
   readonly signal: AbortSignal;
-  /** The caller's view of the client. Defaults to the client itself. */
+  /**
+   * The client that carries the caller's token (see `withToken`). Defaults to the client passed to
+   * the constructor.
+   */
   readonly client?: ClusterClient;
 };
 
@@ -74,14 +77,17 @@ export class LockWaiters {
    */
   wait(entry: LockTicket, options: WaitOptions): Promise<LockWaitResult> {
     const { client = this.#client } = options;
-    // A user may not be allowed to watch other locks.
+    // Watch only this lock, because the user may have no permission for other locks.
     const lock = client.hasUser ? entry.lock : undefined;
     const create = () => new LockWaitGroup(client, lock);
     return this.#pool.use([client.token, lock], create, group => group.wait(entry, options));
   }
 }
 
-/** The waiters of one caller that share a watch, on one lock or on all. */
+/**
+ * One caller's pending waits for locks. They share a single watch, which covers one lock or all
+ * locks.
+ */
 class LockWaitGroup {
   readonly #range: KeyRange;
   readonly #client: ClusterClient;
@@ -155,7 +161,10 @@ class LockWaitGroup {
     });
   }
 
-  /** Reopens the watch after compaction. Grants may have been missed, so each waiter checks. */
+  /**
+   * Reopens the watch after its revision was compacted. A lock may have been granted in the gap, so
+   * each waiter reads its lock again.
+   */
   async #restart(): Promise<void> {
     await wait(reopenDelayMs);
     while (this.#waiters.size > 0) {

@@ -196,7 +196,10 @@ const abortMessages: Readonly<Record<string, string>> = {
   reservedKey: 'keys that begin with a zero byte are reserved',
 };
 
-/** Reads and deletes also accept a key that an upgrade has lengthened. */
+/**
+ * Encodes a key for a read or delete. These allow longer keys than writes do, because an upgrade
+ * may have lengthened a stored key.
+ */
 function parseStoredKey(text: string): ByteString {
   const key = encodeUtf8(text);
   return isLongMigratedKey(key) ? key : parseKey(text);

@@ -13,7 +13,8 @@ export class ClusterWatch<Name extends WatchName> {
   readonly #control: WatchControl;
 
   constructor({ directory, ...spec }: WatchOptions<Name>) {
-    // A shared stream never encodes this filter, so check it here.
+    // Encode the filter only to validate it. A watch on a shared stream never sends its filter to
+    // the server.
     encodeFilter(spec.machine, spec.filter);
     this.#control = getMultiplexer(directory).open(spec);
   }

@@ -11,7 +11,10 @@ export type FeedSubscriber = {
   through: number;
 };
 
-/** Idle subscribers get progress reports in turn, so the cost does not grow with their number. */
+/**
+ * Maximum number of idle subscribers that get a progress report at a time. They take turns, so the
+ * cost does not grow with their number.
+ */
 const progressBatchMax = 1000;
 
 /**

@@ -6,9 +6,11 @@ import type { OpenWatchStream, WatchControl, WatchSpec } from './watch-stream.ts
 
 export type WatchGroupLimits = {
   readonly bufferMaxBytes: number;
-  /** Watches that replay history at the same time, each on a stream of its own. */
+  /** Maximum number of watches that replay history at the same time, each on its own stream. */
   readonly catchUpsMax: number;
-  /** Watches that wait for a replay are ended if none starts for this long. */
+  /**
+   * If no history replay can start for this long, the watches that are queued for one are ended.
+   */
   readonly catchUpStallMs: number;
 };
 
@@ -81,7 +83,10 @@ export class WatchGroup {
     this.#feed = undefined;
   }
 
-  /** A revision that is compacted or too large for the shared stream may not affect every watch. */
+  /**
+   * Handles a failure of the shared stream. The cause, such as a compacted or oversized revision,
+   * may not affect every watch in the group.
+   */
   #recover(error: ClusterError): void {
     const hadStarted = this.#feed !== undefined;
     this.#stop();

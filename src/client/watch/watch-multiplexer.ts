@@ -8,11 +8,17 @@ import type { OpenWatchStream, WatchControl, WatchSpec } from './watch-stream.ts
 
 export type MultiplexerLimits = WatchGroupLimits & {
   readonly watchesMax: number;
-  /** Watches that get a stream of their own, which the server filters. */
+  /**
+   * Maximum number of watches that get their own stream, filtered by the server. Further watches
+   * share a stream.
+   */
   readonly dedicatedMax: number;
-  /** Shared streams. Each token needs its own, and each has a replay buffer. */
+  /**
+   * Maximum number of shared streams. Each token needs a separate stream, and each stream has a
+   * replay buffer.
+   */
   readonly groupsMax: number;
-  /** Further streams, for watches that cannot use a shared stream. */
+  /** Maximum number of additional streams for watches that cannot use a shared stream. */
   readonly unsharedMax: number;
 };
 
@@ -95,11 +101,12 @@ export class WatchMultiplexer {
         spec.onEnd(error);
         return;
       }
-      // The caller may not read the whole shared stream, but its own filter may be allowed.
+      // The caller lacks permission for the unfiltered shared stream. Retry on a separate stream
+      // with the caller's narrower filter.
       control.close();
       control = this.#openUnshared({ ...member.spec, after: member.through, onEnd: spec.onEnd });
     };
-    // Copy the filter, which is indexed: the caller may reuse the object.
+    // Copy the filter. The watch is indexed by it, and the caller may modify the original object.
     const member = { spec: { ...spec, filter: { ...spec.filter }, onEnd }, through: spec.after };
     const close = (): void => {
       group.remove(member);

@@ -18,7 +18,7 @@ export type WatchRouting<Name extends WatchName> = {
 };
 
 const changeOverheadBytes = 300;
-/** Includes the reserved keys, which hold locks. */
+/** The entire key range, including the reserved keys that store locks. */
 const allKeys: KeyBounds = { start: '\0' as ByteString, end: '' as ByteString };
 
 export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } = {

@@ -35,7 +35,10 @@ type StreamOptions<Name extends WatchName> = WatchStreamSpec<Name> & {
   readonly directory: ServerDirectory;
 };
 
-/** Every server would give the same refusal, so retrying would stall the watch for ever. */
+/**
+ * Refusals that end a watch. Every server would refuse in the same way, so failing over would never
+ * succeed.
+ */
 const finalRefusals: ReadonlySet<Refused['reason']> = new Set([
   'REFUSAL_FORGOTTEN',
   'REFUSAL_INTERNAL',
@@ -177,6 +180,9 @@ export class GrpcWatchStream<Name extends WatchName> {
   }
 }
 
-/** gRPC uses the same status for transient overload, so the text has to be checked too. */
+/**
+ * Whether the error means that a message exceeded gRPC's size limit. Transient overload has the
+ * same status code, so the text is checked too.
+ */
 const isMessageTooLarge = ({ code, details }: ServiceError): boolean =>
   code === status.RESOURCE_EXHAUSTED && details.includes('larger than max');

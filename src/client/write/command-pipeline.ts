@@ -185,7 +185,8 @@ export class CommandPipeline {
   }
 
   #takeBatch(): PendingCommand[] {
-    // Retries go without new requests: a steady stream of rejected ones would starve them.
+    // Send retried commands in a batch of their own. Otherwise new commands that keep getting the
+    // batch rejected would starve the retries.
     const firstNew = this.#waiting.findIndex(({ sequence }) => sequence === undefined);
     const countMax = firstNew > 0 ? firstNew : this.#waiting.length;
     const count = countThatFit(this.#waiting, { bytesMax: messageMaxBytes, countMax });
@@ -353,7 +354,10 @@ export class CommandPipeline {
     return !this.#isConnecting;
   }
 
-  /** Keeps a leader's refusal until a connection succeeds, and other refusals for one attempt. */
+  /**
+   * Records why connecting failed, for use in timeout errors. A leader's refusal is kept until a
+   * connection succeeds; any other refusal is replaced on the next attempt.
+   */
   #recordRefusal(refusal: Refused | undefined): void {
     const isFromLeader = this.#refusal !== undefined && !isWrongServer(this.#refusal);
     if (this.#streams !== undefined) this.#refusal = undefined;

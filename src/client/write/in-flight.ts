@@ -54,7 +54,10 @@ export class InFlightCommands<Command extends SentCommand> {
     return true;
   }
 
-  /** Scans all commands, because retries make the insertion order differ from sequence order. */
+  /**
+   * Returns the lowest sequence number in flight. It scans all commands, because retries are
+   * inserted out of order.
+   */
   oldestSequence(): number {
     let oldest = Number.POSITIVE_INFINITY;
     for (const sequence of this.#bySequence.keys()) oldest = Math.min(oldest, sequence);

@@ -50,7 +50,10 @@ const newTokenSchema = z.strictObject({
   ttlMs: milliseconds(1, authLimits.tokenTtlMs).optional(),
 });
 
-/** Takes no Idempotency-Key: the secret is not stored, so the response cannot be replayed. */
+/**
+ * Creates a token. The route accepts no Idempotency-Key, because the secret is not stored and the
+ * response cannot be replayed.
+ */
 const create = route({
   method: 'post',
   path,

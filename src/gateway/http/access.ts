@@ -51,14 +51,20 @@ export function identifyCaller(ctx: Exchange, context: GatewayContext): GatewayC
   return { ...context, client: context.client.withToken(token) };
 }
 
-/** Other schemes count as no token: a reverse proxy may pass on its own Basic credentials. */
+/**
+ * Reads the Bearer token from the Authorization header. Other schemes are ignored, because a
+ * reverse proxy may pass on its own Basic credentials.
+ */
 function readBearerToken({ req }: Exchange): string | undefined {
   const { authorization = '' } = req.headers;
   const scheme = bearerScheme.exec(authorization)?.[0];
   return scheme === undefined ? undefined : authorization.slice(scheme.length);
 }
 
-/** Runs `check`, a request that fails unless the caller has a right. Skips it without security. */
+/**
+ * Runs `check`, a cluster request that fails unless the caller has the required permission. Does
+ * nothing while security is off.
+ */
 export async function confirmAccess(
   { client, securityMode }: GatewayContext,
   check: (caller: ClusterClient) => Promise<unknown>,

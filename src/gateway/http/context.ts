@@ -11,11 +11,20 @@ import type { GatewayMetrics } from './metrics/metrics.ts';
 
 /** Dependencies shared by all route handlers. */
 export type GatewayContext = {
-  /** Acts as the caller: with the request's token, or else anonymously. */
+  /**
+   * Cluster client with the HTTP caller's permissions. It sends the request's token, or is
+   * anonymous if there is none.
+   */
   readonly client: ClusterClient;
-  /** Acts as the gateway, which may describe the cluster but has no access to data. */
+  /**
+   * Cluster client with the gateway's own permissions: it can read the cluster's status but no user
+   * data.
+   */
   readonly gatewayClient: ClusterClient;
-  /** Follows the configuration file. Undefined while security is off. */
+  /**
+   * The current security mode, updated when the configuration file changes. Undefined while
+   * security is off.
+   */
   securityMode: Exclude<SecurityMode, 'off'> | undefined;
   readonly metrics: GatewayMetrics;
   readonly watches: WatchHub;

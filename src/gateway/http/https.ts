@@ -11,7 +11,10 @@ const plaintextResponse = [
   '',
   httpsRequiredMessage,
 ].join('\r\n');
-/** Anyone can cause a rejection, so their warnings must not be able to fill the log. */
+/**
+ * Minimum interval between warnings about rejected connections, so that unauthenticated clients
+ * cannot flood the log.
+ */
 const warningIntervalMs = 10_000;
 
 /** Makes the server accept HTTP, HTTPS or both on its port, following the security mode. */
@@ -20,7 +23,8 @@ export function acceptHttps(
   credentials: CredentialStore,
   warn: ((message: string) => void) | undefined,
 ): Pick<TlsAcceptor, 'close'> {
-  // These include Node's HTTP parser, which must see only admitted, decrypted connections.
+  // The existing `connection` listeners include Node's HTTP parser, which must receive a connection
+  // only after it is admitted and decrypted.
   const listeners = server.listeners('connection');
   let nextWarningAtMs = 0;
   const acceptor = new TlsAcceptor(credentials, {

@@ -29,7 +29,10 @@ export const defaultHttpLimits: HttpLimits = {
 const spareConnections = 64;
 const closeGraceMs = 1000;
 const retryAfterSeconds = 1;
-/** By default, Node.js checks timeouts only every 30 s, however short they are. */
+/**
+ * How often Node.js checks connections within one timeout period. By default it checks only every
+ * 30 s, however short the timeout is.
+ */
 const checksPerTimeout = 10;
 
 /** Creates an HTTP server with a connection limit and timeouts for slow clients. */

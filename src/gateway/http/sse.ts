@@ -11,7 +11,10 @@ import { SseResponse } from './sse-response.ts';
 
 const retryMs = 1000;
 const leaderCheckTimeoutMs = 1000;
-/** Well below the idle timeout of common proxies (60 s in nginx). */
+/**
+ * Keep-alive interval of event streams. It is well below the idle timeout of common proxies (60 s
+ * in nginx).
+ */
 export const pingMs = 10_000;
 /** Without X-Accel-Buffering, nginx holds a response back until its buffer is full. */
 export const streamHeaders = { 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' } as const;
@@ -71,7 +74,8 @@ export async function streamEventsFrom<Name extends WatchName>(
   { probe, ...stream }: Omit<EventStream<Name>, 'after'> & { readonly probe: AccessProbe },
   { seen, deadlineMs }: { readonly seen: number | undefined; readonly deadlineMs: number },
 ): Promise<void> {
-  // The servers check the watch itself, but only after the status and buffered events are sent.
+  // Check the caller's permission first. The servers also authorize the watch, but by then the HTTP
+  // status and buffered events would have been sent.
   await confirmAccess(context, caller => runProbe(caller, probe, deadlineMs));
   context.streams.admit(ctx);
   const newest = context.watches.newestRevision(context.client, stream.subject.machine, deadlineMs);
@@ -82,7 +86,10 @@ export async function streamEventsFrom<Name extends WatchName>(
   endIfFutureRevision(reader, seen, await newestIfKnown);
 }
 
-/** Prefers the leader, which knows the latest rights, but lets a stream resume without one. */
+/**
+ * Runs the read that checks a caller's permission to watch. It prefers the leader, which has the
+ * latest permissions, but falls back to another server so that streams can resume without a leader.
+ */
 async function runProbe(
   caller: ClusterClient,
   probe: AccessProbe,

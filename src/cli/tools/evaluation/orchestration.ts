@@ -12,7 +12,9 @@ import { TrialServers } from './trial-servers.ts';
 const serverCount = 3;
 const timeoutMs = 60_000;
 const pollMs = 200;
-/** Servers write their measurements twice a second. */
+/**
+ * Time to wait for the servers to flush their measurements to disk, which they do twice a second.
+ */
 const flushWaitMs = 1500;
 const leaseRead = { consistency: 'lease' } as const;
 

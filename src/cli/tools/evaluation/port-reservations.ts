@@ -4,7 +4,10 @@ import { StartupError } from '../../../common/errors/startup-error.ts';
 import { checkPort } from '../../../transport/grpc/check-port.ts';
 
 const host = '127.0.0.1';
-/** Below the ephemeral range, where an outgoing connection could take a reserved port. */
+/**
+ * Start of the reserved port range. It is below the ephemeral ports, which outgoing connections
+ * could take.
+ */
 const firstPort = 10_100;
 const lastPort = 11_999;
 

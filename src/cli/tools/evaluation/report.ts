@@ -41,7 +41,10 @@ const rows: readonly Row[] = [
   ['load generator limit, messages per second', ({ ceiling }) => round(ceiling)],
 ];
 
-/** Fault injection counters. These messages are also counted under their own kind. */
+/**
+ * Counters of the messages that fault injection dropped or delayed. Each such message is also
+ * counted under its message type.
+ */
 const faultCounters: ReadonlySet<string> = new Set(['dropped', 'delayed']);
 
 function sentRows(results: readonly TrialResult[]): readonly Row[] {

@@ -3,7 +3,7 @@ import type { ClusterView } from '../../../client/cluster/cluster-view.ts';
 import { jobDurationBoundsMs } from '../../../common/types.ts';
 import { RemoteHistogram } from './metric-types.ts';
 
-/** Prometheus measures durations in seconds. */
+/** The histogram's bucket bounds, converted to seconds as Prometheus expects. */
 const boundsSeconds = jobDurationBoundsMs.map(ms => ms / 1000);
 
 type Activity = ClusterView['queues'][number];

@@ -13,7 +13,7 @@ const deadlineHeader = 'X-Deadline-Ms';
 /** Reads one part of a request and validates it against a schema. */
 type Reader<Schema extends z.ZodObject> = (ctx: Exchange) => z.output<Schema>;
 
-/** Longer strings are not cached. */
+/** Maximum length of a query string or header value whose parse result is cached. */
 const cacheKeyMaxLength = 200;
 const cacheEntriesMax = 100;
 
@@ -178,7 +178,10 @@ function headerPicker<Schema extends z.ZodObject>(schema: Schema): Reader<Schema
   };
 }
 
-/** Rejects an empty guarantee header, because the client would wrongly rely on it. */
+/**
+ * Rejects an empty value in a header such as If-Match. Ignoring the header would drop a guarantee
+ * that the client relies on.
+ */
 function rejectEmptyHeaders(ctx: Exchange): void {
   const name = guaranteeHeaders.find(({ key }) => ctx.req.headers[key] === '')?.name;
   if (name === undefined) return;
