@@ -40,7 +40,8 @@ if (isIsolated) {
     await run('scripts/build_image.sh', 'local');
   });
   test.afterEach.always(() => podman.run('rm', '--all', '--force', '--time=0'));
-  test.after.always(() => podman.close());
+  // The files disappear with the namespace.
+  test.after.always(() => podman.stop());
 
   test.serial('the image runs as a non-root user that can write only its data', async t => {
     const flags = ['run', '--network=none', '--entrypoint=node', 'gossip-raft', '-p'];

@@ -45,7 +45,8 @@ if (isIsolated) {
     await podman.open();
     await hosts.start();
   });
-  test.after.always(() => podman.close());
+  // The files disappear with the namespace.
+  test.after.always(() => podman.run('rm', '--all', '--force').finally(() => podman.stop()));
 
   test.serial('a dry run and a failed host check change nothing', async t => {
     t.regex(await deploy('--dry-run'), /n0 .*start the systemd unit\nn1 .*start the process/);

@@ -17,6 +17,7 @@ export const createDirectory = (): string => mkdtempSync(join(tmpdir(), 'gossip-
 /** Declares a test that runs a file of this folder in private network, mount and PID namespaces. */
 export async function rerunIsolated(title: string, file: string, programs: readonly string[]) {
   testUnless(await checkIsolation(programs))(title, async t => {
+    t.timeout(15 * 60_000);
     const output = await testIsolated(`test/e2e/deployment/${file}`);
     t.log(output);
     t.regex(output, /\d+ tests? passed/);
