@@ -104,7 +104,7 @@ test.serial(
     t.regex(
       String(refused?.message),
       new RegExp(
-        `written at feature level ${nextLevel} .* up to level ${supportedLevel}: use a version`,
+        `written at feature level ${nextLevel}, .* up to level ${supportedLevel}: use a version`,
       ),
     );
     t.false(existsSync(join(cluster.folder, 'restored')));
