@@ -60,7 +60,7 @@ export type GatewayOptions = {
 
 const gatewayOptionsSchema = optionsSchema({
   configuration: loadedConfigurationSchema,
-  // JavaScript callers may omit both, to listen on all IPv4 addresses and a free port.
+  // JavaScript callers may omit `host` and `port`, to listen on all IPv4 addresses and a free port.
   host: stringSchema.optional(),
   // Node.js also accepts a numeric string, such as `process.env.PORT`.
   port: z
@@ -80,9 +80,15 @@ type Scheme = 'http' | 'https';
 export type RunningGateway = {
   /** The port on which the gateway is listening. */
   readonly port: number;
-  /** `https` unless security is off. It follows the configuration file. */
+  /**
+   * The URL scheme: `https` unless security is off. It changes when the security mode in the
+   * configuration file changes.
+   */
   readonly scheme: Scheme;
-  /** The gateway's client, which `stop` closes. On a secured cluster, use `withToken` for data. */
+  /**
+   * The gateway's cluster client, which `stop` closes. On a secured cluster it cannot access user
+   * data; call `withToken` on it for that.
+   */
   readonly client: ClusterClient;
   /** Stops listening and gives requests in flight 2 s to finish. */
   stop(): Promise<void>;
@@ -154,7 +160,10 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
   };
 }
 
-/** An embedded gateway presents its server's certificate, but claims only a gateway's rights. */
+/**
+ * Creates the gateway's cluster client. A gateway inside a server process presents that server's
+ * certificate, but asks for only a gateway's permissions.
+ */
 function connectAsGateway({ configuration, ownServer, onWarning }: GatewayOptions) {
   const identity: ExpectedIdentity =
     ownServer === undefined ? { kind: 'gateway' } : { kind: 'server', name: ownServer };

@@ -22,13 +22,13 @@ export type LeaderSettings = {
 const retryMs = 100;
 /** Node.js timers overflow after about 24 days, so longer waits are split into days. */
 const sleepMaxMs = 24 * 60 * 60 * 1000;
-/** A due time that has always passed. */
+/** A due time that is always in the past, so the tick is proposed at once. */
 const immediately = Number.NEGATIVE_INFINITY;
 
 /**
- * Advances log time when no client is writing. The leader sets one timer for the next expiry and
- * then proposes ticks until nothing is due. Followers set no timer. Only applied entries expire
- * anything, so the ticks of a deposed leader have no effect.
+ * Advances the replicated clock (log time) when no client is writing. The leader sets one timer for
+ * the next expiry and then proposes `tick` entries until nothing is due. Followers set no timer.
+ * Data expires only when a tick is applied, so the ticks of a deposed leader have no effect.
  */
 export class ExpiryTicker {
   readonly #context: HostContext;
@@ -44,7 +44,7 @@ export class ExpiryTicker {
     this.#configured = settings;
   }
 
-  /** The configured limits, capped at their shares of the memory quota. */
+  /** The configured size limits, each capped at its share of the cluster's memory quota. */
   get #settings(): LeaderSettings {
     const { state } = this.#context.applyLoop;
     const { history, idempotencyMaxBytes, jobsMaxBytes } = this.#configured;
@@ -57,7 +57,8 @@ export class ExpiryTicker {
   }
 
   start(): void {
-    // This also covers elections, because a new leader first applies an entry of its own term.
+    // Reschedule whenever entries are applied. That covers winning an election too, because a new
+    // leader first applies an entry of its own term.
     this.#unsubscribe = this.#context.requests.onAdvance(() => this.#schedule());
   }
 

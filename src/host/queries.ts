@@ -210,7 +210,8 @@ export class QueryExecutor {
   }
 
   /**
-   * Fixes the range now and reads it later, which is safe because journal entries are immutable.
+   * Determines the range of journal entries now and reads them later, which is safe because journal
+   * entries are immutable.
    */
   #readJournal({ from, limit }: QueryFields<'journal.entries'>) {
     const { applyLoop, log, archive, timers } = this.#context;

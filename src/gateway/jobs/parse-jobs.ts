@@ -16,7 +16,9 @@ const lineBreak = 0x0a;
 type JsonValues = {
   readonly values: readonly unknown[];
   readonly texts: readonly Uint8Array[];
-  /** True for a single object, whose errors omit the index. */
+  /**
+   * True if the body is a single job rather than a list. Error messages then omit the job's index.
+   */
   readonly isSingle: boolean;
 };
 

@@ -30,8 +30,9 @@ const queues = route({
     const all = { queue: undefined };
     const { answer, view } = await client.query('jobs.queues', all, query, deadlineMs);
     setReadHeaders(ctx, view);
-    // Rates are best-effort: the queues are still listed if this call fails.
-    // The query above has shown that the caller may see every queue.
+    // Job rates are best-effort: the queues are still listed if this call fails. Using the
+    // gateway's own credentials is safe, because the query above proved that the caller may read
+    // every queue.
     const description = await gatewayClient
       .describe(view.server, deadlineMs, { wantsQueues: true })
       .catch(() => undefined);

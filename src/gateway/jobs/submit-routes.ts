@@ -61,7 +61,10 @@ async function requireLeader(context: GatewayContext, timeoutMs: number): Promis
   });
 }
 
-/** Returns the leader known to the local server, or to the client in a standalone gateway. */
+/**
+ * Returns the leader as known to the server in this process. A standalone gateway asks its cluster
+ * client instead.
+ */
 async function findLeader(
   client: ClusterClient,
   ownServer: string | undefined,

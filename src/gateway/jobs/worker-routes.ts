@@ -31,7 +31,7 @@ import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 
 const waitMaxMs = 60_000;
-/** Only the leader is sure to know the current claims. */
+/** Read options that send a query to the leader, because a follower may have stale job claims. */
 const leaseRead = { consistency: 'lease' } as const;
 
 const claimSchema = z.strictObject({

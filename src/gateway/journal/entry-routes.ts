@@ -7,7 +7,10 @@ import { type Route, route } from '../http/route.ts';
 
 const defaultLimit = 100;
 const limitMax = 10_000;
-/** Long enough for the UUIDs that the gateway generates, and at most 256 bytes in UTF-8. */
+/**
+ * Maximum characters in a batch ID. It fits the UUIDs that the gateway generates, and keeps the ID
+ * within 256 bytes of UTF-8.
+ */
 const batchIdMaxLength = 64;
 
 const readEntries = route({

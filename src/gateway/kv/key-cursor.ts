@@ -8,7 +8,10 @@ import { keyMaxBytes } from '../../machines/kv/item.ts';
 import { isLongMigratedKey, storedKeyMaxBytes } from '../../machines/kv/migrated-key.ts';
 import { isReserved } from '../../machines/kv/reserved.ts';
 
-/** In the worst case, a key byte takes six characters in JSON, and so eight in base64. */
+/**
+ * Maximum length of a pagination cursor, which is base64-encoded JSON that contains a key. One key
+ * byte takes up to six characters in JSON, and so eight in base64.
+ */
 const cursorMaxLength = 8 * storedKeyMaxBytes + 32;
 
 /** The start key of the next page, and the revision at which the first page was read. */

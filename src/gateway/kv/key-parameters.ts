@@ -23,7 +23,10 @@ export function parseKey(text: string): ByteString {
   );
 }
 
-/** Like `parseKey`, for reads and deletes: also accepts a key that an upgrade has lengthened. */
+/**
+ * Like `parseKey`, for reads and deletes. Also accepts a key that is one byte over the limit
+ * because the upgrade from 0.1.0 prefixed it.
+ */
 export const parseStoredKey = (text: string): ByteString =>
   isMigrated(text) ? encodeUtf8(text) : parseKey(text);
 

@@ -19,7 +19,10 @@ const limitMax = 1000;
 const leaseId = integerParam({ min: 1, max: Number.MAX_SAFE_INTEGER });
 const params = z.strictObject({ id: leaseId });
 const limit = integerParam({ min: 1, max: limitMax }).default(defaultLimit);
-/** Only the leader knows the remaining time of a lease. */
+/**
+ * Read options that send a query to the leader, because only the leader knows a lease's remaining
+ * TTL.
+ */
 const leaseRead = { consistency: 'lease' } as const;
 
 const grant = route({

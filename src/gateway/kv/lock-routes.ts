@@ -120,8 +120,8 @@ const renew = route({
 type Renewal = { readonly lock: string; readonly token: number; readonly ttlMs: number };
 
 /**
- * Tries to renew the lock with a lease keep-alive, avoiding a log write. Returns false if the token
- * or the TTL differs.
+ * Tries to renew the lock with a lease keep-alive, which avoids a log write. Returns false if the
+ * request's fencing token or TTL differs from the lock's.
  */
 async function keepAlive(
   ctx: Exchange,

@@ -32,7 +32,10 @@ export type DeploymentContext = {
   readonly client: Pick<ClusterClient, 'servers'>;
   /** The restrictions on workloads. If undefined, only the servers enforce them. */
   readonly workloads: Pick<Workloads, 'allow' | 'gatewayPort'> | undefined;
-  /** Names a document that has no `name`. Returning undefined makes the name required. */
+  /**
+   * Derives the deployment name if the Compose file has no `name`. If this returns undefined, the
+   * file is rejected.
+   */
   readonly nameOf: (units: readonly Unit[]) => string | undefined;
   /** The sender's identity, which is recorded with the deployment. */
   readonly by: string;

@@ -15,7 +15,10 @@ export type PlacedService = {
   readonly message: string;
 };
 
-/** Lists the placement of each service. Services in the same unit share an instance. */
+/**
+ * Lists the placement of each service. Services that are placed together (a unit) share an
+ * instance.
+ */
 export const listPlacedServices = (
   units: readonly Unit[],
   placed: Placed,

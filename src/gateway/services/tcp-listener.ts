@@ -13,7 +13,10 @@ export type DeploymentListenerOptions = {
   readonly host: string;
   /** The first port to try. If it is in use, the following ports are tried. */
   readonly port: number;
-  /** Shared secret for the `token …` line, accepted below mode `require`. */
+  /**
+   * Shared secret that a sender can give in a leading `token <secret>` line. It is not accepted in
+   * security mode `require`.
+   */
   readonly token: string | undefined;
   readonly credentials: CredentialStore;
   /** Fails with a ClusterError unless the user's token may deploy. */
@@ -37,7 +40,10 @@ export type DocumentSender = {
 const portAttemptsMax = 100;
 const connectionsMax = 100;
 const receiveTimeoutMs = 10_000;
-/** A truncated YAML file is often valid, so wait this long before assuming that it is complete. */
+/**
+ * How long a sender must be idle before its document is assumed to be complete. Parsing alone
+ * cannot tell, because truncated YAML is often valid.
+ */
 const idleTimeoutMs = 1000;
 /** How long the client has to read the response before it is disconnected. */
 const lingerMs = 2000;
@@ -56,7 +62,7 @@ export class DeploymentListener {
     this.#options = options;
     this.#acceptor = new TlsAcceptor(options.credentials, {
       admit: ({ socket }) => this.#accept(socket),
-      // The sender sees the reason.
+      // Rejected connections are not logged, because the sender receives the reason.
       rejected: () => undefined,
       allowsPlaintext: isLocal,
       plaintextResponse: `rejected: ${tlsRequired}\n`,
@@ -182,7 +188,10 @@ export class DeploymentListener {
   }
 }
 
-/** A dual-stack listener reports IPv4 clients as IPv4-mapped IPv6 addresses. */
+/**
+ * Whether the client connected over loopback. The `::ffff:` prefix is stripped, because a
+ * dual-stack listener adds it to IPv4 addresses.
+ */
 const isLocal = ({ remoteAddress = '' }: Socket): boolean =>
   isLoopback(remoteAddress.replace(/^::ffff:/, ''));
 

@@ -7,7 +7,10 @@ export type TokenPolicy = {
   readonly mode: SecurityMode;
   /** The listen address. */
   readonly host: string;
-  /** `workloads.gatewayToken`, which admits an anonymous sender below mode `require`. */
+  /**
+   * The shared secret from `workloads.gatewayToken`. It admits a sender without a user token,
+   * except in security mode `require`.
+   */
   readonly sharedToken: string | undefined;
   /** Whether the connection uses TLS or stays on this machine. */
   readonly isPrivate: boolean;
@@ -27,7 +30,8 @@ export function splitTokenLine(text: Uint8Array, policy: TokenPolicy): Submissio
   const { mode, host, sharedToken, isPrivate } = policy;
   const [line = ''] = Buffer.from(text.subarray(0, lineMaxBytes)).toString().split('\n');
   const document = text.subarray(Buffer.byteLength(line) + 1);
-  // White space includes the byte order mark and the carriage return of a saved token file.
+  // `\s` also matches the byte order mark and the carriage return that a saved token file may
+  // contain.
   const candidate = /^\s*token\s+(\S+)\s*$/.exec(line)?.[1];
   if (mode !== 'require') {
     if (sharedToken !== undefined && isSameSecret(line.trimEnd(), `token ${sharedToken}`)) {

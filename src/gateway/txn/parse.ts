@@ -64,7 +64,7 @@ function parseRawOperation(body: RawJsonOperation, text: Uint8Array, path: strin
   }
 }
 
-/** The validated body was parsed from these bytes, so the member exists. */
+/** Returns the raw JSON bytes of one field of the validated request body. */
 const getRawMember = (bytes: Uint8Array, name: string): Uint8Array =>
   findJsonMember(bytes, name) ?? Buffer.from('[]');
 

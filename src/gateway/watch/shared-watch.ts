@@ -40,9 +40,15 @@ export type WatchSubject<Name extends WatchName> = {
 /** The size of the replay buffer, which holds recent events for reconnecting clients. */
 const bufferMaxBytes = 3 * mebibyte;
 const bufferMaxMessages = 4096;
-/** A reader with a larger backlog is disconnected. All readers share the same buffers. */
+/**
+ * A client with more unsent bytes than this is disconnected. Backlogs reference shared event
+ * buffers, so the memory is not multiplied per client.
+ */
 const backlogMaxBytes = 4 * mebibyte;
-/** Leaves room in the backlog for the whole replay buffer, which a joining reader gets at once. */
+/**
+ * Maximum backlog with which a client can rejoin the shared watch. It leaves space for the whole
+ * replay buffer, which is sent at once on joining.
+ */
 const joinMaxBytes = backlogMaxBytes - bufferMaxBytes;
 /** Fan-out yields to the event loop after this many readers, so that it does not delay writes. */
 const readersPerBatch = 64;
@@ -187,7 +193,10 @@ export class SharedWatch<Name extends WatchName> {
     }
   }
 
-  /** Searches from the end, because most readers lack only the newest message. */
+  /**
+   * Returns the buffered messages after revision `seen`. It searches from the end, because most
+   * readers lack only the newest message.
+   */
   #messagesAfter(seen: number): readonly WatchMessage[] {
     let index = this.#buffer.length;
     while ((this.#buffer[index - 1]?.through ?? 0) > seen) index -= 1;

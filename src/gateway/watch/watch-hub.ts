@@ -6,7 +6,9 @@ import { SharedWatch, type WatchReader, type WatchSubject } from './shared-watch
 import type { StreamLimiter } from './stream-limiter.ts';
 
 const revisionTimeoutMs = 1000;
-/** All watches together retain as many recent events as this number of full replay buffers. */
+/**
+ * Memory budget for the replay buffers of all watches together, as a multiple of one full buffer.
+ */
 const replayBuffersMax = 16;
 
 /** A shared watch on any state machine. */
@@ -38,7 +40,8 @@ export class WatchHub {
     subject: WatchSubject<Name>,
     reader: WatchReader,
   ): Promise<() => void> {
-    // A watch shared between tokens would outlive the revocation of all but the first.
+    // Never share a watch between tokens. The server checks only the token that opened the watch,
+    // so revoking another would not end its stream.
     const name = JSON.stringify([caller.token, subject.machine, subject.filter]);
     if (!this.#watches.has(name)) {
       const after = await this.#getStartRevision(caller, subject.machine, reader.seen);

@@ -16,13 +16,19 @@ export class AdminBootstrap {
     this.#getDigest = getDigest;
   }
 
-  /** The configured digest, until the cluster has installed one. */
+  /**
+   * The ID and hash of the configured first admin token. Undefined once the cluster has installed
+   * such a token.
+   */
   get pending(): Digest | undefined {
     const { isBootstrapped } = authState(this.#context.applyLoop.state.states);
     return isBootstrapped ? undefined : this.#getDigest();
   }
 
-  /** Proposes the digest if it is pending and this server is the leader. */
+  /**
+   * Proposes the configured admin token's hash if this server is the leader and the cluster has not
+   * installed one yet.
+   */
   poll(): void {
     const { host, applyLoop, requests } = this.#context;
     const digest = this.pending;

@@ -4,7 +4,10 @@ type Context = Pick<HostContext, 'host' | 'applyLoop' | 'timers'>;
 
 type Waiter = { readonly sinceMs: number; readonly done: (isCurrent: boolean) => void };
 
-/** Shorter than a client's attempt, so that it still gets a response and tries another server. */
+/**
+ * Maximum wait for the applied state to catch up. It is shorter than a client's per-attempt
+ * timeout, so the client gets a response and can try another server.
+ */
 const catchUpMaxMs = 700;
 const pollMs = 10;
 const waitersMax = 10_000;
@@ -14,13 +17,19 @@ export class StateFreshness {
   readonly #context: Context;
   readonly #isReady: () => boolean;
   readonly #waiters = new Set<Waiter>();
-  /** A restarted server may have missed any number of entries. */
+  /**
+   * When the state was last known to be up to date. Initially never, because a restarted server may
+   * have missed any number of entries.
+   */
   #currentAtMs = Number.NEGATIVE_INFINITY;
-  /** Kept until it is applied: under load, the newest commit index is always ahead. */
+  /**
+   * A commit index to catch up to, and the time at which it was current. It stays fixed until it is
+   * applied, because under load the newest commit index is always ahead.
+   */
   #target: { readonly atMs: number; readonly index: number } | undefined;
   #isPolling = false;
 
-  /** `isReady` is a further condition for `whenCurrent`. */
+  /** `whenCurrent` also waits until `isReady` returns true. */
   constructor(context: Context, isReady: () => boolean) {
     this.#context = context;
     this.#isReady = isReady;
@@ -38,7 +47,10 @@ export class StateFreshness {
     this.#checkTarget();
   }
 
-  /** Calls back once everything committed before this call is applied, or with false if it is not. */
+  /**
+   * Calls `done` with true once all entries committed before this call are applied, or with false
+   * if that does not happen in time.
+   */
   whenCurrent(done: (isCurrent: boolean) => void): void {
     const sinceMs = this.#context.host.now();
     if (this.#isReady() && this.isCurrentAt(sinceMs)) done(true);

@@ -33,8 +33,8 @@ export class ApplyLoop {
   readonly #listener: ApplyListener;
   #target = 0;
   /**
-   * Cleared as soon as the loop exits, not when its promise resolves. Otherwise a target raised
-   * between the two would be missed.
+   * Whether the apply loop is running. It is cleared as soon as the loop exits, not when its
+   * promise resolves, so that an `applyUpTo` call in between starts a new loop.
    */
   #isRunning = false;
   #lastRun: Promise<void> = Promise.resolve();

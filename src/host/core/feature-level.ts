@@ -2,7 +2,10 @@ import { encodeCommand } from '../../machines/runtime/command.ts';
 import { isUntouched } from '../../machines/runtime/replicated-state.ts';
 import type { HostContext } from './host-context.ts';
 
-/** Supported levels arrive by gossip, which does not advance the log, so the leader polls them. */
+/**
+ * How often the leader checks which feature levels the members support. It must poll, because they
+ * arrive by gossip and not through the log.
+ */
 const pollIntervalMs = 1000;
 
 /**
@@ -65,7 +68,8 @@ export class FeatureLevelManager {
   #commonLevel(): number {
     const { host, applyLoop } = this.#context;
     const view = host.view();
-    // The state also looks empty after a restart, until the log has been replayed.
+    // An empty state indicates a new cluster only if all committed entries are applied. After a
+    // restart, the state also looks empty until the log is replayed.
     const isCurrent =
       view.commit.term === view.term && applyLoop.state.appliedIndex >= view.commit.index;
     const cluster = { isBeginning: isCurrent && isUntouched(applyLoop.state) };

@@ -9,8 +9,9 @@ export type StepRunner = (effects: readonly Effect[]) => void;
 /** Maximum timer delay, after which the next deadline is recomputed. */
 const sleepMaxMs = 1000;
 /**
- * Changes of the offset between wall clock and monotonic clock up to this size are not jumps: the
- * clocks are read at slightly different times, and one may have millisecond resolution.
+ * The offset between the wall clock and the monotonic clock may change by this much without
+ * counting as a clock jump. The clocks are read at slightly different times, and one may have
+ * millisecond resolution.
  */
 const clockToleranceMs = 10;
 
@@ -24,7 +25,10 @@ export class Host {
   readonly #clock: Clock;
   readonly #timers: Timers;
   readonly #inbox: Event[] = [];
-  /** Undefined until `start`. Earlier events wait in the inbox. */
+  /**
+   * Executes the effects of each consensus step. Undefined until `start` is called; events before
+   * that are queued.
+   */
   #run: StepRunner | undefined;
   #isBusy = false;
   #isStopped = false;

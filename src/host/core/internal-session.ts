@@ -6,7 +6,7 @@ import type { HostContext } from './host-context.ts';
 
 /** Receives undefined if the proposal was rejected or its outcome is unknown. */
 type ResultCallback = (result: Result | undefined) => void;
-/** Adds the principals of its transactions to an encoded command. */
+/** Wraps an encoded command with the verified caller of each of its transactions. */
 type Attribute = (command: Uint8Array, principals: readonly Principal[]) => Uint8Array;
 
 /**

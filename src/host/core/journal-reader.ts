@@ -229,7 +229,10 @@ async function* readLogBatches(
 
 type Append = { readonly count: number; readonly data: Uint8Array };
 
-/** Returns a function that looks up the journal appends of a log entry. Call it in order. */
+/**
+ * Returns a function that looks up the journal appends in a log entry. It must be called with the
+ * positions in log order.
+ */
 function createAppendLookup({ payload }: Entry): (position: JournalPosition) => Append | undefined {
   if (isLegacyCommand(payload))
     return ({ isOfFailure }) => decodeLegacyAppend(payload, isOfFailure);

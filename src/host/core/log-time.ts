@@ -4,8 +4,8 @@ import type { HostContext } from './host-context.ts';
 type Context = Pick<HostContext, 'host' | 'applyLoop'>;
 
 /**
- * Returns the log time that a command proposed now would get. On a follower, returns the time of
- * the last applied command.
+ * Returns the replicated clock's time (log time) that a command proposed now would get. On a
+ * follower, returns the time of the last applied command.
  */
 export function logClockNow({ host, applyLoop }: Context): Pick<LogClock, 'nowMs' | 'wallMs'> {
   const { clock } = applyLoop.state;

@@ -4,7 +4,10 @@ import { quotaLevel } from '../../machines/contract/memory-estimate.ts';
 import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { HostContext } from './host-context.ts';
 
-/** Budgets arrive by gossip, which does not advance the log, so the leader polls them. */
+/**
+ * How often the leader checks the members' memory budgets. It must poll, because they arrive by
+ * gossip and not through the log.
+ */
 const pollIntervalMs = 1000;
 
 /** On the leader, keeps the replicated memory quota equal to the smallest member's budget. */
@@ -35,7 +38,8 @@ export class QuotaManager {
     const { state } = applyLoop;
     const view = host.view();
     this.#cancelTimer = undefined;
-    // A member below the feature level would stop at the entry.
+    // Wait until the cluster's feature level supports quotas, because an older member would halt on
+    // a `setQuota` entry.
     if (view.role !== 'leader' || state.level < quotaLevel) return;
     this.#cancelTimer = timers.after(pollIntervalMs, () => this.#poll());
     // Until an entry of this term is applied, the log may hold a newer quota than the state.
@@ -60,7 +64,10 @@ export class QuotaManager {
 const hasAppliedOwnTerm = (view: View, appliedIndex: number): boolean =>
   view.positionAt(appliedIndex as LogIndex).term === view.term;
 
-/** A member with an unknown budget may be the smallest, so the quota cannot rise without it. */
+/**
+ * Returns the smallest memory budget among the members. While a member's budget is unknown, the
+ * quota is not raised, because that budget may be the smallest.
+ */
 function chooseQuota(view: View, currentBytes = Number.POSITIVE_INFINITY): number {
   const { identity, config } = view;
   const budgets = new Map(view.memberFacts().map(fact => [fact.owner, fact.memoryBudgetBytes]));

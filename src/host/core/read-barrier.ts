@@ -134,7 +134,10 @@ export class ReadBarrier {
     reply({ refused });
   }
 
-  /** Calls `run` once `index` is applied. Rejects on timeout: `boundMs` for a bounded read. */
+  /**
+   * Calls `run` once the entry at `index` is applied, or rejects the read on timeout. A
+   * bounded-staleness read uses `boundMs` as the timeout.
+   */
   #whenApplied<T>(index: number, reply: Reply<T>, run: () => void, boundMs?: number): void {
     const { requests, applyLoop } = this.#context;
     const reason = boundMs === undefined ? 'overloaded' : 'tooStale';

@@ -22,7 +22,8 @@ export type ClaimListener = {
   /** The request has ended without claiming any jobs. */
   empty(id: string): void;
   /**
-   * This server lost leadership. The client resends its requests, with the same IDs, to the next.
+   * Called when this server loses leadership. The client resends its claim requests, with the same
+   * IDs, to the next leader.
    */
   ended(leader: NodeId | undefined): void;
 };
@@ -150,8 +151,9 @@ export class JobDispatcher {
   }
 
   #enqueue(request: ClaimRequest, connection: ConnectionState): void {
-    // The request was in transit when this server lost leadership. If it were kept until a
-    // re-election, its closed connection would release jobs that another leader gave to the worker.
+    // Drop a request that was in transit when this server lost leadership. If it were kept and this
+    // server were re-elected, the closed connection would cause the release of jobs that another
+    // leader had given to the worker.
     if (connection.isClosed) return;
     const { id } = request;
     // A request resent over another connection keeps its position in the queue.
@@ -305,7 +307,8 @@ export class JobDispatcher {
   #deliverIfClaimed(id: string): boolean {
     const waiter = this.#inFlight.get(id) ?? this.#waiting.get(id);
     if (waiter === undefined || this.#state.table.claimed(id).length === 0) return false;
-    // A request that reconnects during a release must not get jobs bound for another worker.
+    // The request's jobs are being released to other workers, so a reconnecting client must not
+    // receive them.
     if (this.#releasing.has(id)) return false;
     this.#inFlight.delete(id);
     this.#finishing.delete(id);

@@ -106,7 +106,9 @@ export class JobMeter {
     this.#clock = clock;
   }
 
-  /** Number of settle requests from workers that no longer held the job. */
+  /**
+   * Number of reports, such as completions or heartbeats, from workers that no longer held the job.
+   */
   get staleTokens(): number {
     return this.#staleTokens;
   }

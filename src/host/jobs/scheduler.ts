@@ -18,13 +18,16 @@ const retryMs = 1000;
 const sleepMaxMs = 60_000;
 
 /**
- * On the leader, proposes the jobs of schedules when they are due by its wall clock. The last fired
- * slot is replicated, so each slot fires once even if two leaders propose it.
+ * On the leader, proposes a schedule's job when it is due by the leader's wall clock. The time of
+ * the last run is replicated, so each run happens once even if two leaders propose it.
  */
 export class Scheduler {
   readonly #context: HostContext;
   readonly #calendar: Calendar;
-  /** Caches the next due time of each schedule. A changed schedule is a new object. */
+  /**
+   * Caches the next due time of each schedule. Changing a schedule replaces its record, which
+   * invalidates the cached time.
+   */
   readonly #nextSlotCache = new WeakMap<ScheduleRecord, number>();
   /** Schedules that were recently fired without effect, for example because the queue is full. */
   #recentlyFired = new WeakSet<ScheduleRecord>();

@@ -3,7 +3,10 @@ import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
 
 /** A worker's claim request that is waiting for jobs. */
 export type WaitingClaim<Connection> = {
-  /** Arrival number. A requeued request keeps it, and with it its position. */
+  /**
+   * Sequence number in arrival order. A requeued request keeps its number, so it does not lose its
+   * position in the queue.
+   */
   readonly order: number;
   readonly request: ClaimRequest;
   readonly connection: Connection;

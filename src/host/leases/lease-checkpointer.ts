@@ -10,11 +10,17 @@ import { encodeCommand } from '../../machines/runtime/command.ts';
 import type { HostContext } from '../core/host-context.ts';
 import { logTimeNow } from '../core/log-time.ts';
 
-/** An idle leader checkpoints after a tenth of the time to the next expiry, within these limits. */
+/**
+ * Bounds on the interval at which an idle leader writes lease checkpoints to the log. Within them,
+ * the interval is a tenth of the time until the next lease expires.
+ */
 const intervalMinMs = 1000;
 const intervalMaxMs = 60_000;
 const intervalShare = 0.1;
-/** Keep-alives that wait for one checkpoint. Further ones fail, and their clients retry. */
+/**
+ * Maximum number of keep-alives that wait for one checkpoint to commit. Further keep-alives fail,
+ * and their clients retry.
+ */
 const waitersMax = 10_000;
 
 type Batch = { readonly leases: Set<number>; readonly waiters: ((isApplied: boolean) => void)[] };
@@ -63,8 +69,9 @@ export class LeaseCheckpointer {
   }
 
   /**
-   * Resolves to true once the replicated deadlines leave these leases their full TTL from now, and
-   * to false if that could not be committed. Returns undefined if they already do.
+   * Ensures that the replicated deadline of each lease is at least one full TTL from now. Returns
+   * undefined if that is already so. Otherwise resolves to whether the checkpoint that extends the
+   * deadlines was committed.
    */
   cover(
     leases: readonly { readonly lease: number; readonly ttlMs: number }[],
@@ -74,7 +81,8 @@ export class LeaseCheckpointer {
     const awaited = new Set<Batch>();
     for (const { lease, ttlMs } of leases) {
       const marginMs = (readDeadlineMs(this.#state, lease) ?? 0) - (nowMs + ttlMs);
-      // Extend ahead of time, so that regular keep-alives never wait for the log.
+      // Extend the replicated deadline once half of its margin is used up, so that regular
+      // keep-alives never wait for a log write.
       if (marginMs >= keepAliveMarginMs / 2) continue;
       const batch = this.#enqueue(lease);
       if (marginMs <= 0) awaited.add(batch);
@@ -105,7 +113,10 @@ export class LeaseCheckpointer {
     return this.#context.applyLoop.state.level >= checkpointLevel;
   }
 
-  /** False before the first command of a term is applied: one in flight may have started it. */
+  /**
+   * Whether the replicated clock is known to be running in this term. It starts with the term's
+   * first command, so this is false until that command is applied.
+   */
   get #isClockRunning(): boolean {
     const { applyLoop, host } = this.#context;
     return applyLoop.state.clock.term === host.view().term;
@@ -118,7 +129,10 @@ export class LeaseCheckpointer {
     return Math.min(intervalMaxMs, Math.max(intervalMinMs, Math.round(intervalMs))) - idleMs;
   }
 
-  /** Never uses the batch in flight, whose timestamp is older than the keep-alive. */
+  /**
+   * Adds the lease to a queued checkpoint batch. The batch in flight is never used, because its
+   * timestamp predates this keep-alive.
+   */
   #enqueue(lease: number): Batch {
     const open = this.#queued.find(
       ({ leases }) => leases.has(lease) || leases.size < leasesPerOperationMax,

@@ -22,7 +22,11 @@ const sleepMaxMs = 24 * 60 * 60 * 1000;
 const stallThresholdMs = 100;
 /** After a leader change, holders have at least this long (at most their TTL) to renew. */
 const electionGraceMs = 1000;
-/** The same after an event-loop stall. Log time includes stalls, but not elections. */
+/**
+ * After an event-loop stall on the leader, lease holders have at least this long (at most their
+ * TTL) to renew. It exceeds `electionGraceMs` because the replicated clock runs during stalls but
+ * not during elections.
+ */
 const stallGraceMs = 60_000;
 
 /** The heap is rebuilt when its stale deadlines outnumber the live ones by more than this. */
@@ -68,7 +72,8 @@ export class LeaseManager {
   }
 
   start(): void {
-    // This also covers elections, because a new leader first applies an entry of its own term.
+    // Update whenever entries are applied. That covers winning an election too, because a new
+    // leader first applies an entry of its own term.
     this.#unsubscribe = this.#context.requests.onAdvance(() => this.#update());
   }
 
@@ -86,7 +91,8 @@ export class LeaseManager {
   }
 
   /**
-   * Returns the log index of the lease's proposed expiry. If that entry is lost, the lease lives.
+   * Returns the log index of the entry that proposes the lease's expiry, if any. If that entry
+   * never commits, the lease stays valid.
    */
   expiryIndex(lease: number): LogIndex | undefined {
     return this.#expiring.get(lease);

@@ -4,7 +4,10 @@ import type { HostContext } from '../core/host-context.ts';
 import { encodeNodeStatus } from './node-status.ts';
 
 const sampleEveryMs = 100;
-/** One minute of samples. Older facts no longer extend the lease. */
+/**
+ * Number of gossip sequence samples to keep, which covers one minute. A gossip update older than
+ * that cannot extend the node's lease.
+ */
 const samplesMax = 600;
 /** An agent that has not reported for this long is considered down. */
 const agentTimeoutMs = 5000;
@@ -12,14 +15,15 @@ const agentTimeoutMs = 5000;
 /**
  * Computes how long this server may keep running services before it must stop them (fencing).
  *
- * The lease starts when this server wrote its newest fact that is recorded in the log. The services
- * are reassigned only after no newer fact has been recorded for longer than the lease. This holds
- * regardless of leader changes, apply lag and partitions: an entry applied an hour late refers to a
- * fact that is an hour old.
+ * The leader records each server's latest gossiped status (its fact) in the log. The lease starts
+ * at the time when this server produced its newest recorded fact. The services are reassigned only
+ * after no newer fact has been recorded for longer than the lease. This holds regardless of leader
+ * changes, apply lag and partitions: an entry applied an hour late refers to a fact that is an hour
+ * old.
  */
 export class NodeLease {
   readonly #context: HostContext;
-  /** Periodic samples of this server's fact sequence number, oldest first. */
+  /** Periodic samples of the sequence number of this server's gossip updates, oldest first. */
   readonly #samples: { readonly sequence: number; readonly atMs: number }[] = [];
   #cancelTimer: (() => void) | undefined;
   /** The agent's last reported status, or undefined while no agent is running. */
@@ -43,14 +47,18 @@ export class NodeLease {
     if (this.#cancelTimer === undefined) this.#sample();
   }
 
-  /** Returns the start of the lease, or undefined if the log has no fact of this incarnation. */
+  /**
+   * Returns the time at which the lease started. Undefined if the log has recorded no gossip update
+   * from this server since its last restart.
+   */
   #leaseStartMs(): number | undefined {
     const { host, applyLoop } = this.#context;
     const { id, incarnation } = host.view().identity;
     const { nodes } = applyLoop.state.states[servicesSlot.name] as ServicesState;
     const recorded = nodes.get(id);
     if (recorded?.incarnation !== incarnation || recorded.isLost) return undefined;
-    // The fact was written after the last sample with a lower sequence number: a safe lower bound.
+    // Find the last sample with a lower sequence number. The recorded gossip update was produced
+    // after it, so its time is a safe lower bound for the start of the lease.
     const sample = this.#samples.findLast(({ sequence }) => sequence < recorded.sequence);
     const isTrusted = sample !== undefined && sample.atMs >= host.view().clockTrustedSince;
     return isTrusted ? sample.atMs : undefined;

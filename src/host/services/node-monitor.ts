@@ -19,7 +19,7 @@ const stallThresholdMs = 3 * renewEveryMs;
 export class NodeMonitor {
   readonly #context: HostContext;
   #polledAtMs = Number.NEGATIVE_INFINITY;
-  /** The fact sequence number of each server at the previous poll. */
+  /** The sequence number of each server's latest gossip update at the previous poll. */
   #lastSequences: ReadonlyMap<NodeId, number> = new Map();
   #cancelTimer: (() => void) | undefined;
 
@@ -66,7 +66,8 @@ export class NodeMonitor {
   }
 
   /**
-   * Records the status of all nodes now. Called after a quorum round, when their facts are fresh.
+   * Records the status of all nodes in the log now. Called after a quorum has responded to a
+   * heartbeat, when the gossiped status is fresh.
    */
   renewNow(): Promise<void> {
     return new Promise(resolve => {
@@ -80,7 +81,10 @@ export class NodeMonitor {
     return host.view().role === 'leader' && applyLoop.state.level >= services.since;
   }
 
-  /** After a stall, messages from healthy nodes may still be unread. */
+  /**
+   * Whether the leader's event loop has stalled since the last poll. If so, messages from healthy
+   * nodes may still be unread.
+   */
   get #hasStalled(): boolean {
     return this.#context.host.now() - this.#polledAtMs > stallThresholdMs;
   }

@@ -11,12 +11,15 @@ export type AuthContext = { readonly states: States; readonly wallMs: number };
 export type Caller = {
   readonly principal: Principal;
   readonly rights: Rights;
-  /** See `ownerOf`. */
+  /** The ID under which the caller owns leases, sessions and idempotency keys. See `ownerOf`. */
   readonly owner: string | undefined;
 };
 
 const noRights = new Rights([]);
-/** No access to data, so that a gateway inside a server process cannot lend it to a client. */
+/**
+ * The permissions of a server's certificate. They exclude user data, so that a gateway inside a
+ * server process cannot expose data by using that certificate.
+ */
 const serverRights = new Rights([
   ...grantAll('cluster', 'monitor'),
   ...grantAll('services', 'read'),
@@ -71,7 +74,10 @@ export function resolveCaller(at: AuthContext, principal: Principal): Caller | D
   return { principal, rights: getRights(authState(states), user), owner: formatOwner(user) };
 }
 
-/** Keyed by immutable values, so the cache cannot change a result. */
+/**
+ * Caches each user's rights. The role table and user records used as keys are immutable, so a
+ * cached value cannot go stale.
+ */
 const rightsCache = new WeakMap<AuthState['roles'], WeakMap<User, Rights>>();
 
 export function getRights(state: AuthState, user: User): Rights {

@@ -13,7 +13,10 @@ import { authState } from './state.ts';
 
 type PermissionOf<Type> = Extract<Permission, { readonly type: Type }>;
 
-/** A lease with more attached keys is not scanned: it requires grants on all keys and locks. */
+/**
+ * Maximum number of a lease's attached keys that a permission check inspects. For a lease with more
+ * keys, the caller needs grants on all keys and locks.
+ */
 const leaseScanMaxKeys = 100;
 const shownNameMaxLength = 60;
 
@@ -103,7 +106,10 @@ function findMissingRange(rights: Rights, permission: PermissionOf<'range'>) {
   return `keys:${action} on ${isSingleKey ? from : `the whole range from ${from} to ${to}`}`;
 }
 
-/** Lease IDs are guessable, and revoking a lease deletes everything attached to it. */
+/**
+ * Checks that the caller may access a lease. Knowing its ID is not enough: IDs are guessable, and
+ * revoking a lease deletes everything attached to it.
+ */
 function findMissingOwnership(states: States, caller: Caller, wanted: PermissionOf<'lease'>) {
   const { action, lease } = wanted;
   const { rights } = caller;

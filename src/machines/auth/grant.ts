@@ -29,7 +29,8 @@ export const formatGrant = ({ resource, action, prefix }: Grant): string =>
 export function parseGrant(source: string): Grant | string {
   const [resource = '', action = '', ...rest] = source.split(':');
   const grant = { resource, action, prefix: rest.join(':') };
-  // An unset shell variable after the colon must not grant everything.
+  // Reject an empty prefix after the colon. With an unset shell variable, `keys:read:$PREFIX` would
+  // otherwise grant access to all keys.
   const problem =
     rest.length > 0 && grant.prefix === ''
       ? 'the prefix is empty; omit the last colon to cover every name'
@@ -61,7 +62,7 @@ export const authNameRule =
 /** Whether the string is a valid name for a user or role. */
 export const isAuthName = (name: string): boolean => /^[A-Za-z0-9][\w.@-]{0,63}$/.test(name);
 
-/** Returns grants without a prefix. */
+/** Returns one grant per action, each covering the entire resource. */
 export const grantAll = <Of extends Resource>(resource: Of, ...actions: Action<Of>[]): Grant[] =>
   actions.map(action => ({ resource, action, prefix: '' }));
 

@@ -1,8 +1,8 @@
 import { needs, type Permission } from '../contract/permission.ts';
 
 /*
- * These require credentials in every security mode. Otherwise anyone could create an admin that
- * is still valid after the cluster has been secured.
+ * These permissions require credentials in every security mode. Otherwise an anonymous caller could
+ * create an admin user that is still valid after the cluster has been secured.
  */
 
 export const needsAdmin = (): Permission => needs.identified(needs.admin());

@@ -109,7 +109,10 @@ const invitations = query({
   }),
 });
 
-/** Returns an invitation to a joining server, whose only credential is the proof. */
+/**
+ * Returns an invitation to a joining server. That server has no token or certificate yet, so it is
+ * identified by `proofHash` alone.
+ */
 const invitation = query({
   input: { proofHash: hashCodec },
   output: {

@@ -10,7 +10,7 @@ const impliesRead: ReadonlySet<Resource> = new Set(['locks', 'queues', 'services
 export class Rights {
   readonly isAdmin: boolean;
   readonly #grants: readonly Grant[];
-  /** Sorted by start. */
+  /** The key ranges granted for each action, sorted by start key. */
   readonly #ranges: Readonly<Record<Action<'keys'>, readonly KeyRange[]>>;
 
   constructor(grants: readonly Grant[]) {
@@ -19,7 +19,10 @@ export class Rights {
     this.#ranges = { read: toRanges(grants, 'read'), write: toRanges(grants, 'write') };
   }
 
-  /** Whether a grant covers `name`, or at least one name if it is undefined. */
+  /**
+   * Whether a grant allows the action on the key, lock or queue called `name`. If `name` is
+   * undefined, a grant with any prefix suffices.
+   */
   allows(resource: Resource, action: Action, name: string | undefined): boolean {
     if (this.isAdmin) return true;
     const isImplied = action === 'read' && impliesRead.has(resource);

@@ -45,7 +45,10 @@ export const grantsCodec = list(grantCodec, { max: authLimits.grantsPerRole });
 export const userFields = { name: nameCodec, roles: roleNamesCodec, createdAtMs: count() };
 export const userCodec = fields({
   ...userFields,
-  /** Never reused, so a new user of the same name inherits no lease, session or cached result. */
+  /**
+   * Unique user number. It is never reused, so a new user with the same name inherits no lease,
+   * session or cached result.
+   */
   number: count(),
 });
 export type User = ValueOf<typeof userCodec>;
@@ -66,7 +69,7 @@ export const tokenCodec = fields({ ...tokenFields, hash: hashCodec });
 export type TokenRecord = ValueOf<typeof tokenCodec>;
 
 export const certificateFields = {
-  /** Lower-case hexadecimal. */
+  /** The certificate's serial number, in lower-case hexadecimal. */
   serial: text({ min: 1, max: 64 }),
   name: identityNameCodec,
   expiresAtMs: count(),
@@ -107,12 +110,18 @@ export type AuthState = {
   readonly users: PersistentMap<User>;
   /** Custom roles. */
   readonly roles: PersistentMap<Role>;
-  /** By ID. Expired and revoked tokens stay until the table is full, so errors name the cause. */
+  /**
+   * Tokens by ID. Expired and revoked tokens are kept until the table is full, so that an error can
+   * say why a token is invalid.
+   */
   readonly tokens: PersistentMap<TokenRecord>;
   /** The members' certificates and the revoked ones, by serial number. */
   readonly certificates: PersistentMap<CertificateRecord>;
   readonly invitations: PersistentMap<InvitationRecord>;
-  /** By `leaseKey`. Private leases and leases granted without credentials have no owner. */
+  /**
+   * The owner of each lease, keyed by `leaseKey`. Leases created implicitly for one key or lock,
+   * and leases granted without credentials, have no owner.
+   */
   readonly leaseOwners: PersistentMap<ValueOf<typeof leaseOwnerCodec>>;
   /** The most recent admin actions, by `auditKey`. */
   readonly audit: PersistentMap<AuditRecord>;

@@ -60,7 +60,10 @@ export const revokeToken = operation({
   text: ({ id }) => `AUTH REVOKE_TOKEN ${quoteToken(id)}`,
 });
 
-/** Installs the configuration's admin token. It works once, so a restart cannot revive the token. */
+/**
+ * Installs the admin token from the configuration file. It takes effect only once per cluster, so a
+ * restart cannot restore the token after it was revoked.
+ */
 export const bootstrap = operation({
   code: 9,
   input: digest,
@@ -77,7 +80,10 @@ export const bootstrap = operation({
   text: ({ id }) => `AUTH BOOTSTRAP ${quoteToken(id)}`,
 });
 
-/** Adds a token for the user `admin`. It ignores the limits, because only an admin can free space. */
+/**
+ * Adds a token for the user `admin`, to regain access. It ignores the limits on users and tokens,
+ * because only an admin could free up space.
+ */
 export const recover = operation({
   code: 10,
   input: digest,
@@ -91,7 +97,10 @@ export const recover = operation({
   text: ({ id }) => `AUTH RECOVER ${quoteToken(id)}`,
 });
 
-/** Also creates the user `admin`, or resets its roles to `admin`. */
+/**
+ * Adds a token for the user `admin`. Creates that user if it is missing, and otherwise resets its
+ * roles to `admin`.
+ */
 function addAdminToken(draft: Draft, token: Pick<TokenRecord, 'id' | 'hash' | 'label'>): void {
   const { users } = draft.get(authSlot);
   const name = 'admin';

@@ -53,7 +53,10 @@ export const changeUser = operation({
   text: ({ name, add, remove }) => `AUTH CHANGE_USER ${formatChanges(name, add, remove)}`,
 });
 
-/** Removes a user and revokes its tokens, which a new user of that name must not revive. */
+/**
+ * Removes a user and revokes its tokens, so that they stay invalid if a user with the same name is
+ * added later.
+ */
 export const removeUser = operation({
   code: 3,
   input: { name: nameCodec },

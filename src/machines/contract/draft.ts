@@ -6,7 +6,10 @@ export type ApplyPoint = {
   readonly index: number;
   /** Index of the transaction within its log entry. */
   readonly item: number;
-  /** Log time, which does not advance while there is no leader. Use it for delays and deadlines. */
+  /**
+   * Log time: the replicated clock in milliseconds, which pauses while there is no leader. Use it
+   * for delays and deadlines.
+   */
   readonly nowMs: number;
   /** The leader's wall-clock time. Use it for calendar dates and for display. */
   readonly wallMs: number;

@@ -39,7 +39,7 @@ export type ConditionRule<Input extends FieldCodecs> = {
 
 /** Time and lease information available to a query in addition to the state. */
 export type QueryContext = {
-  /** The current log time. */
+  /** The current time on the replicated clock (log time), in milliseconds. */
   readonly nowMs: number;
   /** The leader's wall-clock time. On a follower, the time of the last applied command. */
   readonly wallMs: number;
@@ -47,7 +47,10 @@ export type QueryContext = {
   leaseRemainingMs(lease: number): number | undefined;
 };
 
-/** The data does not exist yet, has been compacted (`forgotten`), or is too large to scan. */
+/**
+ * Why a query cannot be served: the data does not exist yet (`future`), has been compacted
+ * (`forgotten`), or is too large to scan (`tooLarge`).
+ */
 export type QueryRefusal = 'future' | 'forgotten' | 'tooLarge';
 
 /** Thrown when a query cannot be served. */
@@ -90,10 +93,16 @@ export type TimerRule<State> = {
   fire(draft: Draft, limit: number): number;
 };
 
-/** Defines how one property of a state is stored in snapshots, as an ordered sequence of rows. */
+/**
+ * Defines how one property of a machine's state is stored in snapshots, as an ordered sequence of
+ * encoded records (rows).
+ */
 export type SnapshotRule<Value> = {
   readonly row: Codec<unknown>;
-  /** Captures the current value in O(1). Later changes must not affect the returned rows. */
+  /**
+   * Returns the records to write to a snapshot, in O(1). Later changes to the state must not affect
+   * them.
+   */
   capture(value: Value): Iterable<unknown>;
   restore(rows: readonly unknown[]): Value;
 };
@@ -204,14 +213,17 @@ export const noTimers: TimerRule<object> = { nextMs: () => undefined, fire: () =
 /** The `leaseEnded` hook of a machine that attaches no data to leases. */
 export const noLeases = (): void => undefined;
 
-/** Declares a state property that is stored in snapshots as rows. */
+/**
+ * Declares a state property that is stored in snapshots as a sequence of records, each encoded with
+ * the `row` codec.
+ */
 export const persisted = <Value, Row>(rule: {
   readonly row: Codec<Row>;
   readonly capture: (value: Value) => Iterable<Row>;
   readonly restore: (rows: readonly Row[]) => Value;
 }): SnapshotRule<Value> => rule as SnapshotRule<Value>;
 
-/** Declares a state property that is stored in snapshots as a single row. */
+/** Declares a state property that is stored in snapshots as a single record. */
 export const persistedValue = <Value>(
   row: Codec<Value>,
   defaultValue: Value,

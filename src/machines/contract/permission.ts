@@ -23,7 +23,10 @@ export type Permission =
       readonly type: 'grant';
       readonly resource: Resource;
       readonly action: Action;
-      /** The name that the grant must cover: '' for every name, undefined for at least one. */
+      /**
+       * The key, lock or queue name that the grant must cover. '' requires a grant on all names;
+       * undefined accepts a grant on any name.
+       */
       readonly name: string | undefined;
     }
   | {
@@ -52,13 +55,16 @@ export const needs = {
   all,
   any,
   admin,
-  /** A server's certificate. */
+  /** Requires a server's certificate. */
   server,
   adminOrServer: (): Permission => any([admin(), server()]),
   public: (): Permission => ({ type: 'public' }),
-  /** Any valid token or certificate. */
+  /** Requires a valid token or certificate. */
   authenticated: (): Permission => ({ type: 'authenticated' }),
-  /** Also excludes callers without credentials in the modes that otherwise admit them. */
+  /**
+   * Requires `permission`, and rejects anonymous callers even in the security modes that otherwise
+   * admit them.
+   */
   identified: (permission: Permission): Permission => ({ type: 'identified', permission }),
   ownToken: (id: string): Permission => ({ type: 'ownToken', id }),
   monitor: (): Permission => grant('cluster', 'monitor', ''),
@@ -66,26 +72,32 @@ export const needs = {
   writeJournal: (): Permission => grant('journal', 'write', ''),
   readServices: (): Permission => grant('services', 'read', ''),
   deployServices: (): Permission => grant('services', 'deploy', ''),
-  /** Grants that together cover `[start, end)`. An empty bound is open. */
+  /**
+   * Requires grants that together cover the key range `[start, end)`. An empty bound means
+   * unbounded.
+   */
   range: (action: Action<'keys'>, start: ByteString, end: ByteString): Permission => ({
     type: 'range',
     action,
     start,
     end,
   }),
-  /** A grant on every key that starts with `prefix`. */
+  /** Requires a grant on every key that starts with `prefix`. */
   keyPrefix: (action: Action<'keys'>, prefix: string): Permission => grant('keys', action, prefix),
-  /** A grant on one lock, or on every lock if `name` is empty. */
+  /** Requires a grant on the named lock, or on all locks if `name` is empty. */
   lock: (action: Action<'locks'>, name: string): Permission => grant('locks', action, name),
-  /** A grant on one queue; on every queue if `name` is empty; on any queue if it is undefined. */
+  /**
+   * Requires a grant on the named queue. An empty `name` means all queues, and undefined means at
+   * least one queue.
+   */
   queue: (action: Action<'queues'>, name: string | undefined): Permission =>
     grant('queues', action, name),
-  /** A grant on at least one key or lock. */
+  /** Requires a grant on at least one key or lock. */
   someKeyOrLock: (action: Action<'keys'>): Permission =>
     any([grant('keys', action, undefined), grant('locks', action, undefined)]),
   /**
-   * Ownership of a lease. A grant on everything attached to the lease suffices to read it, and to
-   * write one that has no owner.
+   * Requires the caller to own the lease. Another caller may read the lease if its grants cover all
+   * attached keys and locks, and may modify it on the same condition if the lease has no owner.
    */
   lease: (action: Action<'keys'>, lease: number): Permission => ({ type: 'lease', action, lease }),
 };

@@ -107,7 +107,8 @@ export function addJob(draft: Draft, spec: NewJob, index = 0): number {
   insert(draft, number, spec, index);
   const { table, bytesMax } = draft.get(jobsSlot);
   if (table.bytes > bytesMax) throw new Aborted(`queueFull ${bytesMax}`);
-  // Stop early: one operation can create enough queues to exhaust a small heap.
+  // Check the memory quota after each job, because a single batch can create enough queues to
+  // exhaust a small heap.
   draft.checkQuota();
   return number;
 }

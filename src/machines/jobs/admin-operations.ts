@@ -118,7 +118,10 @@ export const manageMatchingJobs = operation({
     `JOBS ${action.toUpperCase()}_ALL ${quoteToken(queue)} ${state}`,
 });
 
-/** Counts the jobs that `steerMany` would affect, with the same pagination. */
+/**
+ * Counts the jobs that a bulk admin action (`manageMatchingJobs`) would affect, with the same
+ * pagination.
+ */
 export const countMany = query({
   input: { action: adminActionCodec, ...selector },
   output: { count: count(), next: optional(jobCursorCodec) },

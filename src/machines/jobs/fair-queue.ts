@@ -27,7 +27,10 @@ export class FairQueue {
     return this.all.size;
   }
 
-  /** Enqueues a job. `turn` is the token of the group's last claim, or undefined if it has none. */
+  /**
+   * Enqueues a job. `turn` sets the group's round-robin position: it is the fencing token of the
+   * group's last claim, or undefined if there was none.
+   */
   add(group: string, sortKey: number, number: number, turn: number | undefined): void {
     this.all.set(sortKey, number);
     const groupQueue = this.#groups.get(group) ?? { jobs: new RadixMap(this.#memory), turn: 0 };

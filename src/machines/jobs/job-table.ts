@@ -34,7 +34,7 @@ export class JobTable {
   readonly #children = new Map<number, RadixMap<true>>();
   /** Terminal jobs whose children have not all been notified yet. */
   readonly #parentsToNotify = new RadixMap<true>();
-  /** Job timers in log time. */
+  /** The next timeout of each job, on the replicated clock. */
   readonly deadlines = new IndexedHeap();
   /** Start times of scheduled jobs, in wall time. */
   readonly dates = new IndexedHeap();

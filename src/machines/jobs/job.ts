@@ -10,7 +10,10 @@ import {
   text,
 } from '../../common/codec/codecs.ts';
 
-/** The last four states are terminal. Snapshots store the array index, so do not reorder. */
+/**
+ * All job states; the last four are terminal. Snapshots store a state as its array index, so do not
+ * reorder them.
+ */
 export const jobStates = [
   'blocked',
   'scheduled',
@@ -175,7 +178,7 @@ export type JobRecord = {
   /** Wall-clock time at which the job was added. */
   readonly addedAtMs: number;
   readonly changedAtMs: number;
-  /** Log time at which the current state times out, or 0 for never. */
+  /** Time on the replicated clock at which the job's current state times out, or 0 for never. */
   readonly dueAtMs: number;
   /** Wall-clock time before which the job must not run, or 0 for none. */
   readonly startsAtMs: number;
@@ -187,7 +190,10 @@ export type JobRecord = {
   readonly run: JobRun;
   /** Dependencies on parent jobs, if any. */
   readonly flow: Flow | undefined;
-  /** For a terminal job: children from this job number on have yet to be notified. 0 if none. */
+  /**
+   * For a job that has ended: the job number at which to continue notifying its dependent jobs. 0
+   * if none remain.
+   */
   readonly nextChildToNotify: number;
 };
 

@@ -34,8 +34,9 @@ export const defaultRetainedCounts: Readonly<Record<TerminalState, number>> = {
 /** Default retention period of terminal jobs, in log time. */
 const defaultRetentionMs = 7 * 24 * 60 * 60 * 1000;
 /**
- * Grace period before eviction by count. It lets a waiting client read the result, and lets a
- * worker that retries its settle request get the same response.
+ * A finished job is kept at least this long, even if its queue exceeds the retention count. This
+ * lets a waiting client read the result, and gives a worker that resends its report the same
+ * response.
  */
 export const evictionGraceMs = 10_000;
 
@@ -142,7 +143,10 @@ export function renew(draft: Draft, job: JobRecord, progress: ByteString | undef
   replaceJob(draft, job, updateJob(job, { dueAtMs: claimEndsAt(renewed), run }));
 }
 
-/** Returns the job to its old queue position. The attempt is not counted; its token is invalid. */
+/**
+ * Returns a claimed job to its old position in the queue. The attempt does not count towards
+ * `maxAttempts`, and the claim's fencing token becomes invalid.
+ */
 export function releaseJob(draft: Draft, job: JobRecord): void {
   const { attempt, token, claim, attempts, progress, result } = job.run;
   const sortKey = claim?.place ?? draft.nextToken();

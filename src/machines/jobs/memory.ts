@@ -1,7 +1,10 @@
 import { stringBytes, sumBytes } from '../contract/memory-estimate.ts';
 import { type Attempt, estimateJobBytes, type JobRecord } from './job.ts';
 
-/** Retry rules, deadlines and the name index, which `estimateJobBytes` omits. */
+/**
+ * Estimated memory per job for its retry rules, timers and name index entry, which
+ * `estimateJobBytes` omits.
+ */
 const jobExtraBytes = 150;
 const claimOverheadBytes = 600;
 const attemptOverheadBytes = 500;
@@ -10,7 +13,7 @@ export const queueSettingsBytes = 800;
 
 const attemptBytes = ({ worker }: Attempt): number => attemptOverheadBytes + stringBytes(worker);
 
-/** Estimated memory of one job. The indexes of its queue count themselves. */
+/** Estimates the memory of one job in bytes. The indexes of its queue are counted separately. */
 export function jobMemoryBytes(job: JobRecord): number {
   const { name, queue, type, group } = job;
   const { claim, attempts } = job.run;

@@ -4,7 +4,7 @@ import { type JobsState, jobsSlot } from './state.ts';
 
 const getTable = (states: States) => (states[jobsSlot.name] as JobsState).table;
 
-/** A grant on each of the queues. An empty list requires a grant on any queue. */
+/** Requires a grant on each of the queues. An empty list requires a grant on at least one queue. */
 export function needsQueues(
   action: Action<'queues'>,
   queues: readonly (string | undefined)[],
@@ -13,7 +13,10 @@ export function needsQueues(
   return needs.all([...new Set(queues)].map(queue => needs.queue(action, queue)));
 }
 
-/** A grant on the queue of each job. An unknown job requires a grant on any queue. */
+/**
+ * Requires a grant on the queue of each job. A job that does not exist requires a grant on at least
+ * one queue.
+ */
 export function needsJobs(
   action: Action<'queues'>,
   ids: readonly string[],
@@ -23,7 +26,10 @@ export function needsJobs(
   return needsQueues(action, queues);
 }
 
-/** A child receives the results of its parents, so their queues count like its own. */
+/**
+ * Returns the permission needed to add jobs. It also covers the queues of their parent jobs,
+ * because a job receives its parents' results.
+ */
 export function needsSubmit(
   jobs: readonly {
     readonly queue: string;
@@ -36,7 +42,10 @@ export function needsSubmit(
   return needs.all([needsQueues('submit', queues), needsJobs('submit', parents, states)]);
 }
 
-/** Clients choose claim IDs, and a repeated ID returns the jobs that were claimed under it. */
+/**
+ * Returns the permission needed for claim requests. It also covers jobs already claimed under the
+ * same request ID, because clients choose the IDs and a repeated ID returns those jobs.
+ */
 export function needsClaims(
   requests: readonly { readonly id: string; readonly queues: readonly string[] }[],
   states: States,

@@ -203,7 +203,10 @@ export const queues = query({
       fields({
         name: queueName,
         counts: countsCodec,
-        /** The earliest time at which the head job of any priority became ready. */
+        /**
+         * How far the backlog goes back: the earliest time at which a job now at the front of a
+         * priority level became ready.
+         */
         oldestReadyAtMs: optional(count()),
         /** Undefined if the queue uses only default settings. */
         settings: optional(fields(settingsFields)),

@@ -17,7 +17,10 @@ const toPriorityRank = (priority: number): number => priorityMax - priority;
 type GroupStats = {
   ready: number;
   claimed: number;
-  /** Token of the group's last claim. Undefined if no other group was competing. */
+  /**
+   * The group's round-robin position: the fencing token of its last claim. Undefined if no other
+   * group was competing.
+   */
   turn: number | undefined;
 };
 

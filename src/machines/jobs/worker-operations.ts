@@ -38,7 +38,10 @@ import { type JobsState, jobsSlot } from './state.ts';
 export const jobsPerClaimMax = 1000;
 export const queuesPerClaimMax = 100;
 
-/** A claim stops taking jobs once it reaches this size, so a larger job can still be claimed. */
+/**
+ * A claim takes no further jobs once its total size reaches this limit. The last job may exceed it,
+ * so that a large job can still be claimed.
+ */
 const claimMaxBytes = mebibyte;
 
 /** A worker's request to claim jobs. */
@@ -139,7 +142,10 @@ const outcomeCodec = fields({
 });
 type Outcome = ValueOf<typeof outcomeCodec>;
 
-/** Applies settle requests (`words`) in order. A stale token fails only its own request. */
+/**
+ * Applies workers' reports on claimed jobs (complete, fail, release or heartbeat) in order. The
+ * `words` field holds the reports. A stale fencing token fails only its own report.
+ */
 export const settle = operation({
   code: 3,
   input: { words: list(settleRequestCodec, { max: jobsPerClaimMax }) },
@@ -189,7 +195,10 @@ function applySettleRequest(draft: Draft, job: JobRecord, request: SettleRequest
   }
 }
 
-/** Handles the token of an attempt that just ended: an identical retry is accepted again. */
+/**
+ * Returns the outcome of a worker's report for an attempt that has already ended. A repeat of the
+ * report that ended the attempt is accepted again.
+ */
 function getRetryOutcome({ run }: JobRecord, request: SettleRequest): Outcome['type'] {
   const last = run.attempts.at(-1);
   const end = last?.token === run.token ? last.end : 'released';

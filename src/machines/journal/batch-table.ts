@@ -19,7 +19,7 @@ export type BatchRow = { readonly id: BatchIdHash; readonly batch: JournalBatch 
 const rowsMin = 1024;
 const idWords = 4;
 const numbersPerRow = 4;
-/** A hash slot holds a row's offset plus one, so 0 marks an empty slot. */
+/** A hash slot holds a batch's ring buffer offset plus one, so 0 marks an empty slot. */
 const emptySlot = 0;
 /** Keeps the load factor at or below 0.5, so most lookups need one probe. */
 const slotsPerRow = 2;
@@ -36,7 +36,10 @@ export class BatchTable {
   #ids = new Uint32Array(idWords * rowsMin);
   #numbers = new Float64Array(numbersPerRow * rowsMin);
   #slots = new Uint32Array(slotsPerRow * rowsMin);
-  /** Ring buffer bounds. A row's offset is its number modulo the capacity, a power of two. */
+  /**
+   * Running numbers of the oldest batch and of the next batch to add. A batch's offset in the ring
+   * buffer is its number modulo the capacity, a power of two.
+   */
   #oldest = 0;
   #next = 0;
 
@@ -77,7 +80,7 @@ export class BatchTable {
     this.#slots[this.#findSlot(id)] = offset + 1;
   }
 
-  /** Returns a point-in-time copy of all rows, oldest first. */
+  /** Returns a copy of all batch records for a snapshot, oldest first. */
   capture(): Iterable<BatchRow> {
     const [ids, numbers, capacity] = [this.#ids.slice(), this.#numbers.slice(), this.#capacity];
     const [oldest, next] = [this.#oldest, this.#next];

@@ -161,7 +161,8 @@ export const journal = machine(journalSlot, {
   },
   changes: undefined,
   afterRestore: state => state,
-  // `places` is omitted: each replica trims it at its own snapshots.
+  // The table of log positions (`places`) is not counted. Its size differs between replicas,
+  // because each trims it when it takes a snapshot.
   memoryBytes: ({ byBatchId }) => byBatchId.size * batchRowBytes,
   metrics: ({ lastSeq }) => ({ entries: lastSeq }),
 });

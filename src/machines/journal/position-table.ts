@@ -13,8 +13,8 @@ export type JournalPosition = {
 const initialRows = 1024;
 
 /**
- * Journal positions in log order, stored in typed arrays at 20 bytes each. Rows are immutable, so a
- * capture needs only references to the arrays and two bounds.
+ * Maps journal sequence numbers to Raft log positions, in typed arrays at 20 bytes per record.
+ * Records never change, so a snapshot needs only references to the arrays and the current bounds.
  */
 export class PositionTable {
   #firsts = new Float64Array(initialRows);
@@ -71,7 +71,10 @@ export class PositionTable {
     })();
   }
 
-  /** Copies into new arrays, because a capture may still reference the old ones. */
+  /**
+   * Grows the table by copying into new arrays, because a snapshot in progress may still be reading
+   * the old ones.
+   */
   #grow(): void {
     const rows = Math.max(initialRows, 2 * this.size);
     const firsts = new Float64Array(rows);

@@ -35,7 +35,10 @@ function holdsInRange(
   return !isEmpty || holds(undefined);
 }
 
-/** An absent key has version, revisions and lease 0. */
+/**
+ * Defines a condition that compares a numeric field of a key. For a key that does not exist, every
+ * such field is 0.
+ */
 const numericCondition = (
   field: 'version' | 'createRevision' | 'modRevision' | 'lease',
   code: number,

@@ -92,9 +92,9 @@ export function linkAfter(
 }
 
 /**
- * Whether the two consecutive jumps from the previous version have equal length, in which case the
- * new version's jump spans both. The lengths are the skew binary digits of the depth (1, 3, 7, 15,
- * ...), so most writes need no history lookup.
+ * Whether a new key version's skip pointer can span the two preceding skips, which requires them to
+ * be of equal length. The lengths follow from the version count `depth` written in skew binary (1,
+ * 3, 7, 15, ...), so most writes need no history lookup.
  */
 function canMergeJumps(depth: number): boolean {
   let length = 1;

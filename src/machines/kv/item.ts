@@ -5,7 +5,10 @@ import { remainingTtlCodec } from '../leases/lease-table.ts';
 import type { KeyRecord } from './record.ts';
 
 export const keyMaxBytes = 1024;
-/** 256 characters of three bytes each. */
+/**
+ * Maximum UTF-8 size of a content type, lock name or holder name: 256 characters of up to three
+ * bytes each.
+ */
 export const nameMaxBytes = 768;
 
 export const keyCodec = byteString({ min: 1, max: keyMaxBytes });

@@ -39,7 +39,10 @@ export const acquire = operation({
   input: {
     lock: nameCodec,
     holder: nameCodec,
-    /** TTL of a private lease for the lock. Exactly one of `ttlMs` and `lease` must be set. */
+    /**
+     * TTL of a lease that is created for this lock alone. Exactly one of `ttlMs` and `lease` must
+     * be set.
+     */
     ttlMs: optional(ttlCodec),
     lease: optional(count({ min: 1 })),
     /** Whether to join the wait queue if another client holds the lock. */
@@ -122,7 +125,7 @@ function chooseLease(draft: Draft, held: number | undefined, leaseRequest: Lease
   return held;
 }
 
-/** Renews the requested lease, or grants a private one. */
+/** Renews the requested lease or, if none was given, grants a new lease for this lock alone. */
 function grantOrRenewLease(draft: Draft, { ttlMs = 1, lease }: LeaseRequest): number {
   if (lease === undefined) return grantLease(draft, { ttlMs, isPrivate: true });
   renewLease(draft, lease);

@@ -13,8 +13,9 @@ export const isLongMigratedKey = (key: ByteString): boolean =>
   key.length === storedKeyMaxBytes && key.startsWith('\u0001');
 
 /**
- * The end of the range that contains only `key`. Appending a byte to a key of the maximum length
- * would exceed the limit of a bound in the log. No key extends it, so its prefix range is the same.
+ * Returns the exclusive end of the range that contains only `key`. For a key of maximum length, the
+ * usual appended byte would exceed the size limit of a range bound. The end of its prefix range is
+ * used instead, which is equivalent because no longer key exists.
  */
 export const endOfStoredKey = (key: ByteString): ByteString =>
   key.length < storedKeyMaxBytes ? endOfKey(key) : endOfPrefix(key);

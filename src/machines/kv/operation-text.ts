@@ -53,6 +53,9 @@ const base64 = (bytes: ByteString): string => toBuffer(bytes).toString('base64')
 const isUtf8 = (bytes: ByteString): boolean =>
   Buffer.from(decodeUtf8(bytes), 'utf8').equals(toBuffer(bytes));
 
-/** An escaped control character takes six bytes, so a large value could exhaust a small heap. */
+/**
+ * Whether a value is over 1 MiB and contains control characters. Escaping takes six bytes for each,
+ * which could exhaust a small heap.
+ */
 const isLargeBinary = (value: ByteString): boolean =>
   value.length > mebibyte && /[^\t\n\r -~\x80-\xff]/.test(value);

@@ -74,7 +74,10 @@ function requireUserKey(draft: Draft, key: ByteString): void {
   draft.require(!isReserved(key), 'reservedKey');
 }
 
-/** Returns the lease to attach a key to. With a TTL, an existing private lease is renewed. */
+/**
+ * Returns the lease to attach a key to. If a TTL is given and the key already has a lease of its
+ * own, that lease is renewed.
+ */
 function resolveLease(
   draft: Draft,
   before: KeyRecord | undefined,

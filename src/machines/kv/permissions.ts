@@ -8,7 +8,10 @@ export const needsKey = (action: Action<'keys'>, key: ByteString): Permission =>
 export const needsRangeRead = ({ start, end }: KeyBounds): Permission =>
   needs.range('read', start, end);
 
-/** Returning the previous values is a read. */
+/**
+ * Returns the permission needed to write a key range. Requesting the previous values also needs
+ * read permission.
+ */
 export function needsRangeWrite({ start, end }: KeyBounds, wantsPrevious: boolean): Permission {
   const write = needs.range('write', start, end);
   return wantsPrevious ? needs.all([write, needs.range('read', start, end)]) : write;

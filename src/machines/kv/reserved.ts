@@ -49,7 +49,10 @@ export const lockName = (key: ByteString): string =>
 const hex = (number: number, digits: number): string => number.toString(16).padStart(digits, '0');
 const ticketDigits = 14;
 
-/** Returns the key prefix of a lock's waiters. The length separates names that share a prefix. */
+/**
+ * Returns the key prefix of a lock's waiters. It includes the length of the name, so that the
+ * waiters of locks `a` and `ab` do not mix.
+ */
 function waitQueuePrefix(name: string): ByteString {
   const bytes = encodeUtf8(name);
   return `${waiterPrefix}${hex(bytes.length, 4)}${bytes}` as ByteString;

@@ -30,7 +30,10 @@ import { defaultHistoryLimits, type KeysState } from './state.ts';
 
 const keyCodec = byteString();
 
-/** Hand-written in order to intern content types, which a million records may share. */
+/**
+ * Snapshot codec for a key record. It is hand-written so that decoding can intern the content type,
+ * which a million records may share.
+ */
 const recordCodec: Codec<KeyRecord> = {
   write: (writer: ByteWriter, record: KeyRecord): void => {
     keyCodec.write(writer, record.value);
@@ -99,7 +102,10 @@ function toMap<Row extends { readonly key: ByteString }, Value extends object>(
   return PersistentMap.fromSorted(entries());
 }
 
-/** The history is stored as a start row, then each change set followed by its changes. */
+/**
+ * One snapshot record of the key history. A `start` record comes first, then each revision followed
+ * by its key changes.
+ */
 type HistoryRow =
   | { readonly is: 'start'; readonly oldest: number; readonly place: number }
   | { readonly is: 'set'; readonly nowMs: number }

@@ -21,18 +21,24 @@ export type Lease = {
 export type LeasesState = {
   /** Live leases, keyed by `leaseKey`. */
   readonly granted: PersistentMap<Lease>;
-  /** By `leaseKey`: the log time after which no holder relies on the lease. */
+  /**
+   * The deadline of each lease on the replicated clock, keyed by `leaseKey`. No holder relies on
+   * the lease after that time.
+   */
   readonly deadlines: PersistentMap<{ readonly atMs: number }>;
   /**
-   * Log time of the first checkpoint. Until then no deadlines are kept, so that the state equals
-   * that of members below `checkpointLevel`.
+   * Time of the first `checkpoint` operation on the replicated clock. No deadlines are stored
+   * before it, so that the state matches that of older servers, which do not support checkpoints.
    */
   readonly firstCheckpointMs: number | undefined;
 };
 
 /** The feature level that introduces replicated deadlines. */
 export const checkpointLevel = 4;
-/** A checkpoint covers this much time of further keep-alives. Part of the log's semantics. */
+/**
+ * Extra time that a checkpoint adds to a lease's replicated deadline, so that keep-alives within
+ * that time need no log entry. It affects the replicated state and must be the same on all servers.
+ */
 export const keepAliveMarginMs = 120_000;
 
 export const leasesSlot: Slot<LeasesState, 'leases'> = {
@@ -64,7 +70,10 @@ export function readDeadlineMs(state: LeasesState, lease: number): number | unde
   return deadlines.get(key)?.atMs ?? firstCheckpointMs + (granted.get(key)?.ttlMs ?? 0);
 }
 
-/** Starts keeping deadlines, and extends those of the leases that were kept alive. */
+/**
+ * Applies a checkpoint: extends the replicated deadlines of the `keptAlive` leases. The first
+ * checkpoint also turns on the storing of deadlines.
+ */
 export function checkpointLeases(draft: Draft, keptAlive: readonly number[]): void {
   const state = draft.get(leasesSlot);
   const { granted, firstCheckpointMs = draft.at.nowMs } = state;
@@ -140,7 +149,10 @@ export function endLeases(draft: Draft, leases: readonly number[]): number {
   return ending.length;
 }
 
-/** Removes the private leases among `leases`, once their key is detached. Runs no hooks. */
+/**
+ * Removes those of `leases` that were created for a single key, after that key was detached. The
+ * `leaseEnded` hooks are not called.
+ */
 export function dropPrivateLeases(draft: Draft, leases: readonly number[]): void {
   const { granted } = draft.get(leasesSlot);
   const keys: string[] = [];

@@ -182,7 +182,8 @@ export const leases = machine(leasesSlot, {
           rows.map(({ lease, ...value }) => [leaseKey(lease), value] as const),
         ),
     }),
-    // Both are empty before the first checkpoint, so older members can read the snapshot.
+    // `deadlines` and `firstCheckpointMs` write no records before the first checkpoint, so older
+    // servers can still read the snapshot.
     deadlines: persisted({
       row: fields({ lease: count(), atMs: count() }),
       *capture(deadlines: LeasesState['deadlines']) {

@@ -17,7 +17,7 @@ import {
 
 /** Access control during the apply of one transaction. */
 export type AccessHooks = OperationHooks & {
-  /** The scope of the transaction's idempotency key. */
+  /** The caller's owner ID. Each owner has a separate namespace of idempotency keys. */
   readonly owner: string | undefined;
 };
 
@@ -37,7 +37,9 @@ export function recheckAccess(
   return denial ?? new CallerHooks(states, caller);
 }
 
-/** For transactions without a principal, as in a cluster without security. */
+/**
+ * Access hooks for transactions that carry no caller identity, as in a cluster without security.
+ */
 export const unattributedHooks: AccessHooks = {
   owner: undefined,
   before: (_, operation) => {
@@ -46,11 +48,12 @@ export const unattributedHooks: AccessHooks = {
   after: () => undefined,
 };
 
-/** For the leader's own operations, which are trusted. */
+/** Access hooks for operations that the leader itself proposes. They need no permission check. */
 export const leaderHooks: OperationHooks = {
   before: () => undefined,
   after: (draft, operation) => {
-    // Other operations also occur below `authLevel`, where the auth state must stay empty.
+    // Audit only auth operations. Others can also run before the cluster reaches `authLevel`, when
+    // the auth state must stay empty.
     if (!isAuthOperation(operation) || !isAudited(operation)) return;
     appendAuditRecord(draft, 'leader', formatOperation(operation));
   },
@@ -67,7 +70,10 @@ class CallerHooks implements AccessHooks {
     this.#caller = caller;
   }
 
-  /** An earlier operation of the transaction may have created the job that this one refers to. */
+  /**
+   * Checks permissions again before each later operation, because an earlier operation of the
+   * transaction may have created the job that it refers to.
+   */
   before({ states }: Draft, operation: Operation, index: number): void {
     if (index === 0) return;
     const denial = checkPermission(states, this.#caller, operationPermission(states, operation));

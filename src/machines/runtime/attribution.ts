@@ -5,27 +5,39 @@ import { ownerCodec } from '../auth/state.ts';
 
 /** The identities that the leader verified for a client's command. */
 export type Attribution = {
-  /** The owner of the connection that sent the command; undefined if it is anonymous. */
+  /**
+   * The owner ID (see `ownerOf`) of the client that sent the command; undefined if the client is
+   * anonymous.
+   */
   readonly owner: string | undefined;
-  /** One for each transaction, because a gateway batches the writes of many users. */
+  /**
+   * The caller of each transaction. They can differ, because a gateway batches the writes of many
+   * users.
+   */
   readonly principals: readonly Principal[];
 };
 
-/** Shares its number space with the codes in command.ts. */
+/**
+ * Type code of a command wrapped with caller identities. It must differ from all command codes in
+ * command.ts.
+ */
 const envelopeCode = 6;
 
 const envelopeCodec = fields({
   code: count(),
   owner: optional(ownerCodec),
   distinct: list(principalCodec),
-  /** For each transaction, an index into `distinct`. */
+  /** For each transaction, the index of its caller in the deduplicated list `distinct`. */
   indexes: list(count()),
   command: bytes(),
 });
 
 export const isAttributed = (payload: Uint8Array): boolean => payload[0] === envelopeCode;
 
-/** Wraps an encoded `transact` or `openSession` command. Requires feature level 5. */
+/**
+ * Wraps an encoded `transact` or `openSession` command with the verified identities of its callers.
+ * Requires feature level 5.
+ */
 export function attributeCommand(command: Uint8Array, { owner, principals }: Attribution): Buffer {
   const distinct: Principal[] = [];
   const indexByKey = new Map<string, number>();
@@ -38,7 +50,10 @@ export function attributeCommand(command: Uint8Array, { owner, principals }: Att
   return encode(envelopeCodec, { code: envelopeCode, owner, distinct, indexes, command });
 }
 
-/** Splits a wrapped command. Throws `MalformedBytes`. */
+/**
+ * Splits a payload from `attributeCommand` into the caller identities and the inner command. Throws
+ * `MalformedBytes`.
+ */
 export function readAttribution(
   payload: Uint8Array,
 ): Attribution & { readonly command: Uint8Array } {

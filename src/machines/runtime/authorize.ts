@@ -23,14 +23,17 @@ export function authorize(
   return 'code' in caller ? caller : checkPermission(at.states, caller, permission);
 }
 
-/** Checks the conditions and both branches of a transaction. */
+/** Checks the caller's permissions for a transaction's conditions and for both of its branches. */
 export const authorizeTransaction = (
   at: AuthContext,
   principal: Principal | undefined,
   transaction: Transaction,
 ): Denial | undefined => authorize(at, principal, transactionPermission(at.states, transaction));
 
-/** Checks a query. Pass the state that will serve it: a job ID can move to another queue. */
+/**
+ * Checks the caller's permission for a query. Pass the state that will serve the query, because in
+ * another state the same job ID may belong to a different queue.
+ */
 export const authorizeQuery = <Name extends QueryName>(
   at: AuthContext,
   principal: Principal | undefined,

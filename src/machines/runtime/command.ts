@@ -99,7 +99,10 @@ const commandCodec = oneOf<Command>('type', {
   },
 });
 
-/** Omits `owner` and `principal`: only `attributeCommand` encodes them. */
+/**
+ * Encodes a command for the log. The `owner` and `principal` fields are omitted; `attributeCommand`
+ * adds them.
+ */
 export const encodeCommand = (command: Command): Buffer => encode(commandCodec, command);
 
 /** Throws `MalformedBytes`, or its subclass `UnknownKind` for a command from a newer version. */

@@ -93,7 +93,7 @@ const pageRowCodec = refined(
   'an idempotency page whose length does not match its record count',
 );
 
-/** The snapshot section for idempotency records, with one row per page. */
+/** Stores the idempotency table in snapshots, one page of the table per snapshot record. */
 export const idempotencySection: SnapshotRule<IdempotencyTable> = persisted({
   row: pageRowCodec,
   capture: table => table.capture().map(toRow),
@@ -112,7 +112,10 @@ const toRow = ({ records, answers, answersBytes, ...page }: IdempotencyPage): Pa
   answers: answers.subarray(0, answersBytes),
 });
 
-/** Copies the data, because a row is a view that would keep the whole file in memory. */
+/**
+ * Converts a snapshot record to a table page. It copies the bytes, because a view into the snapshot
+ * file would keep the whole file in memory.
+ */
 const toPage = ({ records, answers, ...page }: PageRow): IdempotencyPage => ({
   ...page,
   records: new Uint32Array(Uint8Array.from(records).buffer),

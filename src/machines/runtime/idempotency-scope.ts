@@ -5,7 +5,10 @@ import type { Idempotency } from './command.ts';
 import { transactionResultCodec } from './result.ts';
 import type { TransactionResult } from './transaction.ts';
 
-/** Gives each owner its own idempotency keys. */
+/**
+ * Scopes an idempotency key to its caller, so that different users can use the same key
+ * independently.
+ */
 export const scopeIdempotency = (
   idempotency: Idempotency,
   owner: string | undefined,
@@ -23,7 +26,10 @@ export function encodeOwnedResult(result: TransactionResult, owner: string | und
   return owner === undefined ? encoded : Buffer.concat([encoded, Buffer.from(owner)]);
 }
 
-/** Returns undefined if the result belongs to another owner. */
+/**
+ * Decodes a stored transaction result. Returns undefined if it was stored for a different caller
+ * than `owner`.
+ */
 export function decodeOwnedResult(
   bytes: Uint8Array,
   owner: string | undefined,

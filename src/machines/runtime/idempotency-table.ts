@@ -3,9 +3,9 @@ import { murmur3 } from '../../common/codec/murmur3.ts';
 
 /*
  * Compact storage for idempotency records. Each holds hashes of the key and of the request, the log
- * position of the write, and its result. Pages use typed arrays, so a million records add little
- * garbage collection work. Written data is immutable, so a capture only references the current
- * arrays.
+ * position of the write, and its result. Records are grouped into pages of typed arrays, so a
+ * million records add little garbage collection work. Written data never changes, so a snapshot can
+ * reference the arrays without copying them.
  */
 
 /**
@@ -17,7 +17,10 @@ export const recordBytes = 4 * layout.size;
 /** Approximate size of a record and its hash slots, excluding its result. */
 export const bytesPerRecord = 50;
 
-/** One less than 10 bits can address, so that no valid address equals `emptySlot`. */
+/**
+ * Maximum records per page. A record's offset has 10 bits, and the highest value is unused so that
+ * no record's address equals `emptySlot`.
+ */
 const pageMaxRecords = 1023;
 const offsetBits = 10;
 const pageNumberMask = 2 ** (32 - offsetBits) - 1;
@@ -32,7 +35,10 @@ const resultsMinBytes = 256;
  */
 const resultsPerPageMaxBytes = 64 * 1024;
 
-/** A run of consecutive records. Their indexes and times are stored relative to the page's. */
+/**
+ * A block of consecutive idempotency records. Each record's log index and time are stored as
+ * offsets from the page's base index and time.
+ */
 export type IdempotencyPage = {
   readonly term: number;
   readonly index: number;
@@ -161,7 +167,8 @@ export class IdempotencyTable {
   }
 
   /**
-   * Returns the last page if the record fits its limits and relative encoding, or else a new page.
+   * Returns the page to append the record to: the last page, or a new one if the last is full or
+   * cannot encode the record's term, index or time.
    */
   #pageFor({ term, index, atMs }: IdempotencyRecord): IdempotencyPage {
     const last = this.#pages.at(-1);
@@ -259,7 +266,10 @@ function grow(page: IdempotencyPage): void {
   page.records = records;
 }
 
-/** Appends a result. Growing copies the buffer, because a capture may reference the old one. */
+/**
+ * Appends an encoded result to the page. A full buffer is replaced by a larger copy, because a
+ * snapshot in progress may still be reading the old one.
+ */
 function appendResult(page: IdempotencyPage, result: Uint8Array): void {
   const neededBytes = page.answersBytes + result.length;
   if (neededBytes > page.answers.length) {

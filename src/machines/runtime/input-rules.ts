@@ -1,19 +1,22 @@
 import { parseJobNumber } from '../jobs/job.ts';
 
 /*
- * Input rules shared by the gateway and by admission at the servers. They must never be used during
- * apply: stored entries may break them.
+ * Input validation rules that the gateway and the servers check before a write is proposed. Never
+ * check them during apply, because entries already in the log may violate them.
  */
 
-/** Nesting of a JSON request body or a journal object. */
+/** Maximum nesting depth of a JSON request body or a journal object. */
 export const jsonDepthMax = 100;
 /** The shortest interval of a schedule. */
 export const scheduleIntervalMinMs = 1000;
-/** Jobs that a queue retains in each terminal state. */
+/**
+ * Upper bound for the number of jobs that a queue can be configured to retain in each terminal
+ * state.
+ */
 export const retainedJobsMax = 1_000_000;
-/** Characters in the name of a lock or its holder. */
+/** Maximum number of characters in the name of a lock or its holder. */
 export const lockNameMaxLength = 256;
-/** Characters in a content type. */
+/** Maximum number of characters in a content type. */
 export const typeMaxLength = 256;
 /** The characters that an HTTP header value can carry. */
 export const headerValuePattern = /^[\t\x20-\x7e\x80-\xff]+$/;

@@ -6,7 +6,10 @@ import { isCount, isTransaction, type LegacyTransaction } from './old-transactio
  * the raw data. This format is read but never written.
  */
 
-/** A legacy command starts with the zero high byte of its length. No current command has code 0. */
+/**
+ * Whether the payload has the 0.1 command format. Such a payload starts with 0, the high byte of
+ * its header length, and no current command has type code 0.
+ */
 export const isLegacyCommand = (payload: Uint8Array): boolean => payload[0] === 0;
 
 /** Starts a session. Its id is the index of the log entry that holds this command. */
