@@ -50,7 +50,12 @@ test.serial(
     );
     t.regex(dryRun.output, /other members +n0, n1\n/);
     t.regex(dryRun.output, /only those servers can show whether there are any\n/);
-    t.regex(dryRun.output, /will be treated as committed/);
+    // A snapshot can happen to cover the last entry, which leaves no entry in doubt.
+    const isAllCommitted = /entries up to (\d+) .*last entry +\1 of/s.test(dryRun.output);
+    t.regex(
+      dryRun.output,
+      isAllCommitted ? /no uncommitted entries will be applied/ : /will be treated as committed/,
+    );
     const unconfirmed = await cli('recover', directory, '--config', config);
     t.is(unconfirmed.code, 1);
     t.regex(unconfirmed.output, /stdin is not a terminal\. Nothing was changed\. Pass --yes/);
