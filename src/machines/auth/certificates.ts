@@ -1,4 +1,3 @@
-import { count } from '../../common/codec/codecs.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
@@ -41,24 +40,6 @@ export const revokeCertificate = operation({
     return {};
   },
   text: ({ serial, name }) => `AUTH REVOKE_CERTIFICATE ${quoteToken(serial)} ${quoteToken(name)}`,
-});
-
-/** Revokes all certificates that are registered for a member. */
-export const revokeMember = operation({
-  code: 13,
-  input: { name: certificateFields.name },
-  output: { count: count() },
-  permission: needsAdminOrServer,
-  isAudited: true,
-  apply: (draft, { name }) => {
-    const registered = listValues(draft.get(authSlot).certificates).filter(
-      certificate => certificate.name === name && !certificate.isRevoked,
-    );
-    for (const certificate of registered)
-      saveCertificate(draft, { ...certificate, isRevoked: true });
-    return { count: registered.length };
-  },
-  text: ({ name }) => `AUTH REVOKE_MEMBER ${quoteToken(name)}`,
 });
 
 /** Expired certificates are dropped only from a full table, in case the leader's clock is wrong. */

@@ -4,7 +4,7 @@ import { changeFeed, derived, machine, persisted, persistedMap } from '../contra
 import { needs } from '../contract/permission.ts';
 import { leaseKey } from '../leases/lease-table.ts';
 import { auditKey, record } from './audit.ts';
-import { registerCertificate, revokeCertificate, revokeMember } from './certificates.ts';
+import { registerCertificate, revokeCertificate } from './certificates.ts';
 import { invitationExpiry, invite, removeInvitation } from './invitations.ts';
 import { authMemoryBytes } from './memory.ts';
 import { authQueries } from './queries.ts';
@@ -43,7 +43,6 @@ export const auth = machine(authSlot, {
     recover,
     registerCertificate,
     revokeCertificate,
-    revokeMember,
     invite,
     removeInvitation,
     record,

@@ -43,7 +43,6 @@ export function randomAuthOperation(random: Random): Operation {
     { op: 'auth.recover', id, hash },
     { op: 'auth.registerCertificate', ...certificate, member: undefined },
     { op: 'auth.revokeCertificate', ...certificate },
-    { op: 'auth.revokeMember', name },
     { op: 'auth.invite', name, proofHash: `hash-${name}`, sealed: encodeUtf8(hash), ttlMs: 2000 },
     { op: 'auth.removeInvitation', name },
     { op: 'auth.record', author: name, action: 'BACKUP' },

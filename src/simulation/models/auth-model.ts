@@ -155,12 +155,6 @@ export const authModel: MachineModel<'auth'> = {
     },
     'auth.revokeCertificate': (draft, { serial, name }) =>
       write(draft, 'certificates', serial, { serial, name, isRevoked: true }),
-    'auth.revokeMember': (draft, { name }) => {
-      const valid = rows(draft, 'certificates').filter(row => row.name === name && !row.isRevoked);
-      for (const row of valid)
-        write(draft, 'certificates', row.serial, { ...row, isRevoked: true });
-      return { count: valid.length };
-    },
     'auth.invite': (draft, { name, ttlMs }) => {
       const expiresAtMs = draft.at.wallMs + ttlMs;
       write(draft, 'invitations', name, { name, expiresAtMs });

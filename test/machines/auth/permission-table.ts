@@ -50,7 +50,7 @@ export const permissionTable = {
       'cluster:admin',
     ]),
     row('auth.putRole auth.changeRole auth.removeRole auth.revokeToken auth.invite', 'admin'),
-    row('auth.registerCertificate auth.revokeCertificate auth.revokeMember', 'admin server'),
+    row('auth.registerCertificate auth.revokeCertificate', 'admin server'),
     row('auth.removeInvitation', 'admin server'),
     row('auth.bootstrap auth.recover auth.record', 'server'),
     row('keys.put keys.delete', writers, ['keys:write:app/']),
