@@ -126,7 +126,8 @@ export function connect(options: ConnectOptions = {}): ClusterClient {
   const { config = process.env['GOSSIP_RAFT_CONFIG'] ?? 'cluster-configuration.json' } = options;
   const configuration = loadClientConfiguration(resolve(config));
   const { ca } = options;
-  // The variable may be meant for another cluster, so it does not affect an unsecured one.
+  // Use GOSSIP_RAFT_TOKEN only for a secured cluster. With an unsecured one, the variable is
+  // probably meant for another cluster.
   const isSecured = ca !== undefined || (configuration.security?.mode ?? 'off') !== 'off';
   const inherited = (isSecured && process.env['GOSSIP_RAFT_TOKEN']) || undefined;
   const token = (options.token ?? inherited)?.trim();

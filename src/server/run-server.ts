@@ -61,9 +61,15 @@ export type RunningServer = {
   stop(): Promise<void>;
 };
 
-/** Recovery reads one segment at a time, so this also bounds its memory use. */
+/**
+ * Maximum size of a log segment file. Recovery reads one segment at a time, so this also bounds its
+ * memory use.
+ */
 const segmentMaxBytes = 64 * mebibyte;
-/** An outgoing connection or an exiting process may hold the port briefly. */
+/**
+ * How long to retry listening on a port that is in use. An outgoing connection or an exiting
+ * process may hold the port briefly.
+ */
 const listenRetryMs = 5000;
 
 /** Starts one server of the cluster. Throws a StartupError if it cannot start. */

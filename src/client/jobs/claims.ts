@@ -50,8 +50,8 @@ type PendingClaim = {
 };
 
 /**
- * The client that claimed each job. Releasing the job or renewing its lease must use the same
- * client, because only the claiming user is allowed to.
+ * The client that claimed each job. Releasing the job or renewing its lease goes through the same
+ * client, so that it uses the claiming caller's token.
  */
 const claimants = new WeakMap<ClaimedJob, ClusterClient>();
 const findClaimant = ([job]: Claim): ClusterClient | undefined => job && claimants.get(job);

@@ -204,8 +204,8 @@ export const queues = query({
         name: queueName,
         counts: countsCodec,
         /**
-         * How far the backlog goes back: the earliest time at which a job now at the front of a
-         * priority level became ready.
+         * When the longest-waiting job became ready. Only the first job of each priority is
+         * considered.
          */
         oldestReadyAtMs: optional(count()),
         /** Undefined if the queue uses only default settings. */

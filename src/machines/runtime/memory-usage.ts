@@ -12,18 +12,24 @@ export type MeteredState = {
   readonly idempotency: IdempotencyKeys;
 };
 
-/** Clients cannot delete these kinds of state, so each is limited to a fraction of the quota. */
+/**
+ * The fraction of the memory quota that key history, cached results and idempotency records may
+ * each use. They are capped because clients cannot delete them.
+ */
 const quotaShares = { history: 1 / 8, results: 1 / 8, idempotency: 1 / 4 } as const;
 
-/** The most that one kind of state may use. Infinite while there is no quota. */
+/**
+ * Returns the maximum bytes that one kind of state in `quotaShares` may use. Infinite while the
+ * cluster has no memory quota.
+ */
 export const quotaShareBytes = (
   { quotaBytes = Number.POSITIVE_INFINITY }: Pick<MeteredState, 'quotaBytes'>,
   kind: keyof typeof quotaShares,
 ): number => Math.ceil(quotaBytes * quotaShares[kind]);
 
 /**
- * History counts at its limit, not at its current size. Otherwise a delete would free nothing,
- * because it only moves the value into the history.
+ * Returns the bytes of the memory quota reserved for key history: its size limit, not its current
+ * size. Otherwise deleting a key would free nothing, because the value only moves into the history.
  */
 export function historyReserveBytes(state: MeteredState): number {
   const { limits } = state.states[keysSlot.name] as KeysState;
@@ -43,7 +49,7 @@ export const bookkeepingBytes = (state: MeteredState): number =>
   sessionsMemoryBytes(state.sessions) +
   state.idempotency.uses.sizeBytes;
 
-/** Everything that counts against the quota. */
+/** Returns the total estimated bytes that count against the memory quota. */
 export const usedBytes = (state: MeteredState): number =>
   machinesBytes(state.states) + bookkeepingBytes(state);
 

@@ -13,13 +13,19 @@ import {
 import type { Operation } from './registry.ts';
 import type { Transaction } from './transaction.ts';
 
-/** Job results, errors and progress may fill the state up to this multiple of the quota. */
+/**
+ * A job's result, error or progress is accepted until memory use reaches this multiple of the
+ * quota.
+ */
 const jobOutputFactor = 1.25;
 /** Job output up to this size is always accepted, so workers can drain a queue of any size. */
 const smallOutputMaxBytes = 256;
 const unlimited = Number.POSITIVE_INFINITY;
 
-/** These free memory, keep existing work running, or only fill a table of bounded size. */
+/**
+ * Operations that are allowed above the memory quota. They free memory, keep existing work running,
+ * or only fill a table of bounded size.
+ */
 const exemptOperations: ReadonlySet<Operation['op']> = new Set([
   'jobs.claim',
   'jobs.steer',
@@ -85,7 +91,8 @@ function reclaimHistory(draft: Draft, availableBytes: number): void {
 
 /** The multiple of the quota up to which an operation may grow the state. */
 function limitFactor(draft: Draft, operation: Operation): number {
-  // A full cluster must still revoke and rotate credentials. The auth tables have fixed limits.
+  // Credentials must remain revocable and renewable when the memory quota is used up. The auth
+  // tables have their own size limits.
   if (isAuthOperation(operation)) return unlimited;
   switch (operation.op) {
     case 'jobs.finish':

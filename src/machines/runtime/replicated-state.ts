@@ -78,7 +78,10 @@ export type ReplicatedState = {
   appliedIndex: number;
   /** The feature level enabled in the cluster. 0 while the state is in the legacy format. */
   level: number;
-  /** The version 0.1 state, until all members have upgraded. The other state is empty meanwhile. */
+  /**
+   * The state in the format of version 0.1, until all members have upgraded. While it is set, the
+   * current-format state machines are empty.
+   */
   legacy: LegacyState | undefined;
   clock: LogClock;
   /** The last value of the counter shared by lease IDs, fencing tokens and job numbers. */
@@ -321,7 +324,8 @@ function transactOnce(
   if ('code' in access) {
     const { reason } = new Aborted(formatDenial(access));
     const denied = { type: 'aborted', place: undefined, reason } as const;
-    // Without the cached denial, a delayed duplicate could take effect after a new grant.
+    // Cache the denial. Otherwise a delayed duplicate of this request could take effect after the
+    // caller is granted the permission.
     cacheResult(state.sessions, session, item.sequence, { result: denied, valueBytes: 0 });
     return { result: denied, hadEffect: false };
   }

@@ -13,7 +13,10 @@ import { createSessions } from './sessions.ts';
  */
 const baseIndexStep = 1e12;
 
-/** Returns the base index of a restored log: one to two steps above the backup's index. */
+/**
+ * Returns the index at which a restored log starts: the first multiple of `baseIndexStep` that is
+ * at least one full step above the backup's index.
+ */
 export const restoreBaseIndex = (index: number): number =>
   (Math.floor(index / baseIndexStep) + (index % baseIndexStep === 0 ? 1 : 2)) * baseIndexStep;
 

@@ -155,8 +155,9 @@ function enforceValueLimit(sessions: Sessions): void {
 }
 
 /**
- * Once results exceed `maxBytes`, drops them down to half, least recently used sessions first.
- * A retry of a dropped result gets `sessionExpired` (outcome unknown) and is never applied again.
+ * If the cached results exceed `maxBytes`, evicts them down to half of that, starting with the
+ * least recently used session. A retried request whose result was evicted gets `sessionExpired`
+ * (outcome unknown) and is never applied again.
  */
 export function evictResults(sessions: Sessions, maxBytes: number): void {
   if (sessions.resultsBytes <= maxBytes) return;
@@ -178,7 +179,7 @@ const cachedBytes = (cached: CachedResult | undefined): number =>
 
 const resultRow = fields({ sequence: count(), valueBytes: count(), result: resultCodec });
 
-/** The snapshot section for sessions, with one row each, least recently used first. */
+/** Stores the client sessions in snapshots, one record per session, least recently used first. */
 export const sessionsSection = (limits: SessionLimits): SnapshotRule<Sessions> =>
   persisted({
     row: fields({ id: count(), floor: count(), answers: list(resultRow) }),
@@ -202,7 +203,10 @@ export const sessionsSection = (limits: SessionLimits): SnapshotRule<Sessions> =
 
 export type SessionOwners = readonly { readonly id: number; readonly owner: string }[];
 
-/** A separate section, which is empty below feature level 5, so older members can read snapshots. */
+/**
+ * Stores the owners of sessions in snapshots. This separate section is empty below feature level 5,
+ * so that older servers can still read the snapshot.
+ */
 export const sessionOwnersSection: SnapshotRule<SessionOwners> = persisted({
   row: fields({ id: count(), owner: ownerCodec }),
   capture: owners => owners,

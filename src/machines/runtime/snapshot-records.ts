@@ -25,14 +25,19 @@ import {
 } from './sessions.ts';
 
 /*
- * Serializes the replicated state as binary records for snapshots and backups. Each record holds
- * rows of one section: a state property of a machine, or of the runtime itself.
+ * Serializes the replicated state as binary records for snapshots and backups. The state is divided
+ * into sections, one per property of a state machine or of the runtime. A section is a list of
+ * encoded items (rows), such as keys or jobs, and each record holds a batch of rows from one
+ * section.
  */
 
 /** The machine code reserved for the runtime's own sections. */
 const runtimeCode = 0;
 const nameMaxBytes = 64;
-/** A record ends once it reaches either limit. A row is never split. */
+/**
+ * Limits on the number of items and on the bytes in one snapshot record. An item is never split
+ * across records.
+ */
 const recordMaxRows = 1000;
 const recordMaxBytes = 64 * 1024;
 
@@ -51,7 +56,10 @@ const head = fields({
 });
 type Head = ReturnType<typeof head.read>;
 
-/** The only required section. Any other missing section is treated as empty. */
+/**
+ * The snapshot's header section. It is the only required section; any other missing section is
+ * treated as empty.
+ */
 const headSection = persisted({
   row: head,
   capture: (value: Head) => [value],
@@ -63,7 +71,10 @@ const headSection = persisted({
   },
 });
 
-/** Empty until a quota is set, so members below feature level 4 can read the snapshot. */
+/**
+ * Stores the memory quota in snapshots. The section is empty until a quota is set, so servers below
+ * feature level 4 can read the snapshot.
+ */
 const quotaSection = persisted({
   row: count({ min: 1 }),
   capture: (quotaBytes: number | undefined) => (quotaBytes === undefined ? [] : [quotaBytes]),
@@ -95,7 +106,10 @@ const machineSections = machines.map(({ code, slot, since, parts }) => ({
 
 const isPersisted = (rule: Rule): rule is SnapshotRule<unknown> => 'row' in rule;
 
-/** Captures the current state. The records are encoded lazily and ignore later changes. */
+/**
+ * Returns the current state as snapshot records. They are encoded lazily, but later changes to the
+ * state do not affect them.
+ */
 export function captureState(state: ReplicatedState): Iterable<Uint8Array> {
   assert(state.legacy === undefined, 'a legacy state cannot be captured in a snapshot');
   const captured: {
@@ -124,7 +138,10 @@ export function captureState(state: ReplicatedState): Iterable<Uint8Array> {
   })();
 }
 
-/** Like `captureState`, but omits the invitations. */
+/**
+ * Returns the current state as backup records. Unlike a snapshot, a backup omits the invitations
+ * for new servers.
+ */
 export function captureBackup(state: ReplicatedState): Iterable<Uint8Array> {
   const auth = withoutInvitations(authState(state.states));
   return captureState({ ...state, states: { ...state.states, auth } });

@@ -151,7 +151,10 @@ export const isAudited = ({ op }: Operation): boolean =>
 export const operationPermission = (states: States, operation: Operation): Permission =>
   getRule(operationRules, operation.op).permission(operation, states);
 
-/** Covers both branches, because the branch that will run is unknown before apply. */
+/**
+ * Returns the permission that a transaction requires. It covers both branches, because the branch
+ * that will run is unknown until the transaction is applied.
+ */
 export function transactionPermission(
   states: States,
   { compare, success, failure }: Transaction,

@@ -28,7 +28,10 @@ const schedulesMax = 10_000;
 /** Maximum number of missed occurrences of one schedule that fire together. */
 export const occurrencesPerFireMax = 100;
 
-/** A grant on a schedule's queue. An unknown schedule requires a grant on any queue. */
+/**
+ * Requires a grant on the schedule's queue. A schedule that does not exist requires a grant on at
+ * least one queue.
+ */
 const needsSchedule = (action: Action<'queues'>, id: string, states: States): Permission =>
   needs.queue(action, (states[schedulesSlot.name] as SchedulesState).schedules.get(id)?.queue);
 
@@ -50,8 +53,9 @@ const put = operation({
     draft.require(existing !== undefined || schedules.size < schedulesMax, 'tooManySchedules');
     const { fires = [] } = existing ?? {};
     const job = { queue, type, group, payload, priority, ttlMs, rules };
-    // A new timing starts now and fires no past occurrences. An unchanged timing keeps its
-    // progress, so an application that puts its schedules at every startup does not reset them.
+    // If the cron pattern or interval changed, the schedule starts now and fires no past
+    // occurrences. Otherwise it keeps its progress, so an application can register its schedules at
+    // every startup without resetting them.
     const isSameTiming = existing !== undefined && isSameRecurrence(existing.timing, timing);
     const throughMs = isSameTiming ? existing.throughMs : draft.at.wallMs;
     const scheduled = { id, timing, ...job, missed, overlap, throughMs, fires };
@@ -80,7 +84,10 @@ const remove = operation({
   text: ({ id }) => `UNSCHEDULE ${quoteToken(id)}`,
 });
 
-/** Proposed by the leader when occurrences are due. Those already processed are ignored. */
+/**
+ * Creates the jobs for a schedule's due occurrences. The leader proposes this operation;
+ * occurrences that were already processed are ignored.
+ */
 const fire = operation({
   code: 3,
   input: {

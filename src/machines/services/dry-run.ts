@@ -9,7 +9,10 @@ import { markHealthy } from './lifecycle.ts';
 import { reconcile } from './reconcile.ts';
 import { decisionCodec, type ServicesState } from './state.ts';
 
-/** Maximum instance visits in a dry run, because the server is blocked while it runs. */
+/**
+ * Work limit of a dry run: the number of instances examined, summed over all simulated steps. The
+ * server's event loop is blocked during the run.
+ */
 const visitsMax = 20_000;
 
 /** Simulates a deployment without changing the state, assuming that every instance starts. */

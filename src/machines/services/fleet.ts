@@ -25,7 +25,10 @@ import {
 } from './state.ts';
 import type { Unit } from './unit.ts';
 
-/** The desired specification and version of one unit of a deployment. */
+/**
+ * The desired specification and version of a unit: a group of services that run together on one
+ * node.
+ */
 export type DesiredUnit = {
   readonly deployment: string;
   readonly unit: Unit;
@@ -38,11 +41,11 @@ export type PlacementHints = {
   readonly prefers?: string | undefined;
   /** Avoid this node if possible. */
   readonly avoids?: string | undefined;
-  /** Use this node or none. */
+  /** Place the instance only on this node. */
   readonly only?: string | undefined;
   /** Never use this node. */
   readonly excludes?: string | undefined;
-  /** An instance that stops first, so its resources count as free. */
+  /** An instance that will stop before the new one starts, so its resources count as free. */
   readonly after?: Instance | undefined;
 };
 

@@ -12,7 +12,10 @@ import { nodeName, resourcesCodec, serviceName, type Unit, unitsMax } from './un
 
 export const messageMaxBytes = 4 * 1024;
 
-/** Snapshots store the array index, so do not reorder. */
+/**
+ * The states of a service instance. Snapshots store a state as its array index, so do not reorder
+ * them.
+ */
 export const instanceStates = [
   /** The instance cannot be placed yet; its `message` gives the reason. */
   'pending',
@@ -65,11 +68,17 @@ export const instanceCodec = fields({
   needs: resourcesCodec,
   /** The preferred node for placement. */
   prefers: optional(nodeName),
-  /** Log time at which the state times out or a replacement may be retried, or 0 for neither. */
+  /**
+   * Time on the replicated clock at which the instance's current state times out, or at which a
+   * failed replacement may be retried. 0 if no timer is set.
+   */
   dueAtMs: count(),
   /** ID of the instance being replaced, until that instance is removed. */
   replaces: optional(serviceName),
-  /** The predecessor's node in a stop-first replacement. `message` gives the reason. */
+  /**
+   * The node of the replaced instance, if that instance is stopped before this one starts.
+   * `message` gives the reason for the replacement.
+   */
   comesFrom: optional(nodeName),
   /** Consecutive failures of this instance or of its attempted replacements. */
   failures: count(),

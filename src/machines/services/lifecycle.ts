@@ -11,7 +11,10 @@ const backoffMaxMs = 60_000;
 const stableAfterMs = backoffMaxMs;
 /** After this many consecutive failures, the instance is tried on another node. */
 const failuresPerNode = 3;
-/** Time to wait for an agent that gave up an instance to reconnect or announce its shutdown. */
+/**
+ * After a node's agent has stopped an instance on its own, how long to wait for that agent to
+ * reconnect or announce its shutdown before rescheduling.
+ */
 const reconnectGraceMs = 2000;
 const reasonMaxBytes = 200;
 
@@ -45,8 +48,9 @@ export function drain(fleet: Fleet, instance: Instance, drainMs: number): void {
 }
 
 /**
- * Clears failure counts after the plan or the reason to move has changed, so that replacement can
- * start without backoff. An unhealthy instance keeps its recovery deadline and its message.
+ * Clears the failure counts of the selected instances, so that they can be replaced without
+ * backoff. Call it when the deployment, or the reason to move them, has changed. An unhealthy
+ * instance keeps its recovery deadline and its message.
  */
 export function resetFailures(fleet: Fleet, isSelected: (instance: Instance) => boolean): void {
   for (const instance of fleet.instances().filter(isSelected)) {
@@ -130,7 +134,8 @@ export function fireInstanceTimer(fleet: Fleet, instance: Instance): void {
   switch (instance.state) {
     case 'failed': {
       if (desired === undefined) break;
-      // A stop-first unit stays on its node, because it may have a volume there.
+      // An instance with `stopFirst` update order stays on its node, because it may have a volume
+      // there.
       const isMovable = desired.unit.order === 'startFirst';
       const shouldChangeNode = isMovable && instance.failures % failuresPerNode === 0;
       const hints = shouldChangeNode ? { avoids: instance.node } : { prefers: instance.node };
@@ -179,7 +184,8 @@ export function evictInstance(fleet: Fleet, instance: Instance, why: string): vo
 /** Restarts an instance immediately, or waits briefly for its node if it may have data there. */
 function reschedule(fleet: Fleet, desired: DesiredUnit, instance: Instance, why: string): void {
   const { agentEpoch = 0, isLost = true } = fleet.node(instance.node ?? '') ?? {};
-  // A restarted agent can take the instance back. The agent that gave it up cannot.
+  // A newly started agent can run the instance again right away. The agent that stopped the
+  // instance cannot.
   const hasAgentRestarted = agentEpoch > instance.epoch;
   if (hasAgentRestarted || isLost || desired.unit.order === 'startFirst') {
     fleet.place(
@@ -190,7 +196,8 @@ function reschedule(fleet: Fleet, desired: DesiredUnit, instance: Instance, why:
     );
     return;
   }
-  // After a few seconds without a leader, all nodes fence their instances but soon reconnect.
+  // Wait for the node before moving the instance. After a few seconds without a leader, all nodes
+  // stop their instances, but they soon reconnect.
   const dueAtMs = fleet.at.nowMs + reconnectGraceMs;
   fleet.set({ ...instance, state: 'failed', addresses: [], dueAtMs, message: encodeMessage(why) });
 }

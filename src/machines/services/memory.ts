@@ -5,7 +5,7 @@ import type { Decision, Deployment, Plan, ServicesState } from './state.ts';
 import type { Unit } from './unit.ts';
 
 const recordBytes = 600;
-/** One port, constraint, address, node score or leader record. */
+/** Estimated memory of one port, constraint, address, node score or leader record. */
 const listItemBytes = 160;
 const nodeBytes = 8192;
 

@@ -99,7 +99,9 @@ const markNode = operation({
     `NODE ${quoteToken(node)} ${as.toUpperCase()} BY ${quoteToken(requestedBy)}`,
 });
 
-/** The version of a node's latest gossip fact known to the leader, and the status it carried. */
+/**
+ * A node's latest gossip update as seen by the leader: its version and the node status it carried.
+ */
 const nodeHeartbeatCodec = fields({
   name: nodeName,
   incarnation: count(),
@@ -108,9 +110,9 @@ const nodeHeartbeatCodec = fields({
 });
 
 /**
- * Records the latest gossip fact of each node, and marks nodes lost after `graceMs` of silence.
- * Such a node has already stopped its instances: it measures its lease from when it created a fact,
- * which is earlier than the log entry that records the fact.
+ * Records the latest gossip update of each node, and marks a node lost after `graceMs` without one.
+ * Such a node has already stopped its instances: it measures its lease from when it produced the
+ * update, which is before the log recorded it.
  */
 const renew = operation({
   code: 8,
@@ -118,7 +120,8 @@ const renew = operation({
     nodes: list(nodeHeartbeatCodec, { max: 1000 }),
     leader: nodeName,
     /**
-     * Set if the leader could not receive facts recently. Restarts every live node's grace period.
+     * Set if the leader could not receive gossip recently. Restarts the grace period of every live
+     * node.
      */
     isFirst: flag,
   },
@@ -148,13 +151,14 @@ function recordHeartbeat(
   { name, incarnation, sequence, standing }: NodeHeartbeat,
 ): void {
   const existing = fleet.node(name) ?? newNode(name);
-  // A lost node may return with a new disk, and so with a lower incarnation.
+  // A lost node may return with an empty disk, which resets its restart counter (`incarnation`).
   const isNewer =
     incarnation === existing.incarnation
       ? sequence > existing.sequence
       : incarnation > existing.incarnation || existing.isLost;
   if (!isNewer) return;
-  // A node without an agent may not be fencing its old instances, so do not renew its lease.
+  // Renew the lease only if the node runs an agent. Without one, nothing is certain to stop the
+  // node's old instances.
   const isRunning = standing !== undefined;
   const { nowMs: renewedAtMs, wallMs: heardAtMs } = fleet.at;
   const renewed = isRunning ? { renewedAtMs, heardAtMs, isLost: false } : {};
@@ -187,7 +191,8 @@ const report = operation({
     instance: serviceName,
     epoch: count(),
     /**
-     * `givenUp`: the agent stopped the instance to shut down or to fence it, so it can restart now.
+     * The instance's reported status. `givenUp` means that the agent stopped it because of a
+     * shutdown or an expired node lease, so it is safe to restart now.
      */
     is: enumeration('running', 'healthy', 'unhealthy', 'ended', 'givenUp'),
     /** For `ended`, whether the instance exited successfully. */

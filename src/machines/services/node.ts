@@ -24,7 +24,10 @@ export const nodeStatusCodec = fields({
   memoryMille: count({ max: 1000 }),
   /** The node's total CPU and memory. */
   capacity: resourcesCodec,
-  /** The reported load includes the instances up to this epoch, but not those placed later. */
+  /**
+   * The highest instance epoch (start number) that the reported load includes. Instances placed
+   * later are not reflected in the load yet.
+   */
   shownEpoch: count(),
   /** The drivers that the node's agent can use. */
   drivers: list(serviceName, { max: 10 }),
@@ -41,13 +44,14 @@ export type NodeStatus = ValueOf<typeof nodeStatusCodec>;
 export const nodeCodec = fields({
   name: nodeName,
   /**
-   * With `sequence`, the node's latest gossip fact in the log. Both show that the node is alive.
+   * The node's restart counter. Together with `sequence`, it identifies the node's latest gossip
+   * update recorded in the log.
    */
   incarnation: count(),
   sequence: count(),
-  /** Log time at which that fact was recorded. */
+  /** Time on the replicated clock at which the node's latest gossip update was recorded. */
   renewedAtMs: count(),
-  /** Wall-clock time at which that fact was recorded, for display. */
+  /** Wall-clock time at which the node's latest gossip update was recorded, for display. */
   heardAtMs: count(),
   /** The epoch issued when the node's current agent registered. */
   agentEpoch: count(),

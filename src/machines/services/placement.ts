@@ -19,7 +19,8 @@ export const weightsCodec = fields({
 export type Weights = ValueOf<typeof weightsCodec>;
 
 /**
- * A node whose heartbeat lags the newest by more than this may be failing and gets no instances.
+ * A node gets no new instances if its last heartbeat is this much older than the newest heartbeat
+ * of any node, because it may be failing.
  */
 const silentMaxMs = 3000;
 const reasonMaxBytes = 200;

@@ -13,7 +13,7 @@ import { nodeName, publishedPortCodec, serviceName, type Unit } from './unit.ts'
  * Published ports: every server listens on them and proxies connections to the service's instances.
  */
 
-/** Lower ports are privileged. */
+/** The lowest port that a service may publish. Lower ports are privileged. */
 const lowestPort = 1024;
 
 /** Aborts if a published port is privileged or already taken, or if there are too many. */

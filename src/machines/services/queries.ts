@@ -104,8 +104,9 @@ export function listAssignments(
 }
 
 /**
- * An agent reports its node's status, and receives its assignments and a lease for running them.
- * The host serves this query, because it knows when the facts recorded in the log were created.
+ * An agent reports its node's status, and receives the instances to run and a lease for running
+ * them. The host serves this query, because the lease depends on when this server produced its
+ * gossip updates, which is not replicated.
  */
 const assignments = query({
   input: { node: nodeName, standing: nodeStatusCodec },

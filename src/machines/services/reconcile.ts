@@ -13,7 +13,10 @@ import { unitKey } from './placement.ts';
 import { getDrainMs } from './unit.ts';
 
 const servingStates: readonly InstanceState[] = ['healthy', 'unhealthy'];
-/** Excludes `pending`, because a lack of capacity does not show that the version is faulty. */
+/**
+ * Instance states that count as a failure during a rollout. `pending` is excluded, because a lack
+ * of capacity does not show that the new version is faulty.
+ */
 const failingStates: readonly InstanceState[] = ['failed', 'unhealthy'];
 /** The fraction of a unit's replicas that a rollout replaces concurrently (at least one). */
 const rolloutFraction = 0.1;
@@ -103,7 +106,10 @@ class RolloutBudget {
     this.#failing = countReplicas([...moving, ...failing]) - this.#inFlight;
   }
 
-  /** Whether the instance must wait. Failures of the new version block upgrades but not moves. */
+  /**
+   * Whether replacing this instance must wait for other replacements. Failing instances of the new
+   * version block further upgrades, but not moves to another node.
+   */
   isExhausted({ version }: Instance): boolean {
     const failingCount = version === this.#version ? 0 : this.#failing;
     return this.used + this.#inFlight + failingCount >= this.#limit;
@@ -123,7 +129,10 @@ function cancelOutdatedReplacement(
   }
 }
 
-/** Reconciles a replica that has one instance. Returns whether this used the rollout budget. */
+/**
+ * Reconciles a replica that has one instance. Returns whether it started a replacement that counts
+ * towards the rollout's concurrency limit.
+ */
 function reconcileReplica(
   fleet: Fleet,
   desired: DesiredUnit,
@@ -147,7 +156,8 @@ function reconcileReplica(
     replaceImmediately(fleet, desired, instance, why);
     return true;
   }
-  // Wait out the backoff after a failed replacement, but not an unhealthy instance's recovery time.
+  // Delay the replacement during the backoff after a failed attempt. An unhealthy instance's
+  // recovery deadline, which uses the same timer, does not delay it.
   const isWaiting =
     instance.dueAtMs > 0 && (instance.state !== 'unhealthy' || instance.failures > 0);
   if (isBusy || isWaiting) return false;

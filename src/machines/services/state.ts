@@ -80,11 +80,17 @@ export const leaderCodec = fields({ term: count(), node: nodeName });
 type TermLeader = ValueOf<typeof leaderCodec>;
 
 export const policyCodec = fields({
-  /** A node stops its instances once its latest fact in the log is older than this. */
+  /**
+   * A node stops its instances once its latest gossip update recorded in the log is older than
+   * this.
+   */
   fenceMs: timeoutCodec,
   /** A node's instances are rescheduled only after it has been silent for this long. */
   graceMs: timeoutCodec,
-  /** Log time until which nodes may still rely on the previous, longer timeouts. */
+  /**
+   * After `graceMs` is reduced: the time on the replicated clock until which a node may still be
+   * using the previous, longer timeouts.
+   */
   settlesAtMs: count(),
   weights: weightsCodec,
   balancing: balancingCodec,

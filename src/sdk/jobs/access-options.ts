@@ -9,11 +9,17 @@ export type AccessOptions = {
    * Bearer token. Defaults to the client's token, or to `GOSSIP_RAFT_TOKEN` with an `https://` URL.
    */
   readonly token?: string | undefined;
-  /** Trusted CA certificates in PEM format. Defaults to the client's, or to Node's with a URL. */
+  /**
+   * Trusted CA certificates in PEM format. Defaults to those of the cluster client or, with a
+   * gateway URL, to the CAs that Node.js trusts.
+   */
   readonly ca?: string | undefined;
 };
 
-/** Applies the defaults. Throws an InvalidArgumentError that never quotes the token. */
+/**
+ * Validates the `token` and `ca` options and fills in their defaults. Throws an
+ * InvalidArgumentError, which never quotes the token.
+ */
 export function resolveAccess(
   call: string,
   cluster: unknown,

@@ -15,7 +15,10 @@ import {
   workerAdvice,
 } from './bullmq-advice.ts';
 
-/** A value that the schemas shared with the gateway check later. */
+/**
+ * Accepts any value here. The field is validated later, by the request schemas that the gateway
+ * also uses.
+ */
 const checkedLater = z.unknown().optional();
 const allowNames = (fields: object): Record<string, typeof checkedLater> =>
   Object.fromEntries(Object.keys(fields).map(name => [name, checkedLater]));
@@ -66,7 +69,10 @@ export const workerOptionsSchema = optionsSchema(
   workerAdvice,
 );
 
-/** JSON.stringify would drop a function or a symbol, and turn a promise into `{}`. */
+/**
+ * Rejects values that JSON cannot represent: `JSON.stringify` drops functions and symbols, and
+ * turns a promise into `{}`.
+ */
 export const jsonValueSchema = z
   .custom(value => !['function', 'symbol'].includes(typeof value) && !(value instanceof Promise), {
     error: 'expected a JSON value, not a function, symbol or promise',
@@ -128,7 +134,10 @@ export function assertRequestFields(
   });
 }
 
-/** In a URL, a dot segment would address the job collection or its parent. */
+/**
+ * A job ID argument. `.` and `..` are rejected, because in a URL path they would address a
+ * different endpoint.
+ */
 const jobIdSchema = z
   .string({ error: 'expected a job ID (a string)' })
   .refine(id => !['', '.', '..'].includes(id), { error: 'expected a job ID' })

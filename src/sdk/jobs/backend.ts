@@ -25,7 +25,10 @@ export type DeliveredJob = ClaimedBody & { readonly payloadText?: string };
 export type JobReadLimits = {
   /** The longest wait for a terminal state. The read may return an unfinished job earlier. */
   readonly waitMs: number;
-  /** Bounds the whole call, if that is less than `waitMs` plus the request timeout. */
+  /**
+   * Upper limit on the duration of the whole call. The call also ends after `waitMs` plus the
+   * request timeout, if that is sooner.
+   */
   readonly limitMs: number;
 };
 
@@ -66,7 +69,7 @@ export type EventListener = {
  */
 export type JobBackend = {
   add(jobs: readonly JobInput[]): Promise<readonly AddedJob[]>;
-  /** Undefined if the job does not exist. */
+  /** Reads a job. Resolves with undefined if the job does not exist. */
   get(id: string, limits: JobReadLimits): Promise<JobBody | undefined>;
   applyAction(id: string, action: Exclude<AdminAction, 'remove'>): Promise<void>;
   queue(name: string): Promise<QueueBody>;

@@ -11,7 +11,8 @@ export function createBackend(cluster: Cluster, options: BackendOptions = {}): J
   const { token, ca } = options;
   if (token === undefined && ca === undefined)
     return new GrpcBackend(uncheckedClient(cluster), options);
-  // Connections are authenticated as a whole, and the given client may have no credentials at all.
+  // Open a separate client for the given token or CA. Credentials apply to a whole connection, and
+  // the caller's client may have none.
   const security = { ...cluster.options.security, ...(token && { token }), ...(ca && { ca }) };
   const { servers } = cluster;
   const client = new ClusterClient({

@@ -37,7 +37,8 @@ function toHandshakeError(url: string, error: Error): ClusterError | undefined {
   const reason = describeTlsError(error);
   if (reason === undefined) return undefined;
   const cause = (error.cause ?? error) as NodeJS.ErrnoException;
-  // A restarting gateway also drops handshakes. Retrying does not help with the other causes.
+  // A reset handshake is retryable, because a restarting gateway causes it. Any other TLS failure
+  // would recur on a retry.
   const code = cause.code === 'ECONNRESET' ? 'serverUnreachable' : 'refused';
   const message = `cannot connect to the gateway at ${new URL(url).origin}: ${reason}`;
   return Object.assign(new ClusterError(code, message), { cause });

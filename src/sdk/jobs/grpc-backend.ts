@@ -43,7 +43,10 @@ const leaseRead = { consistency: 'lease' } as const;
 /** Delay before reopening a failed watch. */
 const reopenDelayMs = 300;
 const concurrentReadsMax = 50;
-/** Lets the client's own, more specific timeout error arrive first. */
+/**
+ * Added to the backend's time limit, so that the cluster client's more specific timeout error
+ * arrives first.
+ */
 const timeoutMarginMs = 100;
 
 /** Job backend that connects directly to the leader over gRPC. */
@@ -96,7 +99,8 @@ export class GrpcBackend implements JobBackend {
     try {
       return await waitAtMost(waitMs, this.#completions.wait(id, AbortSignal.timeout(waitMs)));
     } catch (error) {
-      // The shared watch has its own timeout. The read that follows applies the caller's.
+      // Ignore a failed wait, which has its own timeout. The job is read next, within the caller's
+      // time limit.
       if (error instanceof ClusterError) return undefined;
       throw error;
     }
@@ -109,7 +113,10 @@ export class GrpcBackend implements JobBackend {
     return answer.found;
   }
 
-  /** The limit includes the time spent waiting behind other reads and finding the cluster. */
+  /**
+   * Runs a read within `limitMs`, which includes the time spent queued behind other reads and
+   * connecting to the cluster.
+   */
   async #read<Response>(
     limitMs: number,
     query: (timeoutMs: number) => Promise<Response>,

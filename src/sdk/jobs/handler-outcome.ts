@@ -4,7 +4,10 @@ import { decodeUtf8, truncateUtf8 } from '../../common/codec/byte-string.ts';
 import { durationMaxMs, errorMaxBytes, resultMaxBytes } from '../../machines/jobs/job.ts';
 import { RetryError, UnrecoverableError } from './job.ts';
 
-/* Converts any value that a handler returns or throws. None of these functions throws. */
+/*
+ * Converts the value that a job handler returns or throws into a report for the cluster. None of
+ * these functions throws.
+ */
 
 export type FailedOutcome = {
   readonly error: Error;
@@ -25,7 +28,8 @@ export type HandlerOutcome<Result> =
 
 export function fromReturned<Result>(result: Result): HandlerOutcome<Result> {
   try {
-    // Sending a copy keeps getters and toJSON methods out of the batched, retried request.
+    // Send a plain copy of the result, so that its getters and toJSON methods do not run again when
+    // the request is batched or retried.
     const json = serializeWithinLimit(result, { maxBytes: resultMaxBytes, fieldName: '"result"' });
     const copy: unknown = json === undefined ? undefined : JSON.parse(decodeUtf8(json));
     return { result, request: { action: 'complete', result: copy } };
@@ -34,7 +38,10 @@ export function fromReturned<Result>(result: Result): HandlerOutcome<Result> {
   }
 }
 
-/** The handler succeeded, so a retry would repeat its side effects and fail the same way. */
+/**
+ * Fails a job permanently because its result cannot be stored. The handler succeeded, so a retry
+ * would repeat its side effects and fail the same way.
+ */
 export function fromUnstorableResult(thrown: unknown): FailedOutcome {
   const { error, request } = fromThrown(thrown);
   const message = toStorableText(`the result cannot be stored: ${request.error}`);
@@ -62,16 +69,23 @@ export function fromThrown(thrown: unknown): FailedOutcome {
 
 function describe(value: unknown): string {
   if (typeof value === 'string' && value !== '') return value;
-  // The other fields of an error-like object may hold a request with its credentials.
+  // Use only the message. Other fields of a thrown object may contain secrets, such as the headers
+  // of a failed request.
   const { message } = Object(value) as { readonly message?: unknown };
   if (typeof message === 'string' && message !== '') return message;
   return inspect(value, { depth: 1, breakLength: Number.POSITIVE_INFINITY });
 }
 
-/** The round trip through UTF-8 replaces lone surrogates. */
+/**
+ * Truncates an error message to the stored size limit. Encoding it as UTF-8 and back replaces
+ * unpaired surrogates.
+ */
 const toStorableText = (text: string): string =>
   Buffer.from(truncateUtf8(text, errorMaxBytes)).toString();
 
-/** A computed delay is often fractional or slightly negative. */
+/**
+ * Rounds a retry delay and clamps it to the valid range, because computed delays are often
+ * fractional or slightly negative. Returns undefined if it is not finite.
+ */
 const clampDelay = (ms: number): number | undefined =>
   Number.isFinite(ms) ? Math.min(durationMaxMs, Math.max(0, Math.round(ms))) : undefined;

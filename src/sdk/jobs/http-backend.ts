@@ -34,23 +34,32 @@ const retryMs = 200;
  * job that was just claimed until its lease expires.
  */
 const claimWaitMaxMs = 2000;
-/** Below the 60 s read timeout of a default nginx. */
+/** Maximum duration of one long poll. It is below nginx's default read timeout of 60 s. */
 const longPollMaxMs = 30_000;
 /** An unanswered attempt is abandoned after this time, plus the duration of its long poll. */
 const attemptMaxMs = 30_000;
-/** Short enough to retry a renewal on another connection before a default lease expires. */
+/**
+ * Timeout of one attempt to report on claimed jobs. It is short enough to retry a lease renewal on
+ * another connection before a default lease expires.
+ */
 const settleAttemptMaxMs = 10_000;
 const gatewayDeadlineMaxMs = 5000;
-/** The gateway times out first, because it knows whether a write can still commit. */
+/**
+ * Fraction of the attempt's timeout that is sent to the gateway as its deadline. The gateway should
+ * time out first, because it can report whether a write may still commit.
+ */
 const gatewayDeadlineShare = 0.9;
-/** The gateway waits in whole seconds; a shorter wait is polled. */
+/**
+ * Polling interval for waits shorter than a second. The gateway's long poll supports only whole
+ * seconds.
+ */
 const pollMs = 100;
 
 type GatewayRequest = {
   readonly method: 'GET' | 'POST' | 'PATCH' | 'DELETE';
   readonly path: string;
   readonly body?: unknown;
-  /** How long the gateway holds the request open on purpose. */
+  /** Duration of the long poll: how long the gateway may wait before it responds. */
   readonly waitMs?: number;
   readonly attemptMs?: number;
 };

@@ -6,7 +6,10 @@ import type { GatewayFetch } from './gateway-fetch.ts';
 import { toError } from './http-error.ts';
 
 const retryMs = 200;
-/** The gateway sends a keep-alive comment every 10 s. */
+/**
+ * The event stream is reconnected after this long without data. The gateway sends a keep-alive
+ * comment every 10 s.
+ */
 const defaultIdleTimeoutMs = 25_000;
 /** Stream control events, which do not describe a job. */
 const controlEvents: ReadonlySet<string> = new Set(['start', 'progress']);

@@ -6,7 +6,7 @@ export type HttpAttempt = {
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string | null;
-  /** Covers connecting, sending, and reading the whole response. */
+  /** Time limit for connecting, sending the request and reading the whole response. */
   readonly timeoutMs: number;
   readonly signal: AbortSignal | undefined;
   readonly send: GatewayFetch;

@@ -96,7 +96,10 @@ export class LeaseRenewerHandle {
     this.#listener.onThreadFailure(new Error(message, { cause }));
   }
 
-  /** Passes all jobs to `fallback`, or back to the thread if it is undefined. */
+  /**
+   * Moves lease renewal for all jobs to `fallback`, which runs on this event loop. If `fallback` is
+   * undefined, moves it back to the renewal thread.
+   */
   #handOver(fallback: LeaseRenewer | undefined): void {
     this.#fallback?.close();
     this.#fallback = fallback;

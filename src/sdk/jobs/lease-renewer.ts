@@ -3,7 +3,10 @@ import type { HoldState, JobBackend, JobToken } from './backend.ts';
 
 export type HeldJob = JobToken & {
   readonly leaseMs: number;
-  /** The last renewal by `processNowMs`, for a job taken over from another renewer. */
+  /**
+   * Time of the lease's last renewal, from `processNowMs`. Set when the job is taken over from
+   * another renewer.
+   */
   readonly renewedAtMs?: number;
 };
 /** Leases that the cluster extended, and the `processNowMs` at which the request was sent. */
@@ -39,7 +42,10 @@ export class LeaseRenewer {
   readonly #jobs = new Map<number, TrackedLease>();
   readonly #timer: NodeJS.Timeout;
   readonly #onRenewed: (renewals: LeaseRenewals) => void;
-  /** Tracked per kind, so that an unanswered status poll does not delay renewals. */
+  /**
+   * The kinds of request in flight. They are tracked separately, so that an unanswered status poll
+   * does not delay lease renewals.
+   */
   readonly #inFlight = new Set<'renew' | 'poll'>();
 
   constructor(

@@ -8,7 +8,10 @@ type PendingSettle = {
   readonly reject: (error: unknown) => void;
 };
 
-/** Batches the settle requests of one event-loop iteration into one backend call. */
+/**
+ * Batches a worker's job reports (complete, fail, release, heartbeat) from one event-loop iteration
+ * into one backend call.
+ */
 export class SettleBatcher {
   readonly #backend: JobBackend;
   #pending: PendingSettle[] = [];

@@ -84,8 +84,8 @@ const shutdownMaxMs = closeAbortGraceMs + 3000;
 const defaultAbortGraceMs = 5000;
 const interruptedMessage = 'the worker closed while the job was running; maxAttempts is 1';
 /**
- * Backpressure limit: the worker keeps claiming while results await their commit, but stops when
- * they exceed `concurrency` by this number.
+ * Backpressure limit on finished jobs whose results are not committed yet. The worker stops
+ * claiming when their number exceeds `concurrency` by this much.
  */
 const unsettledMax = 50;
 
@@ -326,7 +326,10 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     }
   }
 
-  /** A release does not count as an attempt, so it would let an at-most-once job start again. */
+  /**
+   * Reports a job whose handler was interrupted by `close`. The job is released, unless it allows
+   * only one attempt: a release does not count as an attempt, so such a job is failed instead.
+   */
   async #settleInterrupted({ id, token, max_attempts: maxAttempts }: DeliveredJob): Promise<void> {
     await this.#trySend(
       maxAttempts === 1

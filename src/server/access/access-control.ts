@@ -15,7 +15,10 @@ import type { RpcCaller } from './rpc-caller.ts';
 /** What a request requires of its caller. */
 export type AccessRule = {
   authorize(at: AuthContext, principal: Principal | undefined): Denial | undefined;
-  /** The response contains stored data, which an isolated server withholds. */
+  /**
+   * True if the response contains stored data. A server that has been cut off from the leader for
+   * too long refuses such requests.
+   */
   readonly servesData?: boolean;
 };
 
@@ -33,7 +36,10 @@ type Caller = Pick<RpcCaller, 'principal' | 'verify' | 'address'>;
 const anonymous: Principal = { kind: 'anonymous' };
 /** Bounds how long a revoked token can read from a server that is cut off from the leader. */
 const isolationMaxMs = 60_000;
-/** Expiry and isolation depend only on time, so open streams are also rechecked periodically. */
+/**
+ * Interval at which open streams are authorized again. A token can expire, or the server can lose
+ * contact with the leader, without any entry being applied.
+ */
 const recheckIntervalMs = 1000;
 
 /** Authenticates and authorizes the callers of one server against its applied state. */
@@ -55,7 +61,10 @@ export class AccessControl {
     this.#freshness = new StateFreshness(context, () => this.#bootstrap.pending === undefined);
   }
 
-  /** Call before the host starts, so that streams are rechecked before they see new entries. */
+  /**
+   * Starts rechecking the permissions of open streams. Call it before the host starts, so that the
+   * recheck runs before a stream receives new entries.
+   */
   start(): void {
     const { requests, credentials } = this.#context;
     this.#unsubscribers = [
@@ -74,7 +83,10 @@ export class AccessControl {
     return this.#context.credentials.current.mode !== 'off';
   }
 
-  /** Whether log entries may name their authors. */
+  /**
+   * Whether the caller's identity is recorded in log entries. This needs security to be enabled and
+   * a feature level that supports it.
+   */
   get isAttributing(): boolean {
     return this.isEnabled && this.#context.applyLoop.state.level >= authLevel;
   }
@@ -84,20 +96,25 @@ export class AccessControl {
     return (this.isEnabled ? caller.principal : undefined) ?? anonymous;
   }
 
-  /** Counts a served request for `security status` if the mode `require` would refuse it. */
+  /**
+   * Records a request without credentials, so that `security status` can list the callers that mode
+   * `require` would reject.
+   */
   countIfAnonymous(caller: Caller): void {
     if (!this.isEnabled || this.#isRequired || caller.principal !== undefined) return;
     this.#context.security.recordAnonymous(caller.address);
   }
 
   /**
-   * Returns why the caller is refused, or undefined. Unless `isCurrent`, a denial that a newer
-   * entry could lift is reported as REFUSAL_UNVERIFIED.
+   * Returns why the caller is refused, or undefined if it is allowed. Pass `isCurrent` as false if
+   * this server's state may be stale: a denial that a newer log entry could reverse is then
+   * reported as REFUSAL_UNVERIFIED.
    */
   check(caller: Caller, rule: AccessRule, isCurrent = true): Refused | undefined {
     const { host, applyLoop } = this.#context;
     const { states, clock } = applyLoop.state;
-    // Log time stands still in an idle cluster, and the local clock may be behind the leader's.
+    // Check expiry against the later of two times: the last entry's timestamp does not advance in
+    // an idle cluster, and the local clock may be behind the leader's.
     const at = { states, wallMs: Math.max(clock.wallMs, host.wallNow()) };
     const principal = this.#isRequired ? caller.principal : this.identify(caller);
     const denial =
@@ -111,7 +128,10 @@ export class AccessControl {
     return authorize(at, principal, needs.adminOrServer()) === undefined ? undefined : isolated;
   }
 
-  /** Like `check`, but catches up with the leader first if that could lift a denial. */
+  /**
+   * Like `check`, but before denying access it catches up with the leader if a newer entry, such as
+   * a new token, could allow the request.
+   */
   admit(caller: Caller, rule: AccessRule, done: (refusal: Refused | undefined) => void): void {
     const refusal = this.check(caller, rule, false);
     if (refusal?.reason !== 'REFUSAL_UNVERIFIED') done(refusal);

@@ -9,7 +9,10 @@ import { type ForwardedToken, gatewayMetadataKey } from '../../transport/wire/ac
 export type RpcCall = Parameters<typeof getCallSecurity>[0] &
   Pick<ServerUnaryCall<unknown, unknown>, 'metadata' | 'getPeer'>;
 
-/** What a caller presented. It is verified again on each use, because it can be revoked. */
+/**
+ * The token or certificate that a caller presented. It is verified again on each use, because it
+ * can be revoked.
+ */
 type Presented = {
   readonly principal?: Principal | undefined;
   readonly digest?: TokenDigest;
@@ -18,14 +21,20 @@ type Presented = {
   readonly error?: string;
 };
 
-/** Hashing a token costs about as much as reading a key, so each stream caches this many. */
+/**
+ * Maximum number of forwarded tokens whose hashes each stream caches. Hashing a token costs about
+ * as much as reading a key.
+ */
 const forwardedMax = 1000;
 
 /** The sender of a call, or a client whose token the sender forwards. */
 export class RpcCaller {
   readonly #call: RpcCall;
   readonly #sender: RpcCaller | undefined;
-  /** Read on first use, so that an unsecured server does no extra work. */
+  /**
+   * The caller's credentials. They are parsed on first use, so that an unsecured server does no
+   * extra work.
+   */
   #presented: Presented | undefined;
   #forwarded: Map<string, RpcCaller> | undefined;
 
@@ -44,7 +53,10 @@ export class RpcCaller {
     return this.#read().principal;
   }
 
-  /** Returns the caller that a request with this `token` field is made for. */
+  /**
+   * Returns the caller identified by a token that a gateway forwarded in a request. Returns this
+   * caller if no token was forwarded.
+   */
   forward(token: ForwardedToken): RpcCaller {
     if (token === undefined) return this;
     this.#forwarded ??= new Map();
@@ -56,7 +68,10 @@ export class RpcCaller {
     return caller;
   }
 
-  /** Returns a denial if the caller, or the sender that forwards for it, has bad credentials. */
+  /**
+   * Returns a denial if the caller's credentials are invalid. For a forwarded token, the
+   * credentials of the forwarding gateway are checked too.
+   */
   verify(at: AuthContext): Denial | undefined {
     const { digest, serial, error } = this.#read();
     if (error !== undefined) return { code: 'unauthenticated', detail: error };

@@ -3,7 +3,10 @@ import type { ForeignPeer } from '../../transport/peer/transport.ts';
 export type SeenForeignPeer = ForeignPeer & { readonly lastMetWallMs: number };
 type TrackedPeer = SeenForeignPeer & { readonly loggedAtMs: number };
 
-/** Any host can connect, so the list is bounded. The least recently seen peer is evicted. */
+/**
+ * Maximum number of servers from other clusters to remember, since any host can connect. The least
+ * recently seen is evicted.
+ */
 const trackedPeersMax = 16;
 /** Foreign peers retry constantly, so each is logged at most once per interval. */
 const logIntervalMs = 60_000;

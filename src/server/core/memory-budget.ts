@@ -15,11 +15,20 @@ export type ProcessMemory = {
   readonly systemBytes: number;
 };
 
-/** Writing or installing a snapshot can hold two copies of the state; requests need the rest. */
+/**
+ * Fraction of the heap that the replicated state may use by default. Writing or installing a
+ * snapshot can hold two copies of the state, and requests need the rest.
+ */
 const heapShare = 1 / 4;
-/** The process also needs log buffers, code and room for garbage. */
+/**
+ * Fraction of system memory that the replicated state may use by default. The process also needs
+ * memory for log buffers, code and uncollected garbage.
+ */
 const systemShare = 1 / 8;
-/** The tail grows to twice its limit, and a small entry takes several times its size in heap. */
+/**
+ * Size limit of the cache of recent log entries, as a fraction of the memory budget. The cache can
+ * grow to twice its limit, and a small entry takes several times its size on the heap.
+ */
 const tailShare = 1 / 32;
 
 /** The largest memory quota that this server accepts. */

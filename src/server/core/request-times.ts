@@ -43,7 +43,10 @@ export class RequestTimes {
   readonly #timings = new Map<number, EntryTiming>();
   #applyingSinceMs = 0;
   #voteMs: number | undefined;
-  /** Requests not yet in the decision file, each with the number of its last decision. */
+  /**
+   * Deployment requests whose placement decisions are not in the decision file yet, each with the
+   * number of its last decision.
+   */
   #unwritten: { readonly request: number; readonly decided: number }[] = [];
   /** Requests that the local agent has not received yet, by instance ID. */
   readonly #unsent = new Map<string, { readonly request: number; readonly sinceMs: number }>();

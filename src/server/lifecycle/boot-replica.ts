@@ -77,7 +77,10 @@ function withAddresses(
   return { ...config, members };
 }
 
-/** Quartz clocks drift by about 0.01%, but NTP daemons slew them: chrony by up to 8.3%. */
+/**
+ * Maximum relative clock drift that leases tolerate. Quartz clocks drift by about 0.01%, but NTP
+ * daemons slew them: chrony by up to 8.3%.
+ */
 const clockDriftMax = 0.1;
 
 const toTimings = ({ timing }: LoadedConfiguration): Timings => ({

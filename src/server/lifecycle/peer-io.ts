@@ -75,7 +75,8 @@ export function createSnapshotStore(
   });
   return {
     save: (position, records, isStopped) => {
-      // Entries in the snapshot are not replayed after a crash, so their lines must be written now.
+      // Flush logs.txt first. Entries covered by the snapshot are not replayed after a crash, so
+      // their lines would otherwise be lost.
       textMirror?.flush();
       const header = { ...raftView.cluster, position, commandLevel: loaded.state.level };
       return writeSnapshot(nodeFileSystem, directory, header, records, isStopped);

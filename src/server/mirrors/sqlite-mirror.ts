@@ -17,9 +17,14 @@ import {
 } from './sqlite-batch.ts';
 
 const writeIntervalMs = 200;
-/** Poll often: the job event history is bounded, and one large entry can overwrite most of it. */
+/**
+ * Interval at which job changes are collected. It is short because only recent job events are
+ * retained, and one large log entry can displace most of them.
+ */
 const pollIntervalMs = 25;
-/** Larger batches would block the event loop while they are copied to the thread. */
+/**
+ * Maximum jobs per message to the SQLite thread. Copying a larger batch would block the event loop.
+ */
 const jobsPerBatch = 1000;
 const jobsMaxBytes = mebibyte;
 const entriesMaxBytes = mebibyte;
@@ -52,7 +57,10 @@ export class SqliteMirror {
   /** During a rebuild, the number of the next job to write. */
   #rebuildCursor: number | undefined;
   #nextEntryIndex = 0;
-  /** Term, vote and indexes of the last transaction, or empty if it left entries unwritten. */
+  /**
+   * The term, vote and log indexes last written to SQLite, for detecting changes. Empty if log
+   * entries remain to be written.
+   */
   #written = '';
   /** True while the current transaction has more batches to send. */
   #hasMore = false;

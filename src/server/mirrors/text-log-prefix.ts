@@ -2,7 +2,7 @@ import { closeSync, openSync, readSync } from 'node:fs';
 import { sameEntryMark } from '../../machines/runtime/parse-command-text.ts';
 
 const chunkBytes = 64 * 1024;
-/** Enough for a snapshot marker and its index. */
+/** Bytes to read from the start of each line: enough for a `SNAPSHOT` marker and its log index. */
 const headMaxBytes = 32;
 const newline = 0x0a;
 

@@ -47,7 +47,10 @@ export type TermRecord = {
   readonly vote: NodeId | undefined;
 };
 
-/** Uses the digits of the server's ID, or the full ID if an earlier server has the same digits. */
+/**
+ * Returns the name of a server's `logs_node_N` directory. N is the digits in the server's ID, or
+ * the full ID if a server listed earlier has the same digits.
+ */
 function directoryName(options: { readonly self: string; readonly servers?: readonly string[] }) {
   const { self, servers = [] } = options;
   const first = servers.find(server => getNodeNumber(server) === getNodeNumber(self)) ?? self;

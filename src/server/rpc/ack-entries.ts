@@ -34,17 +34,20 @@ export const ackEntries =
     });
     const unsubscribe = requests.subscribe(sessionId, {
       acknowledged: ({ sequence, position, result }) => {
-        // A session without an owner gets one with its next write, so check on each result.
+        // Check ownership for every result, because a session opened anonymously can acquire an
+        // owner with its next write.
         if (!isOwner(context, subscriber, sessionId)) return;
         acks.push({ sequence, position, result: encodeOrEmpty(context, result) });
       },
       ended: leader => acks.end(notLeader(leader ?? host.view().leader)),
     });
-    // Flush first: the pending results may include the revocation itself.
+    // If access is revoked, end the stream only after pending results are sent. One of them may be
+    // the result of the revocation itself.
     const stopMonitoring = access.monitor(subscriber, rule, reason =>
       queueMicrotask(() => denyStream(call, reason)),
     );
-    // A user who could advertise an endpoint would receive the tokens of other clients.
+    // Ordinary users may not advertise a gateway address. Other clients are directed to that
+    // address and would send their tokens to it.
     const isUser = ['token', 'user'].includes(access.identify(subscriber).kind);
     const caller = {
       address: call.getPeer(),
@@ -66,7 +69,10 @@ const isOwner = ({ access, applyLoop }: ServerContext, caller: RpcCaller, sessio
   !access.isEnabled ||
   authorizeSession(applyLoop.state, access.identify(caller), session) === undefined;
 
-/** Runs inside the apply loop. The client reports an empty result as an unknown outcome. */
+/**
+ * Encodes a result, or returns an empty buffer on failure, because throwing would stop the apply
+ * loop. The client reports an empty result as an unknown outcome.
+ */
 function encodeOrEmpty(context: ServerContext, result: Result): Buffer {
   try {
     return encodeResult(result);

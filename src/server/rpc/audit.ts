@@ -7,10 +7,13 @@ import type { RpcCaller } from '../access/rpc-caller.ts';
 import type { ServerContext } from '../core/server-context.ts';
 import { refusedByCore } from './rejections.ts';
 
-/** Retries of a request within this time share a record, so that they cannot flush the history. */
+/**
+ * Retries of a request within this time share one audit record, so that they cannot push older
+ * records out of the audit trail.
+ */
 const repeatMs = 60_000;
 
-/** Records the requests of one admin RPC with their authors. */
+/** Writes the requests of one admin RPC, and who made them, to the audit trail. */
 export class RequestAuditor {
   readonly #context: ServerContext;
   #last: { readonly key: string; readonly atMs: number } | undefined;
@@ -20,8 +23,8 @@ export class RequestAuditor {
   }
 
   /**
-   * Appends the record before the action runs, because the action may end this server's leadership.
-   * If `done` gets a refusal, nothing was recorded and the action must not run.
+   * Appends the audit record before the action runs, because the action may end this server's
+   * leadership. If `done` receives a refusal, nothing was recorded and the action must not run.
    */
   record(caller: RpcCaller, request: string, done: (refusal?: Refused) => void): void {
     const { access, applyLoop, host, requests } = this.#context;

@@ -85,8 +85,8 @@ function validateRange({ fromSeq, throughSeq, appliedIndex }: BackupRange): stri
 async function sendFullBackup(context: ServerContext, call: Call): Promise<void> {
   const { applyLoop, host, archive, timers } = context;
   const { state } = applyLoop;
-  // Capture everything synchronously for a consistent backup, and hold the archive until it is
-  // sent.
+  // Read the state and its log position synchronously, so that the backup is consistent. Archived
+  // journal entries are protected from deletion until they have been sent.
   const position = host.view().positionAt(state.appliedIndex as LogIndex);
   const { lastSeq } = getJournal(state);
   const firstSeq = firstRetainedSeq({ archive });

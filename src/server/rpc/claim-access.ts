@@ -12,7 +12,10 @@ type OpenClaim = {
   readonly caller: RpcCaller;
   readonly rule: AccessRule;
   isSettling: boolean;
-  /** Undefined until the request is admitted. */
+  /**
+   * Stops rechecking the caller's permission for this claim request. Undefined until the request is
+   * authorized.
+   */
   stopMonitoring: (() => void) | undefined;
 };
 
@@ -67,7 +70,10 @@ export class AuthorizedClaims {
     });
   }
 
-  /** In a secured cluster, only the stream that made a request can end it. */
+  /**
+   * Ends the wait of a claim request. In a secured cluster, only the stream that sent the request
+   * may do so.
+   */
   stopWaiting(id: string): void {
     const claim = this.#claims.get(id);
     if (claim !== undefined) claim.isSettling = true;

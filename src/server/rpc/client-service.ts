@@ -23,7 +23,10 @@ import { notLeader, refused, refusedByCore, wrongCluster } from './rejections.ts
 import { watch } from './watch.ts';
 import { work } from './work.ts';
 
-/** The client API, together with the rejection of 0.1 clients. */
+/**
+ * Creates the gRPC services for clients: the current API, and stubs that reject clients of release
+ * 0.1.
+ */
 export function createClientServices(
   context: ServerContext,
   warn: (message: string) => void,
@@ -63,7 +66,10 @@ export function clientService(
   };
 }
 
-/** Handles Authorize. The caller has passed the named permission, which is the RPC's own. */
+/**
+ * Handles Authorize. The access check in front of this handler has already verified the requested
+ * permission, so only an unknown permission name is rejected here.
+ */
 const confirmPermission: Unary<AuthorizeRequest, AuthorizeReply> = ({ permission }, reply) => {
   const detail = `unknown permission; expected one of ${[...namedRules.keys()].join(', ')}`;
   reply(namedRules.has(permission) ? {} : { refused: refused('REFUSAL_INVALID', detail) });

@@ -44,8 +44,9 @@ export type Guard = {
 };
 
 /**
- * An error status rather than a refusal, because the request may have had an effect. An error in
- * the consensus core still stops the server: `Host` throws it again from a timer.
+ * Logs a handler's exception and converts it to a gRPC error status. A refusal would be wrong,
+ * because the request may have had an effect. An error in the consensus core still stops the
+ * server: `Host` throws it again from a timer.
  */
 function failCall(guard: Guard, error: unknown): { code: status; details: string } {
   guard.onError(error);

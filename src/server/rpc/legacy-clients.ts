@@ -8,7 +8,7 @@ import { endWith } from './end-stream.ts';
 import type { ClusterRequest, Streaming } from './handlers.ts';
 import { refused } from './rejections.ts';
 
-/** A 0.1 gateway retries many times per second. */
+/** Minimum interval between warnings about 0.1 clients, which retry many times per second. */
 const warningIntervalMs = 60_000;
 
 /** Release 0.1 sent the cluster's name in `cluster_id` and had no `cluster_name`. */
@@ -29,7 +29,8 @@ export function createLegacyRejecter(warn: (message: string) => void): () => Ref
       warnedAtMs = performance.now();
       warn(`rejected a request: ${detail}`);
     }
-    // The only reason whose detail 0.1 shows for reads, writes and watches alike.
+    // Use WRONG_CLUSTER, because it is the only refusal whose message a 0.1 client displays for
+    // reads, writes and watches alike.
     return refused('REFUSAL_WRONG_CLUSTER', detail);
   };
 }

@@ -4,7 +4,10 @@ import type { ClientToServerDefinition } from '../../transport/generated/gossipr
 import type { PermissionName } from '../../transport/wire/access.ts';
 import { type AccessRule, requires } from '../access/access-control.ts';
 
-/** Returns the rule for opening a call. A bidirectional call has no request yet. */
+/**
+ * Returns the access rule that a caller must satisfy to start an RPC. For a bidirectional stream,
+ * no request is available yet.
+ */
 export type RpcPermission = (request: never) => AccessRule;
 export type RpcPermissions = Readonly<Record<string, RpcPermission>>;
 
@@ -12,7 +15,10 @@ const authenticated = requires(needs.authenticated());
 const adminOrServer = requires(needs.adminOrServer());
 export const admin = requires(needs.admin());
 
-/** A gateway reads the status to report its own readiness. */
+/**
+ * Allows callers with the monitor permission, and also gateways, which read the server status to
+ * report their own readiness.
+ */
 const monitorOrGateway: AccessRule = {
   authorize: (at, principal) =>
     principal?.kind === 'gateway' ? undefined : authorize(at, principal, needs.monitor()),
@@ -28,7 +34,10 @@ export const namedRules = new Map<string, AccessRule>(
   } satisfies Record<PermissionName, AccessRule>),
 );
 
-/** The handler then checks each transaction, query, filter, claim or session. */
+/**
+ * Requires only authentication to start the RPC. The handler then authorizes each transaction,
+ * query, watch filter, claim or session.
+ */
 const perItem: RpcPermission = () => authenticated;
 
 type DeclaredKeys<Type> = keyof {
@@ -39,7 +48,8 @@ const clientPermissions: Record<DeclaredKeys<ClientToServerDefinition>, RpcPermi
   OpenSession: () => authenticated,
   PutEntries: perItem,
   AckEntries: perItem,
-  // The proof in an invitation query is the only credential of a joining server.
+  // The invitation query is public, because a joining server has no token or certificate yet. The
+  // query itself proves possession of the invitation.
   Query: ({ name }: { name: string }) =>
     name === 'auth.invitation' ? requires(needs.public()) : authenticated,
   Queries: perItem,
@@ -48,7 +58,7 @@ const clientPermissions: Record<DeclaredKeys<ClientToServerDefinition>, RpcPermi
   TransferLeadership: () => adminOrServer,
   ChangeMembers: () => adminOrServer,
   Backup: () => admin,
-  // Every client needs the brief form to find the leader.
+  // Any authenticated client may request the brief status, which it needs to find the leader.
   DescribeServer: ({ isBrief }: { isBrief: boolean }) =>
     isBrief ? authenticated : monitorOrGateway,
   Authorize: ({ permission }: { permission: string }) =>

@@ -16,7 +16,10 @@ type Call = ServerWritableStream<{ token?: string; isBrief?: boolean } | undefin
 type Callback = sendUnaryData<{ readonly refused?: Refused }>;
 type Handler = (call: Call, callback?: Callback) => void;
 
-/** Puts the declared permission in front of each method. Fails if a method declares none. */
+/**
+ * Wraps each method of a gRPC service in a check of its declared permission. Throws if a method has
+ * no declared permission.
+ */
 export function protectService(
   access: AccessControl,
   { definition, implementation }: GrpcService,

@@ -16,9 +16,15 @@ import { reportFailure } from './request-failure.ts';
 type WireAnswer = NonNullable<QueryReply['answer']>;
 type WireView = NonNullable<WireAnswer['view']>;
 
-/** Share of the client's timeout spent waiting, so that a rejection still arrives in time. */
+/**
+ * Fraction of the client's timeout that a query may spend waiting, so that a rejection still
+ * reaches the client in time.
+ */
 const waitShare = 0.9;
-/** An oversized gRPC message would end the stream that other queries share. */
+/**
+ * Maximum size of a query response. Exceeding the gRPC message limit would end the stream that
+ * other queries share.
+ */
 const responseMaxBytes = messageMaxBytes - 1024;
 
 /** Handles Query: reads from one state machine and reports the consistency achieved. */

@@ -4,7 +4,10 @@ import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import type { QueueActivity } from '../../transport/generated/gossipraft/QueueActivity.ts';
 import type { ServerContext } from '../core/server-context.ts';
 
-/** Bounds the size of a scrape and the time for which it occupies the server. */
+/**
+ * Maximum number of queues in a status response. It bounds the size of a metrics scrape and the
+ * server time that it takes.
+ */
 export const reportedQueuesMax = 2000;
 
 type Sources = Pick<ServerContext, 'meter' | 'dispatcher' | 'applyLoop' | 'clock'>;

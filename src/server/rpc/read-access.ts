@@ -12,14 +12,17 @@ type Query<Name extends QueryName> = {
   readonly options: ReadOptions;
 };
 
-/** Runs a query if the caller may. `onAdmitted` is called before it runs. */
+/**
+ * Runs a query if the caller has permission for it. `onAdmitted` is called before the query runs.
+ */
 export async function runAuthorizedQuery<Name extends QueryName>(
   { access, queries }: ServerContext,
   caller: RpcCaller,
   { name, fields, options }: Query<Name>,
   onAdmitted?: () => void,
 ): Promise<QueryReply<Name> | { readonly denial: Refused }> {
-  // Users and tokens stay private after security is switched off.
+  // Skip access checks while security is off, except for `auth` queries: stored users and tokens
+  // must stay private.
   if (!access.isEnabled && !name.startsWith('auth.')) {
     onAdmitted?.();
     return await queries.run(name, fields, options);
@@ -32,7 +35,8 @@ export async function runAuthorizedQuery<Name extends QueryName>(
   if (denial !== undefined) return { denial };
   access.countIfAnonymous(caller);
   onAdmitted?.();
-  // The read may wait for entries, among them the caller's revocation.
+  // Check again when the read executes. Entries applied while it waited may have revoked the
+  // caller's access.
   const isAllowed = (): boolean => {
     denial = access.check(caller, rule);
     return denial === undefined;

@@ -16,7 +16,10 @@ const violationMaxBytes = 500;
 
 export type TransactCommand = Extract<Command, { type: 'transact' }>;
 
-/** Some transactions of a message are at fault. The client resends the others. */
+/**
+ * Thrown when some transactions of a message are invalid. The refusal lists them, and the client
+ * resends the others.
+ */
 export class InvalidTransactions extends MalformedMessage {
   readonly refusal: Refused;
 

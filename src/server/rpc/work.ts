@@ -36,8 +36,8 @@ export const work =
       call.write({ ended });
       call.end();
     };
-    // Connect on the first message, which may be an empty handshake: only then has the guard
-    // checked the cluster.
+    // Connect to the job dispatcher on the first message, which may be an empty handshake. Until
+    // then, the client's cluster ID has not been checked.
     let connection: AuthorizedClaims | undefined;
     return {
       handle: request => {
@@ -64,7 +64,8 @@ function connectToDispatcher(
       try {
         write({ id, jobs: encodeClaimedJobs(context, id) });
       } catch (error) {
-        // Other workers share the stream. These jobs are retried when their leases expire.
+        // Send an empty reply instead of failing the stream, which other workers share. The claimed
+        // jobs are retried when their leases expire.
         context.onRequestError(error);
         write({ id });
       }

@@ -20,7 +20,10 @@ export const ownsSession = (context: ServerContext, session: number): AccessRule
     authorizeSession(context.applyLoop.state, principal, session),
 });
 
-/** A new leader may not have applied the entry that opened the session and named its owner. */
+/**
+ * Refuses a session whose opening entry this server has not applied yet, as can happen on a new
+ * leader. The session's owner is unknown until then.
+ */
 export const refuseUnappliedSession = (
   context: ServerContext,
   session: number,
@@ -69,7 +72,8 @@ export class WriteBatch {
       });
     const first = refusals.find(refusal => refusal !== undefined);
     if (first === undefined) return undefined;
-    // A refusal has one reason. Transactions denied for another one are named after the resend.
+    // A refusal carries a single reason, so list only the transactions denied for the first reason.
+    // The others are refused when the client resends them.
     const transactions = [...refusals.keys()].filter(
       index => refusals[index]?.reason === first.reason,
     );
@@ -80,7 +84,10 @@ export class WriteBatch {
     };
   }
 
-  /** Returns the commands with their callers' principals, which hold no secrets. */
+  /**
+   * Adds each caller's verified identity to the encoded commands for the log. The identities
+   * contain no secrets.
+   */
   attribute(encoded: readonly Uint8Array[]) {
     const { access } = this.#context;
     for (const caller of new Set(this.#callers)) access.countIfAnonymous(caller);

@@ -6,11 +6,11 @@ import type { Connection } from '../../security/tls-acceptor.ts';
 import type { RecentCaller } from '../../transport/generated/gossipraft/RecentCaller.ts';
 import type { SecurityStatus } from '../../transport/generated/gossipraft/SecurityStatus.ts';
 
-/** Any host can connect, so each list is bounded. */
+/** Maximum number of callers in each tracked list, since any host can connect. */
 const listedMax = 32;
 const forgetAfterMs = 3_600_000;
 
-/** Tracks the callers that a stricter mode or the removal of a CA would lock out. */
+/** Tracks the clients that would be locked out by a stricter security mode or by removing a CA. */
 export class CallerTracker {
   /** Open connections, with the fingerprint of the client certificate's root CA, if any. */
   readonly #open = new Map<Connection, string | undefined>();

@@ -54,7 +54,8 @@ export class MemberCertificates implements PeerSecurity {
     const record = this.#records.get(serial);
     if (record === undefined) return undefined;
     if (record.isRevoked) return explainRevocation(record, 'is revoked');
-    // Otherwise a replacement could become a voter just before its certificate is revoked.
+    // Reject a certificate registered to a different data directory. Otherwise a replacement server
+    // could reuse it and become a voter just before it is revoked.
     const directoryId = this.#findDirectory(record);
     const isReused = sender && directoryId !== undefined && directoryId !== sender.fromDirectoryId;
     return isReused ? explainRevocation(record, 'belongs to another data directory') : undefined;
@@ -87,7 +88,10 @@ export class MemberCertificates implements PeerSecurity {
     return authState(this.#context.applyLoop.state.states).certificates;
   }
 
-  /** A restore changes the cluster ID and every directory, so earlier registrations do not count. */
+  /**
+   * Returns the ID of the data directory to which a certificate is registered. Registrations under
+   * another cluster ID are ignored, because a restore replaces every data directory.
+   */
   #findDirectory(record: CertificateRecord | undefined): string | undefined {
     const { clusterId = '' } = this.#context.host.view().cluster;
     return record?.member?.clusterId === clusterId ? record.member.directoryId : undefined;
@@ -99,9 +103,11 @@ export class MemberCertificates implements PeerSecurity {
     const view = host.view();
     if (own === undefined || view.role !== 'leader' || applyLoop.state.level < authLevel) return;
     const { config, commit, identity } = view;
-    // Until a quorum has the configuration, a later leader may still need the removed server.
+    // Revoke nothing until a quorum has the new membership, because until then a later leader may
+    // still need the removed server.
     if (config === undefined || !view.isConfigInstalled || commit.term !== view.term) return;
-    // A sole member can be neither removed nor replaced.
+    // Register this server's own certificate only if there are other members, because a sole member
+    // can be neither removed nor replaced.
     if (config.members.length > 1) {
       this.recordUse(own, { from: identity.id, fromDirectoryId: identity.directoryId });
     }

@@ -4,12 +4,18 @@ import { StartupError } from '../../common/errors/startup-error.ts';
 import type { SecurityMode } from '../../config/security-settings.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
 
-/** A separate file, so that the format of metadata.json stays the same. */
+/**
+ * Name of the file that marks a data directory as having run in security mode `require`. It is a
+ * separate file so that the format of metadata.json stays the same.
+ */
 const markerName = 'security-required';
 const markerText =
   'This server does not start without a "security" section in its configuration.\n';
 
-/** Throws if the directory has run in mode `require`: an old configuration must not expose it. */
+/**
+ * Throws if this data directory has run in security mode `require`, so that starting with an
+ * outdated configuration cannot expose its data.
+ */
 export function assertNeverRequired(directory: string, configurationPath: string): void {
   if (!existsSync(join(directory, markerName))) return;
   throw new StartupError(

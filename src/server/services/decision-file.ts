@@ -122,8 +122,8 @@ export class DecisionFile {
       Chosen: to,
       Timestamp: new Date(atMs).toISOString(),
     };
-    // The hash excludes the leader, which may be recorded up to a second later: keys must be
-    // stable.
+    // The decision's key in the file must be stable, so the hash omits the leader's name, which may
+    // be recorded up to a second later.
     const key = createHash('sha256')
       .update(`${number} ${JSON.stringify(record)}`)
       .digest('hex');

@@ -93,7 +93,7 @@ export class Scrubber {
     }
   }
 
-  /** Rejects when the server stops. */
+  /** Sleeps for `ms` milliseconds. Rejects if the server stops first. */
   #wait(ms: number): Promise<unknown> {
     return after(ms, undefined, { ref: false, signal: this.#stopping.signal });
   }

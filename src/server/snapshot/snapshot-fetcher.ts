@@ -30,7 +30,7 @@ export type SnapshotFetcherOptions = {
   readonly directory: string;
   readonly archive: JournalArchive;
   readonly addressOf: (source: NodeId) => PeerAddress | undefined;
-  /** Without it, downloads use plaintext. */
+  /** TLS credentials for connections to peers. If omitted, downloads use plaintext. */
   readonly security?: PeerSecurity;
   readonly log: (text: string) => void;
 };
@@ -99,7 +99,8 @@ export class SnapshotFetcher {
     try {
       return await this.#withClient(source, client => this.#receive(source, client));
     } finally {
-      // The download may never be resumed, for example if another peer still has the log.
+      // Delete the partial file after a while. The download may never be resumed, for example if
+      // this server catches up from another peer's log.
       if (this.#part !== undefined)
         this.#discardTimer = setTimeout(() => this.#discardPartial(), partialRetentionMs);
       this.#discardTimer?.unref();

@@ -19,7 +19,10 @@ export type CheckedFiles = {
 };
 
 export type Corruption =
-  /** Needs no path, because the archive tracks its own missing ranges. */
+  /**
+   * A corrupt journal archive file. No path is needed, because the archive tracks its own missing
+   * ranges.
+   */
   | { readonly type: 'archive'; readonly text: string }
   | { readonly type: 'log'; readonly damage: LogCorruption }
   | { readonly type: 'snapshot'; readonly path: string; readonly text: string }

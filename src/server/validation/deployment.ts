@@ -72,7 +72,10 @@ function validateReference(field: string, name: string, { services }: Unit): Vio
   return invalidValue(field, name, 'expected a service of this unit');
 }
 
-/** These names become file, container and host names. */
+/**
+ * Validates the names in a deployment, which are restricted because they become file, container and
+ * host names.
+ */
 function validateNames(field: string, names: readonly string[]): Violation {
   for (const name of names) {
     const rule = composeName.safeParse(name).error?.issues[0]?.message;

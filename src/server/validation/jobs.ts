@@ -81,7 +81,8 @@ function validateTemplate(job: NewJob | Input<'schedules.put'>): Violation {
 }
 
 function validateJobId(id: string | undefined): Violation {
-  // Apply aborts IDs such as "j-17" with `reservedId`, and callers rely on that result.
+  // Let IDs that look generated, such as "j-17", pass here. The state machine aborts them with
+  // `reservedId`, and callers rely on that result.
   if (id === undefined || parseJobNumber(id) !== undefined) return undefined;
   if (isReservedId(id)) return invalidValue('name', id, 'which is reserved');
   return validateName('name', id, customIdMaxBytes);

@@ -19,9 +19,10 @@ import {
 } from './jobs.ts';
 
 /**
- * Checks the rules that neither the codec nor apply enforces, in both branches. It runs before an
- * entry is appended, so the rules can change without a new feature level. Names are checked only
- * where they are created, which keeps objects stored under invalid names removable.
+ * Validates both branches of a transaction against the input rules that neither decoding nor the
+ * state machines enforce. It runs before the entry is appended, so the rules can change without a
+ * new feature level. Names are checked only on creation, so objects already stored under invalid
+ * names can still be removed.
  */
 export function validateTransaction(transaction: Transaction): Violation {
   const { success, failure } = transaction;
@@ -32,7 +33,10 @@ export function validateTransaction(transaction: Transaction): Violation {
   );
 }
 
-/** The text mirror omits the JSON form of these transactions, so they must hold nothing else. */
+/**
+ * Rejects a transaction that mixes auth operations with anything else. logs.txt shows only the auth
+ * operations of such a transaction, so the rest would be missing from it.
+ */
 function validateAuthIsolation({ compare, success, failure }: Transaction): Violation {
   if (!success.some(isAuthOperation) && !failure.some(isAuthOperation)) return undefined;
   if (compare.length + failure.length === 0 && success.every(isAuthOperation)) return undefined;
@@ -63,7 +67,8 @@ function validateOperation(operation: Operation): Violation {
       return validateSchedule(operation);
     case 'services.deploy':
       return validateDeployment(operation);
-    // These carry the leader's clock, configuration or failure detection.
+    // Only the leader may propose these operations, because they depend on its clock, configuration
+    // or failure detection.
     case 'keys.limit':
     case 'jobs.limit':
     case 'leases.checkpoint':

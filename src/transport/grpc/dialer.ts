@@ -15,7 +15,10 @@ import { describeTlsError } from '../../security/tls-errors.ts';
 import { channelOptions } from './channel-options.ts';
 import { tlsRequiredMessage } from './tls-required.ts';
 
-/** The credentials for outgoing connections. A caller with a token uses TLS from mode `accept`. */
+/**
+ * The credentials for outgoing connections. A caller with a token already uses TLS in security mode
+ * `accept`, where other callers still use plaintext.
+ */
 export type Dial = { readonly store: CredentialStore; readonly hasToken: boolean };
 
 const handshakeTimeoutMs = 10_000;
@@ -24,7 +27,10 @@ const lastMaterial = new WeakMap<Dial, TlsMaterial>();
 /** Whether a channel that is created now uses TLS. */
 export const isDialingTls = (dial: Dial | undefined): boolean => selectTls(dial) !== undefined;
 
-/** Calls `run` whenever existing channels become outdated. Returns an unsubscribe function. */
+/**
+ * Calls `run` whenever the TLS settings for outgoing connections change, so that channels can be
+ * reopened. Returns an unsubscribe function.
+ */
 export function onDialChange(dial: Dial | undefined, run: () => void): (() => void) | undefined {
   let selected = selectTls(dial);
   return dial?.store.onChange(() => {
@@ -65,7 +71,10 @@ export function describeTlsFailure({ code, details }: StatusObject): string | un
   return details === tlsRequiredMessage ? details : describeTlsError(details);
 }
 
-/** Reports a failed handshake. Calls with `waitForReady` hide it, so this sends a health check. */
+/**
+ * Sends a health check to find out whether the TLS handshake fails, and reports the cause. Calls
+ * made with `waitForReady` never surface that error.
+ */
 export function probeTls(client: Client, report: (failure: string) => void): void {
   const raw = (bytes: Buffer): Buffer => bytes;
   const options = { deadline: Date.now() + handshakeTimeoutMs };
@@ -86,8 +95,9 @@ function selectTls(dial: Dial | undefined): TlsMaterial | undefined {
 }
 
 /**
- * grpc-js never abandons a handshake, even after its channel is closed. Each attempt to reach a
- * frozen server would leak a socket and keep this process from exiting.
+ * Adds a timeout to TLS handshakes. grpc-js never abandons a handshake, even after its channel is
+ * closed, so each attempt to reach a frozen server would leak a socket and keep this process from
+ * exiting.
  */
 function limitHandshakes(secure: ChannelCredentials): void {
   const createConnector = secure._createSecureConnector.bind(secure);

@@ -42,7 +42,10 @@ export type GrpcServerOptions = {
   readonly refused?: (address: string, reason: string) => void;
   /** Called when an incoming connection is admitted. */
   readonly admitted?: (connection: Connection) => void;
-  /** Enables TLS as their mode demands. By default the server accepts only plaintext. */
+  /**
+   * The certificates and the security mode, which decides whether TLS is accepted or required. By
+   * default the server accepts only plaintext.
+   */
   readonly credentials?: CredentialStore;
   /** Adds access control to the reflection service, which is public by default. */
   readonly protectReflection?: (service: GrpcService) => GrpcService;
@@ -116,7 +119,8 @@ async function listenAt(
   connections: ConnectionIndex,
   options: GrpcServerOptions,
 ) {
-  // The listener terminates TLS, which lets one port serve both protocols.
+  // grpc-js gets insecure credentials because our listener terminates TLS. That lets one port serve
+  // both TLS and plaintext.
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
   const admit = (connection: Connection): void => {
     connections.add(connection);

@@ -5,7 +5,10 @@ import { toGrpcAddress } from './channel-options.ts';
 import { probeTcp } from './tcp-probe.ts';
 
 const retryDelayMs = 100;
-/** The OS holds the port of a closed outgoing connection for a minute (TIME_WAIT). */
+/**
+ * How long to wait for a port that an outgoing connection occupies. The OS holds the port for a
+ * minute after the connection closes (TIME_WAIT).
+ */
 const outgoingMaxMs = 65_000;
 
 const ephemeralPortHint =

@@ -44,7 +44,8 @@ export class Listener {
         alpn: ['h2'],
         requestsCertificate: true,
         timeoutMs: options.prefaceTimeoutMs,
-        // `#admit` rejects new plaintext connections, in a way that a gRPC client can report.
+        // Let new plaintext connections through here. If TLS is required, `#admit` rejects them
+        // with an error that a gRPC client can report.
         allowsPlaintext: socket => !this.#admittedSockets.has(socket),
       });
     this.#server = createServer({ allowHalfOpen: true }, socket => this.#accept(socket));

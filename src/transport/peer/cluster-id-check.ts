@@ -12,7 +12,10 @@ export type AdmissionContext = {
   readonly self: NodeId;
   /** Whether the server is a member, by ID and data directory. */
   readonly isMember: (server: Pick<Identity, 'id' | 'directoryId'>) => boolean;
-  /** Without it, the transport uses only plaintext. */
+  /**
+   * TLS credentials and certificate checks for peers. If omitted, the transport uses only
+   * plaintext.
+   */
   readonly security?: PeerSecurity;
 };
 

@@ -187,7 +187,10 @@ export class InboundStreams {
     return false;
   }
 
-  /** Checks the sender against the certificate. After `#checkConnection`, only plaintext has none. */
+  /**
+   * Checks that the message's sender matches the connection's certificate. After
+   * `#checkConnection`, only a permitted plaintext connection can lack a certificate.
+   */
   #authenticate(call: PeerCall, sender: Envelope): UnauthenticatedPeer | undefined {
     const { peer } = getCallSecurity(call);
     try {
@@ -200,7 +203,10 @@ export class InboundStreams {
     }
   }
 
-  /** Fails the stream. A removed server first gets the membership, without involving the core. */
+  /**
+   * Ends the stream with an error. A sender that was removed from the cluster first receives the
+   * current membership, so that it learns of its removal.
+   */
   #rejectMessage(
     call: ReplyStream,
     { envelope, body }: Message,
@@ -208,7 +214,8 @@ export class InboundStreams {
   ): void {
     const { security } = this.#admission;
     if (failure instanceof RevokedPeer && security && !this.#isMember(envelope)) {
-      // Failing another stream would close the link before the notice arrives.
+      // Respond only on the heartbeat stream. Failing another stream would make the peer close its
+      // link before the removal notice arrives.
       if (body.type !== 'heartbeat') return;
       const reply = { probeMs: body.probeMs, staleMs: undefined, upTo: noPosition };
       write(call, {
@@ -337,8 +344,8 @@ export class InboundStreams {
     const inbound = this.#getOrCreatePeer(candidate);
     const { votes } = inbound;
     votes.push(callback);
-    // A fresh server leaves vote requests unanswered. Remove cancelled calls, or they would consume
-    // later replies.
+    // A server that has not joined a cluster leaves vote requests unanswered. Remove cancelled
+    // calls from the queue, or they would receive the replies meant for later calls.
     call.on('cancelled', () => {
       const index = votes.indexOf(callback);
       if (index >= 0) votes.splice(index, 1);

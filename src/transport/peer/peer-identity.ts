@@ -24,7 +24,10 @@ export type PeerSecurity = {
 export class UnauthenticatedPeer extends MalformedMessage {}
 export class RevokedPeer extends UnauthenticatedPeer {}
 
-/** Returns why the connection may not carry peer RPCs, whichever sender they name. */
+/**
+ * Returns why this connection may not be used for peer RPCs, regardless of the claimed sender.
+ * Undefined if it may.
+ */
 export function findConnectionError(
   security: PeerSecurity | undefined,
   { isTls, peer, certificateError }: CallSecurity,
@@ -36,8 +39,8 @@ export function findConnectionError(
 }
 
 /**
- * Throws unless the certificate belongs to the sender and is still valid. TLS proves only the last
- * hop, so the owners of relayed facts are not checked.
+ * Throws unless the certificate belongs to the sender and is still valid. Gossip that the sender
+ * relays from other servers is not authenticated, because TLS proves only the last hop.
  */
 export function authenticateSender(
   security: PeerSecurity | undefined,

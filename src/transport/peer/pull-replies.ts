@@ -13,8 +13,8 @@ type QueuedReply = {
 };
 
 /**
- * The maximum bytes queued for a puller. It exceeds the flow-control window, so only a dead puller
- * loses replies.
+ * Maximum bytes queued for a follower that pulls log entries. It exceeds the flow-control window,
+ * so replies are dropped only if the follower is dead.
  */
 const backlogMaxBytes = 32 * mebibyte;
 /** The maximum bytes handed to the connection at once: just enough to keep it busy. */
@@ -22,9 +22,9 @@ const inFlightMaxBytes = 2 * chunkMaxBytes;
 const messageOverheadBytes = 512;
 
 /**
- * The ordered queue of replies to one puller. It writes a few chunks at a time, so that queued
- * replies can be discarded when the puller opens a new stream, and a large entry is never encoded
- * all at once.
+ * The ordered queue of replies to one follower that pulls log entries. It writes a few chunks at a
+ * time, so that queued replies can be discarded when the follower opens a new stream, and a large
+ * entry is never encoded all at once.
  */
 export class PullReplyQueue {
   readonly #writer: CountedWriter<WireReply>;

@@ -4,8 +4,8 @@ import type { Refused, Refused__Output } from '../generated/gossipraft/Refused.t
 import { MalformedMessage } from './validate.ts';
 
 /**
- * The token of the client that a request is made for. It is empty for an anonymous client, and
- * undefined if the request uses the identity of the connection.
+ * The token of the end client on whose behalf a request is sent. It is empty for an anonymous
+ * client, and undefined if the request uses the connection's own identity.
  */
 export type ForwardedToken = string | undefined;
 

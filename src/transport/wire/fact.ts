@@ -11,8 +11,9 @@ import {
 } from './validate.ts';
 
 /*
- * The codec for `Fact` in proto/gossip.proto. A fact is encoded once and relayed byte for byte, so
- * fields added by newer versions survive older relays.
+ * The codec for `Fact` in proto/gossip.proto: the status that one server gossips about itself. A
+ * fact is encoded once and relayed byte for byte, so fields added by newer versions survive being
+ * relayed by older servers.
  */
 
 /** Roles indexed by their protobuf enum value; 0 is unspecified. */

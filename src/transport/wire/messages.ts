@@ -93,7 +93,10 @@ function readEntry(wire: WireEntry): Entry {
 
 type WrittenReply = Omit<WireReplyWritten, 'envelope'>;
 
-/** Splits a pull reply into messages of bounded size. Each batch carries its own `prev`. */
+/**
+ * Splits a reply with log entries into messages of bounded size. Each message carries `prev`, the
+ * position of the entry before its first one.
+ */
 export function* writePullReply(body: PullBatch | PullRefused): Generator<WrittenReply> {
   if (body.type === 'pullRefused') {
     const { type: _, ...fields } = body;
@@ -159,8 +162,8 @@ const readBatch = (wire: WirePullBatch, assembler: ChunkAssembler): PullBatch =>
 });
 
 /**
- * Returns no entries while a chunked entry is incomplete. The empty batch still shows that the
- * source is alive.
+ * Decodes the log entries of a pull reply. Returns none while a chunked entry is incomplete; the
+ * empty batch still shows that the sending server is alive.
  */
 function readEntries(
   { pullId, entries, piece }: WirePullBatch,

@@ -78,7 +78,10 @@ function evictRecords(table: LegacyIdempotencyTable, nowMs: number): void {
   }
 }
 
-/** A page of records in a legacy snapshot. Their numbers are stored relative to the page's. */
+/**
+ * A block of idempotency records in a 0.1 snapshot. Their numeric fields are stored as offsets from
+ * the block's base values.
+ */
 export type LegacyIdempotencyPage = {
   readonly term: number;
   readonly first: number;

@@ -18,9 +18,15 @@ export type LegacyScanHints = {
 export type LegacyJournal = {
   readonly rememberedMax: number;
   lastSeq: number;
-  /** Positions of unarchived entries after the snapshot. Earlier ones derive from `counting`. */
+  /**
+   * Log positions of the unarchived journal entries that follow the snapshot. Earlier positions are
+   * recomputed from the scan hints in `counting`.
+   */
   places: PositionTable;
-  /** A reused ID has one row, as in legacy snapshots. `BatchTable` would keep the older row too. */
+  /**
+   * Recent batches by ID. A reused ID replaces its older batch, as in 0.1 snapshots; `BatchTable`
+   * is not used because it would keep both.
+   */
   readonly byBatchId: BoundedMap<LegacyBatchLocation>;
   readonly counting: LegacyScanHints;
 };

@@ -94,7 +94,7 @@ export function withLock(
   return { ...contents, locks, deadlines };
 }
 
-/** Returns the item unless it has expired, even if it has not been removed yet. */
+/** Returns the key or lock, or undefined if it has expired but has not been removed yet. */
 const ifAlive = <T extends { readonly expiresAtMs: number | undefined }>(
   item: T | undefined,
   nowMs: number,

@@ -141,7 +141,10 @@ function transact(
   return { kind: 'transacted', revision: index, succeeded, answers };
 }
 
-/** Appends a batch. Duplicate keys also return `idempotencyFull`: no client sees this result. */
+/**
+ * Appends a batch to the journal. A duplicate idempotency key is also reported as
+ * `idempotencyFull`, which is harmless because no client sees the result.
+ */
 function put(state: LegacyState, entry: LegacyEntry, command: LegacyPut): LegacyResult {
   const { uses, clock, journal } = state;
   const { idempotencyKey: key } = command;

@@ -7,7 +7,10 @@ const textMaxLength = 256;
 const ttlMaxMs = 100 * 365 * 24 * 60 * 60 * 1000;
 
 export type LegacyRelation = '=' | '!=' | '<' | '>';
-/** An absent key has version 0 and revisions 0, and no value: it differs from every value. */
+/**
+ * A condition of a 0.1 transaction. A missing key has version 0 and revisions 0, and compares
+ * unequal to every value.
+ */
 export type LegacyComparison =
   | {
       readonly what: 'version' | 'createRevision' | 'modRevision';
