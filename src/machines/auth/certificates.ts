@@ -42,7 +42,10 @@ export const revokeCertificate = operation({
   text: ({ serial, name }) => `AUTH REVOKE_CERTIFICATE ${quoteToken(serial)} ${quoteToken(name)}`,
 });
 
-/** Expired certificates are dropped only from a full table, in case the leader's clock is wrong. */
+/**
+ * Stores a certificate record. Expired records are dropped only when the table is full, because the
+ * leader's clock may be wrong.
+ */
 function saveCertificate(draft: Draft, certificate: CertificateRecord): void {
   let certificates = draft.get(authSlot).certificates.with(certificate.serial, certificate);
   if (certificates.size > authLimits.certificates) {
