@@ -19,6 +19,7 @@ import { loadedConfigurationSchema } from '../config/configuration-argument.ts';
 import type { LoadedConfiguration } from '../config/load-configuration.ts';
 import { watchConfiguration } from '../config/watch-configuration.ts';
 import { CredentialStore } from '../security/credential-store.ts';
+import { monitorExpiry } from '../security/expiry.ts';
 import type { ExpectedIdentity } from '../security/identity.ts';
 import type { Door } from '../transport/generated/gossipraft/Door.ts';
 import { createApp } from './app.ts';
@@ -104,7 +105,7 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
   const { configuration, port = 0, host: givenHost = '0.0.0.0' } = options;
   const host = parseHost(givenHost) ?? givenHost;
   const { limits } = configuration;
-  const { credentials, publicClient } = connectAsGateway(options);
+  const { credentials, closeCredentials, publicClient } = connectAsGateway(options);
   const client = uncheckedClient(publicClient);
   const context = createContext({ ...options, host }, client);
   const { streams, claims } = context;
@@ -121,7 +122,7 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
   const acceptor = acceptHttps(server, credentials, options.onWarning);
   const address = await listen(server, { host, port, backlog: connectionsMax }).catch(error => {
     acceptor.close();
-    credentials.close();
+    closeCredentials();
     client.close();
     throw error;
   });
@@ -150,7 +151,7 @@ export async function runGateway(options: GatewayOptions): Promise<RunningGatewa
     stop: async () => {
       unwatch();
       acceptor.close();
-      credentials.close();
+      closeCredentials();
       // End pending claims so that workers can switch to another gateway immediately.
       claims.rejectAll();
       await close(server);
@@ -179,7 +180,14 @@ function connectAsGateway({ configuration, ownServer, onWarning }: GatewayOption
   });
   // The client must be able to forward tokens as soon as the listener accepts them.
   credentials.onChange(() => publicClient.credentials?.reload());
-  return { credentials, publicClient };
+  // A server warns about its own certificate.
+  const stopMonitoring =
+    ownServer === undefined && onWarning ? monitorExpiry(credentials, onWarning) : undefined;
+  const closeCredentials = (): void => {
+    stopMonitoring?.();
+    credentials.close();
+  };
+  return { credentials, closeCredentials, publicClient };
 }
 
 function createContext(options: GatewayOptions, client: ClusterClient): GatewayContext {

@@ -9,7 +9,7 @@ import { type Exchange, isHttps } from './exchange.ts';
  * servers check it against the keys, locks or queues that the request names.
  */
 
-/** The grant that a route requires. `perOperation` means the grants for everything in the body. */
+/** The main grant that a route requires. With `perOperation`, it depends entirely on the body. */
 export type RoutePermission =
   | 'public'
   | 'authenticated'

@@ -138,7 +138,7 @@ const settle = route({
 const checkHeld = route({
   method: 'post',
   path: '/v1/jobs/held',
-  permission: 'queues:work',
+  permission: 'queues:read',
   body: jsonBody(
     z.strictObject({
       jobs: z

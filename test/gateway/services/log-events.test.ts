@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { PassThrough, Readable } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import test from 'ava';
+import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import { toLogEvents } from '../../../src/gateway/services/log-events.ts';
 import { until } from '../../fixtures/until.ts';
 
@@ -17,4 +18,14 @@ test('an idle log sends keep-alive comments until the reader closes it', async t
   t.is(String(await once(events, 'data')), ':\n\n');
   events.destroy();
   await until('the source is closed', () => source.destroyed);
+});
+
+test('log events finish with an end event when the caller loses access', async t => {
+  const text = new PassThrough();
+  const events = toLogEvents(text);
+  text.destroy(new ClusterError('unauthenticated', 'revoked'));
+  t.is(
+    (await events.toArray()).join(''),
+    'event:end\ndata:{"code":"unauthenticated","detail":"revoked"}\n\n',
+  );
 });

@@ -36,4 +36,13 @@ export const checkers: readonly Checker[] = [
   },
   { name: 'worker safety', focus: 'gateway', run: () => findFailingCase(workerSafetyCases) },
   { name: 'key selectors', focus: 'gateway', run: () => findFailingCase(keySelectorCases) },
+  {
+    name: 'HTTP access',
+    focus: 'gateway',
+    run: async () => {
+      // Loads a whole gateway, which the other checkers do not need.
+      const { gatewayAccessCases } = await import('../../gateway/auth/access-cases.ts');
+      return findFailingCase(gatewayAccessCases);
+    },
+  },
 ];

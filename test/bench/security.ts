@@ -1,0 +1,133 @@
+import { execFile } from 'node:child_process';
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { parseArgs, promisify } from 'node:util';
+import { buildRelease } from '../fixtures/release-build.ts';
+import { TeardownScope } from '../fixtures/teardown-scope.ts';
+import { TestCluster } from '../fixtures/test-cluster.ts';
+import { SecuredGateway } from '../gateway/auth/secured-gateway.ts';
+import { deadlineHeaders, value } from './target.ts';
+
+/*
+ * `npm run bench:security [-- --seconds N --servers N]` compares the HTTP throughput of a secured
+ * cluster, an unsecured one and release 0.3.0. They take turns, so that changes in machine speed
+ * affect all three. Each ratio is the median of the ratios within a round.
+ */
+
+const clients = 64;
+/** The start of each turn is not measured, because the clients connect and shake hands in it. */
+const connectMs = 400;
+const turnMinMs = 300;
+const warmUpRounds = 2;
+const rounds = 6;
+const workloads = ['PUT', 'GET'] as const;
+const variants = ['secured', 'unsecured', '0.3.0'] as const;
+const goals = [
+  ['secured', 'unsecured', 0.8],
+  ['unsecured', '0.3.0', 1],
+] as const;
+
+type Variant = (typeof variants)[number];
+type Series = {
+  readonly variant: Variant;
+  readonly method: string;
+  /** The h2load arguments that describe the request. */
+  readonly flags: readonly string[];
+  /** Requests per second in each round, including the warm-up. */
+  readonly rates: number[];
+};
+
+const { values } = parseArgs({
+  options: {
+    seconds: { type: 'string', default: '75' },
+    servers: { type: 'string', default: '3' },
+  },
+});
+const [seconds, servers] = [Number(values.seconds), Number(values.servers)];
+if (!(seconds > 0 && Number.isInteger(servers) && servers > 0)) {
+  throw new Error('--seconds must be a positive number and --servers a positive integer');
+}
+
+async function start(scope: TeardownScope, variant: Variant): Promise<Series[]> {
+  const isSecured = variant === 'secured';
+  const program = variant === '0.3.0' ? buildRelease(variant).main : undefined;
+  const cluster = await TestCluster.create(scope, {
+    count: servers,
+    timing: 'default',
+    ...(isSecured && { security: 'require' }),
+  });
+  for (const id of cluster.ids) cluster.startServer(id, [], program);
+  cluster.startGateway(program);
+  await cluster.leader();
+  const headers = { ...deadlineHeaders, ...(isSecured && (await createAuthorization(cluster))) };
+  const url = `${cluster.url}/v1/kv/bench/key`;
+  const bodyFile = join(cluster.folder, 'body');
+  writeFileSync(bodyFile, value);
+  await cluster.send('PUT', new URL(url).pathname, value);
+  return workloads.map(method => {
+    const lines = Object.entries({ ...headers, ':method': method }).map(pair => pair.join(': '));
+    const body = method === 'PUT' ? ['-d', bodyFile] : [];
+    const flags = [...lines.flatMap(line => ['-H', line]), ...body, url];
+    return { variant, method, flags, rates: [] };
+  });
+}
+
+/** Uses prefix grants, because an admin would skip the range checks. */
+async function createAuthorization(cluster: TestCluster): Promise<Record<string, string>> {
+  const gateway = new SecuredGateway(cluster);
+  await gateway.waitUntilReady();
+  const { token } = await gateway.addUserWithGrants('keys:read:bench/', 'keys:write:bench/');
+  return { authorization: `Bearer ${token}` };
+}
+
+/** Divides the time that is left of `seconds` among the rounds, and rotates their order. */
+async function measure(clusters: readonly Series[][]): Promise<void> {
+  for (let left = warmUpRounds + rounds; left > 0; left -= 1) {
+    const first = left % clusters.length;
+    const order = [...clusters.slice(first), ...clusters.slice(0, first)].flat();
+    const shareMs = (1000 * (seconds - process.uptime())) / left / order.length;
+    const turnMs = Math.max(turnMinMs, Math.round(shareMs - connectMs));
+    for (const { flags, rates } of order) rates.push(await measureRate(flags, turnMs));
+  }
+}
+
+/** Returns successful requests per second. Throws if any request fails. */
+async function measureRate(flags: readonly string[], turnMs: number): Promise<number> {
+  const load = ['--h1', `-c${clients}`, `--warm-up-time=${connectMs}ms`, `--duration=${turnMs}ms`];
+  const { stdout } = await promisify(execFile)('h2load', [...load, ...flags]);
+  const succeeded = / (\d+) succeeded, 0 failed/.exec(stdout)?.[1];
+  if (succeeded === undefined) throw new Error(`requests failed: ${stdout.slice(-2000)}`);
+  return (1000 * Number(succeeded)) / turnMs;
+}
+
+function summarize(samples: readonly number[], digits: number): string {
+  const sorted = samples.toSorted((a, b) => a - b);
+  const middle = (sorted.length - 1) / 2;
+  const median = ((sorted[Math.floor(middle)] ?? 0) + (sorted[Math.ceil(middle)] ?? 0)) / 2;
+  return `${median.toFixed(digits)} (${sorted[0]?.toFixed(digits)} to ${sorted.at(-1)?.toFixed(digits)})`;
+}
+
+function report(method: string, series: readonly Series[]): string {
+  const getRates = (name: Variant): number[] =>
+    series
+      .find(entry => entry.variant === name && entry.method === method)
+      ?.rates.slice(warmUpRounds) ?? [];
+  return [
+    `${method} /v1/kv/{key}: ${clients} clients, ${servers} servers, median and range of ${rounds} rounds`,
+    ...variants.map(name => `  ${name.padEnd(20)} ${summarize(getRates(name), 0)} requests/s`),
+    ...goals.map(([name, base, goal]) => {
+      const ratios = getRates(name).map((rate, round) => rate / (getRates(base)[round] ?? 0));
+      return `  ${`${name} / ${base}`.padEnd(20)} ${summarize(ratios, 2)}, target ${goal} or more`;
+    }),
+  ].join('\n');
+}
+
+const scope = new TeardownScope();
+try {
+  const clusters: Series[][] = [];
+  for (const variant of variants) clusters.push(await start(scope, variant));
+  await measure(clusters);
+  for (const method of workloads) process.stdout.write(`${report(method, clusters.flat())}\n`);
+} finally {
+  await scope.end();
+}

@@ -1,0 +1,77 @@
+import assert from 'node:assert/strict';
+import type { Case } from '../../fixtures/cases.ts';
+import { until } from '../../fixtures/until.ts';
+import { collect, type SecuredGateway, withEmbeddedGateway } from './secured-gateway.ts';
+
+async function checkOwnData(gateway: SecuredGateway): Promise<void> {
+  const { token } = await gateway.addUser([]);
+  for (const request of [
+    'GET /metrics',
+    'GET /v1/cluster',
+    'GET /v1/gossip',
+    'GET /v1/nodes',
+    'DELETE /v1/members/n9',
+  ]) {
+    await gateway.status(gateway.cluster.security.adminToken, request);
+    assert.equal(await gateway.status(token, request), 403, request);
+    assert.equal(await gateway.status('', request), 401, request);
+  }
+  assert.equal(await gateway.status('', 'GET /unknown'), 401);
+  const wrong = `${token.slice(0, -8)}AAAAAAAA`;
+  assert.equal(await gateway.status(wrong, 'GET /hello'), 401);
+}
+
+async function checkSharedWatch(gateway: SecuredGateway): Promise<void> {
+  const watch = 'GET /v1/watch?prefix=app/';
+  const [first, second] = [
+    await gateway.addUserWithGrants('keys:read:app/'),
+    await gateway.addUserWithGrants('keys:read:app/'),
+  ];
+  const kept = collect(await gateway.send(first.token, watch));
+  const revoked = collect(await gateway.send(second.token, watch));
+  await gateway.admin('PUT /v1/kv/app/before', {});
+  await until('both events', () =>
+    [kept, revoked].every(({ text }) => text.includes('app/before')),
+  );
+  const outsider = await gateway.addUserWithGrants('keys:read:app/x');
+  assert.equal(await gateway.status(outsider.token, `${watch}&after=0`), 403);
+  await gateway.revoke(second);
+  await gateway.admin('PUT /v1/kv/app/later', {});
+  await until('the end or a leak', () => revoked.isEnded || revoked.text.includes('app/later'));
+  assert.doesNotMatch(revoked.text, /app\/later/);
+  assert.match(revoked.text, /event:end\ndata:{"code":"unauthenticated".*revoked/);
+  await until('the other watch to continue', () => kept.text.includes('app/later'));
+  await gateway.admin(`PUT /v1/auth/roles/${first.name}`, { grants: [] });
+  await until('the other watch to end', () => kept.isEnded);
+  assert.match(kept.text, /event:end\ndata:{"code":"permissionDenied"/);
+}
+
+export const gatewayAccessCases: readonly Case[] = [
+  {
+    title: 'an embedded gateway shares neither its identity, its own data nor its watches',
+    run: () =>
+      withEmbeddedGateway('require', async gateway => {
+        await checkOwnData(gateway);
+        await checkSharedWatch(gateway);
+        await gateway.cluster.kill('n0');
+        const unverified = await gateway.cluster.send('GET', '/metrics', undefined, {
+          'x-deadline-ms': '200',
+        });
+        assert.equal(unverified.status, 503);
+      }),
+  },
+  {
+    title: 'while tokens are optional, they need TLS and still limit their holders',
+    run: () =>
+      withEmbeddedGateway('connect', async gateway => {
+        const { token } = await gateway.addUser(['reader']);
+        assert.equal(await gateway.status('', 'PUT /v1/kv/a', {}), 201);
+        assert.equal(await gateway.status(token, 'PUT /v1/kv/a', {}), 403);
+        assert.equal(await gateway.status(token, 'POST /v1/jobs/claim', { worker: 'w' }), 403);
+        assert.equal(await gateway.status('', 'GET /v1/auth/users'), 401);
+        const url = `http://127.0.0.1:${gateway.cluster.gatewayPort}/v1/kv/a`;
+        const response = await fetch(url, { headers: { authorization: `Bearer ${token}` } });
+        assert.match(await response.text(), /"status":401.*without encryption/);
+      }),
+  },
+];

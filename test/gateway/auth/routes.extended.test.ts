@@ -1,0 +1,197 @@
+import test from 'ava';
+import { routes } from '../../../src/gateway/app.ts';
+import { builtInRoles } from '../../../src/machines/auth/grant.ts';
+import { TeardownScope } from '../../fixtures/teardown-scope.ts';
+import { TestCluster } from '../../fixtures/test-cluster.ts';
+import { until } from '../../fixtures/until.ts';
+import { fillParameters, routeTable, strangers } from './route-table.ts';
+import { collect, readUnlessStream, SecuredGateway, type TestUser } from './secured-gateway.ts';
+
+const tokens = new Map([['no token', '']]);
+const scope = new TeardownScope();
+let gateway: SecuredGateway;
+test.before(async () => {
+  gateway = new SecuredGateway(await TestCluster.start(scope, { count: 1, security: 'require' }));
+  await gateway.waitUntilReady();
+  for (const role of builtInRoles.keys()) tokens.set(role, (await gateway.addUser([role])).token);
+  tokens.set('no role', (await gateway.addUser([])).token);
+  tokens.set('wrong token', `${tokens.get('admin')?.slice(0, -8)}AAAAAAAA`);
+  const revoked = await gateway.addUser(['admin']);
+  await gateway.revoke(revoked);
+  tokens.set('revoked token', revoked.token);
+});
+test.after.always(() => scope.end());
+
+/** A valid request may name something that does not exist or is in the wrong state. */
+const servedStatuses = [200, 201, 202, 404, 409];
+/** An increment also returns the value, and a schedule also submits jobs. */
+const additionalGrants: Readonly<Record<string, readonly string[]>> = {
+  'POST /v1/kv/*key/incr': ['keys:read'],
+  'PUT /v1/schedules/:id': ['queues:submit'],
+};
+
+for (const [allowed, pattern, content] of routeTable) {
+  const request = fillParameters(pattern);
+  const getBody = (): object | undefined =>
+    typeof content === 'function'
+      ? content(`localhost:${gateway.cluster.addressOf('n0').port}`)
+      : content;
+  test.serial(`${pattern} serves only: ${allowed.join(', ')}`, async t => {
+    for (const [caller, token] of tokens) {
+      const response = await gateway.send(token, request, getBody());
+      const text = await readUnlessStream(response);
+      const { status, headers } = response;
+      const label = `${caller}: ${status} ${text.slice(0, 400)}`;
+      if (allowed.includes(caller)) t.true(servedStatuses.includes(status), label);
+      else if (strangers.includes(caller)) {
+        t.is(status, 401, label);
+        t.regex(headers.get('www-authenticate') ?? '', /^Bearer realm=/);
+      } else {
+        t.is(status, 403, label);
+        t.regex(JSON.parse(text).detail, /(keys|locks|journal|queues|services|cluster):\w+/);
+      }
+      t.false(token !== '' && text.includes(token));
+    }
+  });
+
+  const { permission = '' } =
+    routes.find(
+      ({ method, path }) => `${method.toUpperCase()} ${path}` === pattern.split('?')[0],
+    ) ?? {};
+  if (!permission.includes(':')) continue;
+  test.serial(`${pattern} is allowed by its declared permission, ${permission}`, async t => {
+    const extra = additionalGrants[pattern] ?? [];
+    const { token } = await gateway.addUserWithGrants(permission, ...extra);
+    const status = await gateway.status(token, request, getBody());
+    t.true(servedStatuses.includes(status), `status ${status}`);
+  });
+}
+
+test('concurrent callers keep their own prefixes, on and off the fast path', async t => {
+  const { token } = await gateway.addUserWithGrants('keys:write:app/');
+  // The fast path leaves uppercase paths to Koa.
+  for (const base of ['/v1/kv', '/V1/KV']) {
+    const keys = [`app${base}`, 'app', 'app0', 'apple'];
+    const statuses = await Promise.all([
+      ...keys.map(key => gateway.status(token, `PUT ${base}/${key}`, {})),
+      gateway.status(token, `GET ${base}/app/a`),
+      gateway.status('', `PUT ${base}/app/a`, {}),
+      gateway.status(gateway.cluster.security.adminToken, `PUT ${base}/other${base}`, {}),
+    ]);
+    t.deepEqual(statuses, [201, 403, 403, 403, 403, 401, 201]);
+  }
+});
+
+test('revocation ends the waits and streams of one caller and leaves the others', async t => {
+  const acquire = 'POST /v1/locks/shared/acquire';
+  const lock = await gateway.admin<{ token: number }>(acquire, { holder: 'admin', ttl: 60 });
+  await gateway.admin('POST /v1/jobs', { id: 'awaited', queue: 'shared-a', payload: 1 });
+  const grants = ['locks:write:shared', 'queues:work:shared'];
+  const revoked = await gateway.addUserWithGrants(...grants);
+  const kept = await gateway.addUserWithGrants(...grants);
+  const wait = ({ token, name }: TestUser) =>
+    Promise.all([
+      gateway.status(token, acquire, { holder: name, ttl: 60, waitMs: 30_000 }),
+      gateway.status(token, 'GET /v1/jobs/awaited?wait=30'),
+      gateway.status(token, 'POST /v1/jobs/claim', {
+        worker: name,
+        queues: ['shared-b'],
+        waitMs: 30_000,
+      }),
+    ]);
+  const waitForWaiters = (count: number) =>
+    until(`${count} waiters`, async () => {
+      const { body } = await gateway.cluster.send('GET', '/metrics');
+      return ['lock', 'job'].every(kind => body.includes(`${kind}_waiters ${count}`));
+    });
+  const keptWaits = wait(kept);
+  await waitForWaiters(1);
+  const revokedWaits = wait(revoked);
+  const streams = [
+    collect(await gateway.send(revoked.token, 'GET /v1/locks/shared/watch')),
+    collect(await gateway.send(revoked.token, 'GET /v1/jobs/events?queue=shared-a')),
+  ];
+  await waitForWaiters(2);
+  await gateway.revoke(revoked);
+  t.deepEqual(await revokedWaits, [401, 401, 401]);
+  await until('the streams to end', () => streams.every(({ isEnded }) => isEnded));
+  for (const { text } of streams) t.regex(text, /event:end\ndata:{"code":"unauthenticated"/);
+  await gateway.admin('POST /v1/locks/shared/release', { token: lock.token });
+  await gateway.admin('DELETE /v1/jobs/awaited');
+  await gateway.admin('POST /v1/jobs', { queue: 'shared-b', payload: 1 });
+  t.deepEqual(await keptWaits, [200, 200, 200]);
+});
+
+test('users, roles and tokens are managed over HTTP and audited without secrets', async t => {
+  const { name, id, token } = await gateway.addUserWithGrants('keys:read:a/');
+  await gateway.admin(`PATCH /v1/auth/roles/${name}`, {
+    add: ['journal:read'],
+    remove: ['keys:read:a/'],
+  });
+  t.deepEqual(await (await gateway.send(token, 'GET /v1/auth/whoami')).json(), {
+    id,
+    user: name,
+    roles: [name],
+    grants: ['journal:read'],
+    expires_at: null,
+  });
+  t.like(await gateway.admin(`GET /v1/auth/tokens?user=${name}`), {
+    tokens: [{ id, revoked_at: null }],
+  });
+  const brief = await gateway.admin<TestUser>('POST /v1/auth/tokens', { user: name, ttlMs: 1 });
+  await until('the expiry', async () =>
+    /401.*expired/.test(await (await gateway.send(brief.token, 'GET /v1/entries')).text()),
+  );
+  const mistakes: readonly (readonly [string, string, object?])[] = [
+    ['userExists', 'POST /v1/auth/users', { name }],
+    ['roleNotFound', `PATCH /v1/auth/users/${name}`, { add: ['missing'] }],
+    ['notGranted', `PATCH /v1/auth/users/${name}`, { remove: ['reader'] }],
+    ['wrongShape', `PATCH /v1/auth/users/${name}`, {}],
+    ['roleInUse', `DELETE /v1/auth/roles/${name}`],
+    ['builtInRole', 'DELETE /v1/auth/roles/reader'],
+    ['wrongShape', 'PUT /v1/auth/roles/r', { grants: ['keys:read:'] }],
+    ['userNotFound', 'POST /v1/auth/tokens', { user: 'missing' }],
+    ['badParameter', `DELETE /v1/auth/tokens/${token}`],
+    ['badParameter', `GET /v1/kv?token=${token}`],
+  ];
+  for (const [code, request, body] of mistakes) {
+    const text = await (
+      await gateway.send(gateway.cluster.security.adminToken, request, body)
+    ).text();
+    t.like(JSON.parse(text), { code });
+    t.false(text.includes(token));
+  }
+  await gateway.admin(`DELETE /v1/auth/users/${name}`);
+  t.is(await gateway.status(token, 'GET /v1/entries'), 401);
+  const audit = JSON.stringify(await gateway.admin('GET /v1/auth/audit'));
+  t.regex(audit, new RegExp(`"author":"user admin[^}]*CREATE_TOKEN[^}]*${id}`));
+  t.notRegex(`${audit}${gateway.cluster.output('client')}`, /grt_/);
+});
+
+test('a running gateway follows the mode from plaintext to require', async t => {
+  const cluster = await TestCluster.start(t, { count: 1 });
+  const { url } = cluster;
+  const secured = new SecuredGateway(cluster);
+  const put = (key: string, headers = {}) =>
+    fetch(`${url}/v1/kv/${key}`, { method: 'PUT', body: 'x', headers });
+  t.is((await put('off', { authorization: 'Bearer for-a-proxy' })).status, 201);
+  t.is((await cluster.send('GET', '/v1/auth/users')).status, 401);
+  t.is((await cluster.send('POST', '/v1/auth/users', '{"name":"early"}')).status, 401);
+  const watch = collect(await fetch(`${url}/v1/watch`));
+  for (const mode of ['accept', 'connect'] as const) {
+    await cluster.setSecurityMode(mode);
+    await until(`mode ${mode}`, () => cluster.output('n0').includes(`"${mode}"`));
+    await secured.waitUntilReady();
+    t.is((await put(mode)).status, 201);
+    await until('the event', () => watch.text.includes(`"${mode}"`));
+  }
+  await cluster.setSecurityMode('require');
+  const rejection = await until('the rejection of plaintext', async () => {
+    const response = await fetch(`${url}/livez`).catch(() => undefined);
+    return response?.status === 400 && response;
+  });
+  t.is(await rejection.text(), 'This port requires TLS: use https:// instead of http://.\n');
+  await until('the plaintext watch to end', () => watch.isEnded);
+  t.is(await secured.status('', 'GET /v1/kv/off'), 401);
+  t.like(await cluster.send('PUT', '/v1/kv/require', 'x'), { status: 201 });
+});

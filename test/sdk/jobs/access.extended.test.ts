@@ -1,0 +1,83 @@
+import { once } from 'node:events';
+import { join } from 'node:path';
+import test from 'ava';
+import { connect, Queue, QueueEvents, Worker } from '../../../src/sdk/jobs/index.ts';
+import { CertificateAuthority } from '../../../src/security/issuing/certificate-authority.ts';
+import { TeardownScope } from '../../fixtures/teardown-scope.ts';
+import { TestCluster } from '../../fixtures/test-cluster.ts';
+import { until } from '../../fixtures/until.ts';
+import { SecuredGateway } from '../../gateway/auth/secured-gateway.ts';
+
+const scope = new TeardownScope();
+let gateway: SecuredGateway;
+test.before(async () => {
+  gateway = new SecuredGateway(await TestCluster.start(scope, { count: 1, security: 'require' }));
+  await gateway.waitUntilReady();
+});
+test.after.always(() => scope.end());
+
+const leaseMs = 3000;
+
+for (const transport of ['http', 'grpc']) {
+  test.serial(
+    `jobs run over ${transport} with a token for one queue, until it is revoked`,
+    async t => {
+      const { folder, url, security } = gateway.cluster;
+      const cluster = transport === 'http' ? url : connect({ config: join(folder, 'client.json') });
+      if (typeof cluster !== 'string') t.teardown(() => cluster.close());
+      const user = await gateway.addUserWithGrants(
+        `queues:submit:${transport}`,
+        `queues:work:${transport}`,
+      );
+      const access = { token: user.token, ca: security.ca };
+      const queue = new Queue<number>(cluster, transport, access);
+      const other = new Queue(cluster, 'other', access);
+      const events = new QueueEvents(cluster, transport, access);
+      const block = (ms: number) =>
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+      const worker = new Worker<number>(cluster, transport, ({ data }) => block(data), {
+        ...access,
+        leaseMs,
+      });
+      worker.on('blocked', () => undefined);
+      for (const resource of [queue, other, events, worker])
+        t.teardown(async () => await resource.close());
+      const done: string[] = [];
+      events.on('done', ({ id }) => done.push(id));
+      await until('the first event', async () => {
+        await queue.finished((await queue.add('quick', 0)).id);
+        return done.length > 0;
+      });
+      // The handler blocks the event loop, so only the renewal thread can keep the lease.
+      const { id } = await queue.add('slow', leaseMs + 1000, { maxAttempts: 1 });
+      t.like(await queue.finished(id), { state: 'done' });
+      await t.throwsAsync(other.add('any', 0), { code: 'permissionDenied' });
+      const errors = Promise.all([once(events, 'error'), once(worker, 'error')]);
+      await gateway.revoke(user);
+      for (const [error] of await errors) t.like(error, { code: 'unauthenticated' });
+      await t.throwsAsync(queue.add('late', 0), { code: 'unauthenticated', message: /revoked/ });
+    },
+  );
+}
+
+test('wrong credentials for a gateway fail with their cause and never quote the token', async t => {
+  const { url, security } = gateway.cluster;
+  const { adminToken: token, ca } = security;
+  const plainUrl = url.replace('https', 'http');
+  const add = async (address: string, options: object) =>
+    await new Queue(address, 'q', options).add('any', 0);
+  const foreign = (await CertificateAuthority.create('foreign')).pem;
+  const mistakes = [
+    [url, { ca }, 'unauthenticated', /no token/],
+    [url, { token }, 'refused', /trusted CA/],
+    [url, { token, ca: foreign }, 'refused', /trusted CA/],
+    [url, { token, ca: security.caFile }, 'invalidArgument', /content of ca.pem/],
+    [url, { token: `${token}x`, ca }, 'invalidArgument', /malformed/],
+    [plainUrl, { token }, 'invalidArgument', /https/],
+    [plainUrl, {}, 'refused', /requires TLS/],
+  ] as const;
+  for (const [address, options, code, message] of mistakes) {
+    const error = await t.throwsAsync(add(address, options), { code, message });
+    t.false(error.message.includes(token.slice(0, 24)));
+  }
+});
