@@ -4,6 +4,7 @@ import type { Checker } from './checker.ts';
  * Checker suites are loaded lazily, because each mutant runs in a new process and needs only a few.
  */
 const suites = {
+  access: () => import('./checkers/access.ts'),
   core: () => import('./checkers/core.ts'),
   tls: () => import('./checkers/tls.ts'),
   agentAccess: () => import('./checkers/agent-access.ts'),
@@ -25,6 +26,7 @@ const suitesByModule: Readonly<Record<string, readonly Suite[]>> = {
   storage: ['storage'],
 };
 const suiteByFocus: Readonly<Record<string, Suite>> = {
+  access: 'access',
   machines: 'machines',
   keys: 'machines',
   jobs: 'machines',

@@ -11,6 +11,7 @@ export type Mutant = {
    * dedicated checkers that replace the simulator (see `checkers.ts`).
    */
   readonly focus?:
+    | 'access'
     | 'leases'
     | 'members'
     | 'logLoss'

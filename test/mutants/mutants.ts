@@ -1,3 +1,4 @@
+import { accessMutants } from './access-mutants.ts';
 import { agentAccessMutants } from './agent-access-mutants.ts';
 import { applyMutants } from './apply-mutants.ts';
 import { authMutants } from './auth-mutants.ts';
@@ -363,6 +364,7 @@ export const mutants: readonly Mutant[] = [
     'a compacted log exposes entries before its base after a restart',
     inFile('consensus/state/log.ts', '  compactLog(log, base);\n  return log;', '  return log;'),
   ),
+  ...accessMutants,
   ...clockMutants,
   ...credentialMutants,
   ...backupMutants,

@@ -1,6 +1,12 @@
 import { type ByteString, endOfPrefix } from '../../common/codec/byte-string.ts';
 import { getJobId } from '../../machines/jobs/job.ts';
-import { isWithin, type KeyBounds, toKeyRange } from '../../machines/kv/reserved.ts';
+import {
+  firstUserKey,
+  isReserved,
+  isWithin,
+  type KeyBounds,
+  toKeyRange,
+} from '../../machines/kv/reserved.ts';
 import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime/registry.ts';
 
 /** Describes how to distribute the changes of one state machine from a shared stream. */
@@ -20,10 +26,17 @@ export type WatchRouting<Name extends WatchName> = {
 const changeOverheadBytes = 300;
 /** The entire key range, including the reserved keys that store locks. */
 const allKeys: KeyBounds = { start: '\0' as ByteString, end: '' as ByteString };
+const userKeys: KeyBounds = { ...allKeys, start: firstUserKey };
 
 export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } = {
   keys: {
-    widen: ({ withPrevious }) => ({ ...allKeys, puts: true, deletes: true, withPrevious }),
+    // Only admins may read all reserved keys, so other watches share a stream without them.
+    widen: ({ start, withPrevious }) => ({
+      ...(isReserved(start) ? allKeys : userKeys),
+      puts: true,
+      deletes: true,
+      withPrevious,
+    }),
     topicPrefix: findCommonPrefix,
     topics: ({ key }) => [key],
     matches: (filter, { key, item }) =>

@@ -1,0 +1,87 @@
+import { inFile, type Mutant, withFocus } from './mutant.ts';
+
+const accessMutant = withFocus('access');
+
+/** Each of these removes one access check from the server or the client. */
+export const accessMutants: readonly Mutant[] = [
+  accessMutant(
+    'RPC access: an isolated server keeps serving data',
+    inFile('server/access/access-control.ts', '!this.#isIsolated', 'true'),
+  ),
+  accessMutant(
+    'RPC access: a token is called unknown without catching up',
+    inFile('server/access/access-control.ts', 'if (isUnknownToken) return true;', ''),
+  ),
+  accessMutant(
+    'RPC access: unapplied entries count as caught up',
+    inFile(
+      'host/auth/state-freshness.ts',
+      'target.index > this.#context.applyLoop.state.appliedIndex',
+      'false',
+    ),
+  ),
+  accessMutant(
+    'RPC access: streams are not rechecked when rights change',
+    inFile('server/access/access-control.ts', 'revision !== this.#checkedRevision', 'false'),
+  ),
+  accessMutant(
+    'RPC access: tokens expire only by log time',
+    inFile(
+      'server/access/access-control.ts',
+      'Math.max(clock.wallMs, host.wallNow())',
+      'clock.wallMs',
+    ),
+  ),
+  accessMutant(
+    'RPC access: declared permissions are not checked',
+    inFile('server/rpc/protect-service.ts', '!access.isEnabled', 'true'),
+  ),
+  accessMutant(
+    'RPC access: the mode require admits anonymous callers',
+    inFile(
+      'server/access/access-control.ts',
+      'this.#isRequired ? caller.principal',
+      'false ? caller.principal',
+    ),
+  ),
+  accessMutant(
+    'RPC access: a token ID is accepted without its secret',
+    inFile('server/access/rpc-caller.ts', 'verifyToken(at, digest)', 'undefined'),
+  ),
+  accessMutant(
+    'RPC access: writes are proposed without a check',
+    inFile('server/rpc/put-entries.ts', 'batch.check(false) === undefined', 'true'),
+  ),
+  accessMutant(
+    'RPC access: any user may use a session',
+    inFile(
+      'server/rpc/write-access.ts',
+      'authorizeSession(context.applyLoop.state, principal, session)',
+      'undefined',
+    ),
+  ),
+  accessMutant(
+    'RPC access: watch filters are not checked',
+    inFile('server/rpc/watch.ts', 'authorizeWatch(at, principal, name, filter)', 'undefined'),
+  ),
+  accessMutant(
+    'RPC access: claims are not checked',
+    inFile('server/rpc/claim-access.ts', 'authorizeClaim(at, principal, request)', 'undefined'),
+  ),
+  accessMutant(
+    'RPC access: a waiting read is not checked again',
+    inFile('server/rpc/read-access.ts', '{ isAllowed, ...options }', 'options'),
+  ),
+  accessMutant(
+    'RPC access: an anonymous view has the rights of its client',
+    inFile('client/cluster-client.ts', "token: token ?? ''", 'token'),
+  ),
+  accessMutant(
+    'RPC access: watches of different tokens share a stream',
+    inFile(
+      'client/watch/watch-multiplexer.ts',
+      'JSON.stringify(source)',
+      'JSON.stringify(source.filter)',
+    ),
+  ),
+];

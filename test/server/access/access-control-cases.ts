@@ -1,0 +1,98 @@
+import assert from 'node:assert/strict';
+import { EventEmitter } from 'node:events';
+import { needs } from '../../../src/machines/contract/permission.ts';
+import { AccessControl, requires } from '../../../src/server/access/access-control.ts';
+import { protectService } from '../../../src/server/rpc/protect-service.ts';
+import type { Case } from '../../fixtures/cases.ts';
+import { admin, createToken, SecuredLog, token } from '../../machines/auth/secured-log.ts';
+
+const status = requires(needs.authenticated());
+const data = { ...status, servesData: true };
+const caller = (id: string) => ({ principal: token(id), verify: () => undefined, address: '' });
+
+/** The access control of a follower with a manual clock. */
+function createFollower() {
+  const log = new SecuredLog();
+  log.addUser('user');
+  const applied = new EventEmitter();
+  const view = { leader: 'n1', beginLeaseRead: () => undefined, horizon: undefined as unknown };
+  const timers: (() => void)[] = [];
+  let nowMs = 0;
+  const access = new AccessControl({
+    applyLoop: log,
+    host: { view: () => view, now: () => nowMs, wallNow: () => nowMs, checkClock: () => true },
+    requests: { onAdvance: (run: () => void) => applied.on('entry', run) },
+    timers: { after: (_: number, run: () => void) => void timers.push(run) },
+    credentials: { current: { mode: 'require' }, onChange: () => undefined },
+  } as never);
+  access.start();
+  const reasons: unknown[] = [];
+  return {
+    log,
+    access,
+    applied,
+    reasons,
+    record: (refusal?: { reason?: unknown }) => reasons.push(refusal?.reason),
+    hearLeader: (index = log.state.appliedIndex) => {
+      view.horizon = { asOf: nowMs, upTo: { index } };
+    },
+    advance: (ms: number) => {
+      nowMs += ms;
+      for (const run of timers.splice(0)) run();
+    },
+  };
+}
+
+export const accessControlCases: readonly Case[] = [
+  {
+    title: 'a service with an RPC that declares no permission cannot be served',
+    run: () => {
+      const service = { definition: { NewRpc: {} }, implementation: { NewRpc: () => undefined } };
+      assert.throws(() => protectService(createFollower().access, service as never), /NewRpc/);
+    },
+  },
+  {
+    title: 'after 60 s without a leader, or after a restart, a server serves data only to admins',
+    run: () => {
+      const { access, hearLeader, advance, record, reasons } = createFollower();
+      assert.equal(access.check(caller('user'), data)?.reason, 'REFUSAL_UNVERIFIED');
+      hearLeader();
+      access.monitor(caller('user'), data, record);
+      advance(60_000);
+      assert.equal(reasons.length, 0);
+      advance(1);
+      assert.deepEqual(reasons, ['REFUSAL_UNVERIFIED']);
+      assert.equal(access.check(caller('user'), status), undefined);
+      assert.equal(access.check(caller('admin'), data), undefined);
+      hearLeader();
+      assert.equal(access.check(caller('user'), data), undefined);
+    },
+  },
+  {
+    title: 'a follower applies the committed entries before it decides on an unknown token',
+    run: () => {
+      const { access, log, hearLeader, advance, record, reasons } = createFollower();
+      for (const id of ['new', 'never']) access.admit(caller(id), status, record);
+      hearLeader(log.state.appliedIndex + 1);
+      advance(10);
+      log.addUser('new');
+      advance(10);
+      access.admit(caller('never'), status, record);
+      advance(1000);
+      assert.deepEqual(reasons, [undefined, 'REFUSAL_UNAUTHENTICATED', 'REFUSAL_UNVERIFIED']);
+    },
+  },
+  {
+    title: 'a stream ends as soon as its revocation is applied, or on expiry without a new entry',
+    run: () => {
+      const { access, log, applied, advance, record, reasons } = createFollower();
+      log.expect('done', admin, createToken('brief', 'user', 5000));
+      for (const id of ['user', 'brief', 'admin']) access.monitor(caller(id), status, record);
+      log.expect('done', admin, { op: 'auth.revokeToken', id: 'user' });
+      applied.emit('entry');
+      assert.equal(reasons.length, 1);
+      advance(7000);
+      assert.deepEqual(reasons, ['REFUSAL_UNAUTHENTICATED', 'REFUSAL_UNAUTHENTICATED']);
+    },
+  },
+];
