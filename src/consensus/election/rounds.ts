@@ -15,7 +15,7 @@ import { becomeFollower } from './roles.ts';
  */
 export function startRound(replica: Replica, step: StepContext): boolean {
   const { leadership, term } = replica;
-  assert(leadership !== undefined, 'only a leader starts rounds');
+  assert(leadership !== undefined, 'a server must be the leader to start a heartbeat round');
   if (replica.disk.isStalled) return false;
   leadership.round += 1;
   leadership.rounds.push({ round: leadership.round, startedAt: step.now });
@@ -123,7 +123,7 @@ function getAckedRound(replica: Replica, voter: Member): number {
  */
 export function confirmRounds(replica: Replica): void {
   const leadership = replica.leadership;
-  assert(leadership !== undefined, 'only a leader confirms rounds');
+  assert(leadership !== undefined, 'a server must be the leader to confirm heartbeat rounds');
   const confirmed = reachedByQuorum(replica.config, voter => getAckedRound(replica, voter));
   if (confirmed <= leadership.confirmedRound) return;
   leadership.confirmedRound = confirmed;
@@ -144,7 +144,7 @@ function pruneConfirmedRounds(leadership: Leadership): void {
  */
 export function checkQuorum(replica: Replica, step: StepContext): void {
   const { leadership, timings } = replica;
-  assert(leadership !== undefined, 'only a leader checks its quorum');
+  assert(leadership !== undefined, 'a server must be the leader to run the quorum check');
   const silentMs = step.now - leadership.confirmedAt;
   if (silentMs > Math.max(timings.leaseMs, timings.electionTimeoutMs)) {
     becomeFollower(replica, step, 'noQuorum');

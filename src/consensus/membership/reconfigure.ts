@@ -290,7 +290,7 @@ function installNextConfig(
   const { term } = replica;
   const next: Config = { ...config, id: { term, version: config.id.version + 1 }, members };
   // Otherwise quorums of the old and the new configuration might not overlap.
-  assert(diffVoters(config, next).length <= 1, 'I12: at most one voter changes at a time');
+  assert(diffVoters(config, next).length <= 1, 'I12: a configuration change must not add or remove more than one voter');
   installConfig(replica, step, next);
   // Heartbeats acknowledged by the old voters do not give a lease under the new configuration.
   invalidateLease(replica);

@@ -26,7 +26,7 @@ export function onRead(replica: Replica, step: StepContext, id: number): void {
  */
 export function startReadRound(replica: Replica, step: StepContext): void {
   const { leadership } = replica;
-  assert(leadership !== undefined, 'only a leader serves reads');
+  assert(leadership !== undefined, 'a server must be the leader to confirm linearizable reads');
   const isWaiting = leadership.reads.some(({ round }) => round > leadership.round);
   if (!isWaiting || leadership.confirmedRound < leadership.round) return;
   if (!startRound(replica, step)) return;
@@ -40,7 +40,7 @@ export function startReadRound(replica: Replica, step: StepContext): void {
  */
 export function releaseReads(replica: Replica, step: StepContext): void {
   const { leadership, commit, term } = replica;
-  assert(leadership !== undefined, 'only a leader serves reads');
+  assert(leadership !== undefined, 'a server must be the leader to serve linearizable reads');
   // Until an entry of our term commits, our commit index may lag behind an earlier leader's.
   if (commit.term !== term) return;
   const isReady = ({ round }: { round: number }): boolean => round <= leadership.confirmedRound;

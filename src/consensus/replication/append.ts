@@ -34,7 +34,7 @@ export function appendAsLeader(
   timestamp: WallMs,
 ): void {
   const { leadership, log, term } = replica;
-  assert(replica.role === 'leader' && leadership !== undefined, 'only a leader creates entries');
+  assert(replica.role === 'leader' && leadership !== undefined, 'a server must be the leader to create log entries');
   // Not `{ ...content, index }`: V8 would give every entry of the log a hidden class of its own.
   const entries = contents.map(({ kind, payload }, offset) => ({
     index: (log.lastIndex + 1 + offset) as LogIndex,
@@ -58,7 +58,7 @@ export function truncate(
   source: NodeId,
 ): void {
   const { log } = replica;
-  assert(replica.role !== 'leader', 'a leader never truncates its log');
+  assert(replica.role !== 'leader', 'a leader must not truncate its log');
   assert(fromIndex > replica.commit.index, 'a committed entry must not be truncated');
 
   recordTruncation(replica, step, fromIndex);

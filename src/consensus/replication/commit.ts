@@ -28,7 +28,7 @@ export function getMatchIndex(replica: Replica, voter: Member): number {
 
 /** Commits the highest entry of our term that a quorum of voters holds durably, if it is new. */
 export function advanceCommit(replica: Replica, step: StepContext): void {
-  assert(replica.role === 'leader', 'only a leader advances the commit index by quorum');
+  assert(replica.role === 'leader', 'a server must be the leader to commit entries by quorum');
   if (replica.commit.index === replica.log.lastIndex) return;
   const index = reachedByQuorum(replica.config, voter => getMatchIndex(replica, voter));
   if (index <= replica.commit.index) return;
@@ -37,7 +37,7 @@ export function advanceCommit(replica: Replica, step: StepContext): void {
 
   assert(
     termAt(replica.log, index) === replica.term,
-    'a leader commits by quorum only entries of its own term',
+    'an entry committed by quorum must be from the current term',
   );
   setCommit(replica, step, positionAt(replica.log, index));
   releaseUncommitted(replica);
@@ -83,7 +83,7 @@ function setPendingCommit(replica: Replica, reported: Position): void {
 }
 
 function setCommit(replica: Replica, step: StepContext, position: Position): void {
-  assert(position.index > replica.commit.index, 'the commit position only moves forward');
+  assert(position.index > replica.commit.index, 'the commit index must increase');
   replica.commit = position;
   emit(step, { type: 'committed', position, isLeader: replica.role === 'leader' });
 }
