@@ -15,7 +15,7 @@ const schemas = new WeakMap<HasLayout, z.ZodType>();
 export function codecSchema(codec: HasLayout): z.ZodType {
   const cached = schemas.get(codec);
   if (cached !== undefined) return cached;
-  assert(codec.layout !== undefined, 'every request codec has a layout');
+  assert(codec.layout !== undefined, 'every request codec must have a layout');
   const schema = buildSchema(codec.layout);
   schemas.set(codec, schema);
   return schema;
@@ -23,7 +23,7 @@ export function codecSchema(codec: HasLayout): z.ZodType {
 
 /** The schema of each field of an object codec. */
 export function fieldSchemas({ layout }: HasLayout): Record<string, z.ZodType> {
-  assert(layout?.type === 'object', 'only object codecs have fields');
+  assert(layout?.type === 'object', 'the codec must be an object codec to have fields');
   const entries = Object.entries(layout.fields);
   return Object.fromEntries(entries.map(([name, codec]) => [name, codecSchema(codec)]));
 }
@@ -97,7 +97,7 @@ function unionSchema({ tag, variants }: Extract<Layout, { type: 'union' }>): z.Z
   const [first, ...rest] = [...variants].map(([name, { shape }]) =>
     optionsSchema({ [tag]: z.literal(name), ...fieldSchemas(shape) }),
   );
-  assert(first !== undefined, 'a union has a variant');
+  assert(first !== undefined, 'a union codec must have at least one variant');
   return z.discriminatedUnion(tag, [first, ...rest], {
     error: ({ code, input }) =>
       code === 'invalid_union'
