@@ -29,7 +29,7 @@ const times = <Item>(length: number, create: (name: string) => Item): Item[] =>
 
 export const administrationCases: readonly Case[] = [
   {
-    title: 'verification tells apart unknown, wrong, expired and revoked tokens',
+    title: 'token verification distinguishes an unknown ID, a wrong secret, an expired token and a revoked token',
     run: () => {
       const log = new SecuredLog();
       const verify = (hash = 'hash-t') => verifyToken(log.at, { id: 't', hash });
@@ -64,7 +64,7 @@ export const administrationCases: readonly Case[] = [
     },
   },
   {
-    title: 'no change can remove the last valid admin token',
+    title: 'a change to users, roles or tokens is rejected if it would leave no valid admin token',
     run: () => {
       const log = new SecuredLog();
       const [name, root] = ['root', log.addUser('root', 'cluster:admin')];
@@ -81,7 +81,7 @@ export const administrationCases: readonly Case[] = [
     },
   },
   {
-    title: 'invalid names and grants are rejected',
+    title: 'auth operations reject invalid names and invalid grants',
     run: () => {
       const log = new SecuredLog();
       const invalid = [
@@ -162,7 +162,7 @@ export const administrationCases: readonly Case[] = [
     },
   },
   {
-    title: 'an invitation requires its proof, and is deleted when it expires',
+    title: 'a server invitation can be read only with the matching proof hash, and is deleted when it expires',
     run: () => {
       const log = new SecuredLog();
       const find = (proofHash: string) => log.query('auth.invitation', { proofHash }).found;
@@ -205,7 +205,7 @@ export const administrationCases: readonly Case[] = [
     },
   },
   {
-    title: 'the text mirror shows no hash or invitation, and a text restore skips its auth lines',
+    title: 'logs.txt contains no token hashes or invitation secrets, and a restore from it skips the AUTH lines',
     run: () => {
       const log = new SecuredLog();
       const digest = { id: 't', hash: 'hash-t' };
@@ -225,7 +225,7 @@ export const administrationCases: readonly Case[] = [
     },
   },
   {
-    title: 'auth data counts against the quota, but a full cluster can still change credentials',
+    title: 'auth data counts against the memory quota, but credentials can still be changed when the quota is reached',
     run: () => {
       const log = new SecuredLog();
       log.run({ type: 'setQuota', quotaBytes: 1 });

@@ -137,7 +137,7 @@ export const permissionCases: readonly Case[] = [
     },
   })),
   {
-    title: 'a range must lie wholly within the granted prefixes, which exclude the reserved keys',
+    title: 'access to a key range requires grants that cover all of it, and prefix grants exclude reserved keys',
     run: () => {
       for (const [prefixes, start, end, isCovered] of ranges) {
         const log = new SecuredLog();
@@ -152,7 +152,7 @@ export const permissionCases: readonly Case[] = [
     },
   },
   {
-    title: 'a denial names the caller and the missing grant',
+    title: 'a permission error names the caller and the missing grant',
     run: () => {
       const log = new SecuredLog();
       const ann = log.addUser('ann', 'keys:write:a');

@@ -36,7 +36,7 @@ const idsFrom = (first: number, count: number): string[] =>
 /** Scenarios that the randomized tests are too short to reach. */
 export const jobsCases: readonly Case[] = [
   {
-    title: 'job timers beyond the limit for one log entry fire with the next entry',
+    title: 'due job timers that exceed the per-entry limit fire when the next log entry is applied',
     run: () => {
       const { stage: harness, table } = createQueue(5, 10);
       harness.nowMs = 10;

@@ -33,6 +33,6 @@ test('compaction preserves the later versions of a key that is repeatedly delete
   t.is(checkCompaction(), undefined);
 });
 
-test('history retention respects the count, size and age limits', t => {
+test('the key history is compacted to stay within its count, size and age limits', t => {
   t.is(checkHistoryRetention(), undefined);
 });

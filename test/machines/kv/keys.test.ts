@@ -215,7 +215,7 @@ test('a watch receives retained changes and is rejected for compacted revisions'
   t.deepEqual(after(7, 1), { changes: [], through: 7 });
 });
 
-test('history older than the age limit is compacted', t => {
+test('key history older than the age limit is compacted', t => {
   const harness = new MachineHarness();
   harness.do(draft => operations.limit.apply(draft, { setsMax: 9, bytesMax: 9999, ageMs: 100 }));
   harness.nowMs = 10;
@@ -249,7 +249,7 @@ test('history compaction by age respects the limit on work per log entry', t => 
   t.is(text(harness, all, { revision: 25 }), 'a=25');
 });
 
-test('after a restore, revisions continue above the new cluster’s initial log index and the history is empty', t => {
+test('after a restore from backup, key revisions start above the initial log index and the key history is empty', t => {
   const harness = new MachineHarness();
   harness.do(draft => put(draft, 'a', '1'));
   harness.do(draft => [put(draft, 'a', '2'), put(draft, 'b', '1')]);

@@ -67,7 +67,7 @@ test('acquiring a lock again as its holder never shortens the lock’s TTL', t =
   t.is(harness.held?.found?.revision, 1);
 });
 
-test('waiters acquire a lock in FIFO order, in the revision that frees it', t => {
+test('waiters acquire a lock in FIFO order, in the same revision in which it is released', t => {
   const harness = new LockHarness();
   const first = harness.tokenFor('a');
   t.like(harness.acquire('b', 500, true), { token: undefined, ahead: 0 });

@@ -109,7 +109,7 @@ test('decodeCommand rejects a truncated command', t => {
   fc.assert(property, { numRuns: 50 });
 });
 
-test('arbitrary bytes either decode or are rejected as malformed', t => {
+test('decoding arbitrary bytes either succeeds or reports malformed input', t => {
   const head = fc.constantFrom([], [1], [2], [3], [4], [4, 1, 1, 1], [4, 1, 1, 1, 1, 0]);
   const property = fc.property(head, fc.uint8Array({ maxLength: 80 }), (begin, rest) => {
     const bytes = Buffer.from([...begin, ...rest]);

@@ -77,7 +77,7 @@ test('an aborted transaction can be retried with the same idempotency key', t =>
   t.is(log.value('n'), '2');
 });
 
-test('an idempotency key expires after a day of log time', t => {
+test('an idempotency key expires after one day on the replicated clock', t => {
   const log = createLog();
   const order = (fingerprint?: string) =>
     log.transact({ success: [append('a')] }, idempotencyKey('order', fingerprint));
@@ -129,7 +129,7 @@ test('a full idempotency table rejects new keys until the minimum retention has 
   t.like(putWithKey('e', minute + 1000), { isReplay: false, windowMs: minute });
 });
 
-test('a tick resizes the idempotency table without evicting keys before their minimum retention', t => {
+test('changing the capacity of the idempotency table evicts no key before its minimum retention time', t => {
   const { log, putWithKey, bytesForKeys } = createLimitedLog(2);
   putWithKey('a', 0);
   putWithKey('b', 0);
@@ -143,7 +143,7 @@ test('a tick resizes the idempotency table without evicting keys before their mi
   t.is(log.state.idempotency.uses.size, 1);
 });
 
-test('the size limit on cached results also covers replays from idempotency keys', t => {
+test('results replayed for an idempotency key count towards the size limit on cached results', t => {
   const sessions = { ...stateLimits.sessions, valuesMaxBytes: 5000 };
   const log = createLog(createReplicatedState({ ...stateLimits, sessions }));
   log.do(putKey('a', 'x'.repeat(1000)));

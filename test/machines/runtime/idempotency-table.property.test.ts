@@ -6,7 +6,7 @@ import {
 } from '../../../src/machines/runtime/idempotency-table.ts';
 import { checkIdempotencyTable } from './idempotency-table-check.ts';
 
-test('the idempotency table finds records until they are evicted oldest first, across snapshots', t => {
+test('the idempotency table keeps its records across snapshots and evicts the oldest record first', t => {
   t.is(checkIdempotencyTable(50), undefined);
 });
 
@@ -38,7 +38,7 @@ test('evicting part of a page reduces the size of the idempotency table, also af
   t.is(restored.sizeBytes, createFilledTable(20).sizeBytes);
 });
 
-test('the size of an idempotency page stays bounded with large results', t => {
+test('a page of the idempotency table stays bounded in size when the cached results are large', t => {
   const table = new IdempotencyTable();
   const answer = Buffer.alloc(60_000);
   for (let index = 1; index <= 100; index += 1) {

@@ -10,11 +10,11 @@ import { checkLogTime } from './log-time.ts';
 const hour = 60 * 60 * 1000;
 const tick = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations: [] });
 
-test('log time advances only with the monotonic clock of the current leader', t => {
+test('the replicated clock advances only with the monotonic clock of the current leader', t => {
   t.is(checkLogTime(300), undefined);
 });
 
-test('log time keeps advancing after a leader whose clock was a day ahead', t => {
+test('the replicated clock keeps advancing under a new leader when the previous leader’s clock was a day ahead', t => {
   const aheadMs = 1_000_000 + 25 * hour;
   const server = replica({ terms: [1], wallMs: aheadMs });
   const state = createReplicatedState();

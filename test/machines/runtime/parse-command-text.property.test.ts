@@ -83,7 +83,7 @@ test('journal entries round-trip through logs.txt byte for byte', t => {
   fc.assert(property);
 });
 
-test('each transaction of a batched entry gets its own line', t => {
+test('each transaction of a batched log entry gets its own line in logs.txt', t => {
   const items = [toTransaction(append('a')), toTransaction(acquire('l', 'x')), toTransaction()].map(
     (transaction, sequence) => ({
       ...{ sequence, idempotency: undefined },
@@ -101,11 +101,11 @@ test('each transaction of a batched entry gets its own line', t => {
   t.deepEqual(formatCommand(tick), ['TICK', 'PUT_ALL [{}]']);
 });
 
-test('the parser ignores the "&" prefix of a line from a batched entry', t => {
+test('the logs.txt parser ignores the "&" prefix that marks a line of a batched entry', t => {
   t.deepEqual(parseCommandLine('& INCR a 1 7'), parseCommandLine('INCR a 1 7'));
 });
 
-test('a TXN line of version 0.1 is converted to a current transaction', t => {
+test('a logs.txt TXN line written by version 0.1 is parsed into the current transaction format', t => {
   const parts = {
     compare: [
       { what: 'version', key: 'a', is: '=', number: 0 },
@@ -148,7 +148,7 @@ test('a TXN line of version 0.1 is converted to a current transaction', t => {
   });
 });
 
-test('parsing drops lock guards and leased keys, and keeps the other writes', t => {
+test('the logs.txt parser drops lock conditions and writes of leased keys, and keeps the other writes', t => {
   const guard = { op: 'keys.guard', lock: 'l', token: 7 } as const;
   const token = { on: 'keys.token', lock: 'l', token: 7 } as const;
   const leasedPut = { ...putKey('gone', 'with its lease'), lease: 3 } as Operation;
@@ -162,7 +162,7 @@ test('parsing drops lock guards and leased keys, and keeps the other writes', t 
   t.deepEqual(read, { type: 'transact', transaction: plain });
 });
 
-test('the parser skips lines that need no replay and rejects malformed lines', t => {
+test('the logs.txt parser skips lines that need no replay and rejects malformed lines', t => {
   for (const line of [
     'NO-OP 1',
     'SESSION 1',

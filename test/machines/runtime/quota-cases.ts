@@ -144,7 +144,7 @@ export const quotaCases: readonly Case[] = [
     },
   },
   {
-    title: 'the memory estimates of feature level 4 keep their pinned values',
+    title: 'memory estimates at feature level 4 match the recorded golden values',
     run: () => {
       const log = new QuotaLog().setQuota(8_000_000);
       log.renewNodes(['n0']);
@@ -269,7 +269,7 @@ export const quotaCases: readonly Case[] = [
     },
   },
   {
-    title: 'results of abandoned sessions are evicted, and their retries are not applied again',
+    title: 'cached results of abandoned sessions are evicted, and a retry of an evicted request is not applied again',
     run: () => {
       const log = new QuotaLog().setQuota(100_000);
       const { session } = log;

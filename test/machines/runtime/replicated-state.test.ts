@@ -40,7 +40,7 @@ test('a retried transaction returns its original result and is not applied again
   t.is(serializeState(log.state).length, before);
 });
 
-test('a sequence number repeated within one entry is applied once', t => {
+test('a request whose sequence number appears twice in one log entry is applied once', t => {
   const log = createLog();
   const item = { sequence: 1, transaction: { success: [incrementKey('n', 1)] } };
   const [first, second, third] = log.entry([item, item, { ...item, sequence: 2 }]);
@@ -119,7 +119,7 @@ test('a comparison over too many keys aborts the transaction without crashing th
   t.is(log.journal.lastSeq, 0);
 });
 
-test('a retry of an acknowledged transaction returns sessionExpired', t => {
+test('retrying a transaction whose result the client already acknowledged returns sessionExpired', t => {
   const log = createLog();
   const item = { sequence: 1, transaction: { success: [append('a')] } };
   log.entry([item]);
@@ -190,7 +190,7 @@ test('the feature level never decreases', t => {
   t.is(log.state.level, supportedLevel);
 });
 
-test('the operations in a leader’s tick entry are applied atomically', t => {
+test('the operations that the leader proposes in one tick command are applied atomically', t => {
   const log = createLog();
   log.tick([{ op: 'leases.grant', ttlMs: 5 }, putKey('a', '1')]);
   t.is(log.value('a'), '1');
@@ -217,7 +217,7 @@ test('an expire operation is limited to 1000 leases', t => {
   t.throws(() => expire(1001), { instanceOf: RangeError });
 });
 
-test('fencing tokens increase across all grants, also within one entry', t => {
+test('each lock acquisition gets a higher fencing token, even within one log entry', t => {
   const log = createLog();
   const acquireToken = (name: string, index: number): number => {
     const answers = log.do(acquire(name, 'x'), { op: 'leases.grant', ttlMs: 9 });
@@ -242,7 +242,7 @@ test('fencing tokens increase across all grants, also within one entry', t => {
   t.is(log.state.token, granted.token);
 });
 
-test('a no-op entry advances the applied index but not log time', t => {
+test('a no-op entry advances the applied index but not the replicated clock', t => {
   const log = createLog();
   const { clock } = log.state;
   const entry = {

@@ -82,7 +82,7 @@ test('a state restored from a backup round-trips through a snapshot', t => {
   t.like(again, { type: 'remembered', isReplay: true, index: 3 });
 });
 
-test('each of 4000 successive restores starts the log 1e12 to 2e12 above the index of its backup', t => {
+test('a restore starts the log between 1e12 and 2e12 indexes after the backup, for 4000 restores in a row', t => {
   let index = 0;
   for (let restores = 0; restores < 4000; restores += 1) {
     const baseIndex = restoreBaseIndex(index);

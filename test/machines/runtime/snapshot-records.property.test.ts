@@ -145,7 +145,7 @@ const createFilledLog = (): LogHarness => {
   return log;
 };
 
-test('StateBuilder rejects a truncated record or one with a trailing byte', t => {
+test('StateBuilder rejects a snapshot record that is truncated or has a trailing byte', t => {
   for (const record of captureRecords(createFilledLog().state)) {
     for (let length = 0; length < record.length; length += 1) {
       t.throws(() => new StateBuilder().add(record.subarray(0, length)), {
@@ -241,7 +241,7 @@ test('a snapshot omits machines above the feature level of the cluster', t => {
   for (const { name, code, since } of newer) t.false(codesAt(since - 1).has(code), name);
 });
 
-test('StateBuilder reports the feature level after the first record', t => {
+test('StateBuilder reports the feature level of a snapshot after reading its first record', t => {
   const state = createReplicatedState();
   state.level = 7;
   const [first = new Uint8Array()] = captureRecords(state);

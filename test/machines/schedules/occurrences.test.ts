@@ -20,7 +20,7 @@ test('a daily schedule fires exactly once per day across DST changes', t => {
   t.is(october.length, 3);
 });
 
-test('the latest occurrences after a year of downtime are found without enumerating the rest', t => {
+test('the latest occurrences of a schedule are found after a year of downtime without enumerating all missed ones', t => {
   const span = { throughMs: at('2025-01-01T00:00:00Z'), nowMs: at('2026-01-01T00:00:00Z') };
   let calls = 0;
   const calendar = {
@@ -86,7 +86,7 @@ for (const [pattern, timezone, from, expected] of clockChanges) {
   });
 }
 
-test('an hourly pattern runs once per elapsed hour across both DST changes', t => {
+test('an hourly cron pattern fires once per elapsed hour when DST starts and when it ends', t => {
   for (const from of ['2026-03-28T22:00Z', '2026-10-24T22:00Z']) {
     const span = { throughMs: at(from), nowMs: at(from) + 5 * hourMs };
     t.deepEqual(

@@ -29,7 +29,7 @@ function deployHealthy(servers: readonly string[], overrides = {}) {
 /** Rolling updates with rollbacks, failures or limited capacity. */
 export const updateCases: readonly Case[] = [
   {
-    title: 'a rollback stops the starting instance and keeps the serving one',
+    title: 'rolling back a service update stops the new instance that is starting and keeps the old instance',
     run: () => {
       const { log, instance } = deployHealthy(['n0', 'n1']);
       log.deploy(1, 'shop', newVersion);
@@ -76,7 +76,7 @@ export const updateCases: readonly Case[] = [
     },
   },
   {
-    title: 'a pending replica does not block the update of the other replicas',
+    title: 'a service replica that is waiting for a node does not block the update of the other replicas',
     run: () => {
       const log = new ServicesHarness();
       log.renewNodes(['n0', 'n1', 'n2']);

@@ -94,7 +94,7 @@ function encodeLegacyCommand(header: object, data = ''): Buffer {
 
 export const legacyCases: readonly Case[] = [
   {
-    title: 'a legacy server upgrades to the same state from any snapshot',
+    title: 'upgrading a legacy state gives the same result regardless of which snapshot the server starts from',
     run: () => {
       for (const log of loadOldLogs()) {
         const fromFullLog = upgradeFrom(log, 0);
@@ -111,7 +111,7 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'an upgraded state round-trips through a current snapshot',
+    title: 'a state upgraded from the legacy format round-trips through a snapshot in the current format',
     run: () => {
       for (const log of loadOldLogs()) {
         const state = upgradeFrom(log, 0);
@@ -122,7 +122,7 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'the upgrade preserves the values, versions, revisions and remaining TTLs of keys',
+    title: 'upgrading a legacy state preserves the values, versions, revisions and remaining TTLs of keys',
     run: () => {
       for (const log of loadOldLogs()) {
         const state = upgradeFrom(log, 0);
@@ -140,7 +140,7 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'the upgrade preserves the holders, tokens and remaining TTLs of locks',
+    title: 'upgrading a legacy state preserves the holders, fencing tokens and remaining TTLs of locks',
     run: () => {
       for (const log of loadOldLogs()) {
         const state = upgradeFrom(log, 0);
@@ -158,7 +158,7 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'the upgrade preserves the log position of every journal entry',
+    title: 'upgrading a legacy state preserves the log position of every journal entry',
     run: () => {
       for (const log of loadOldLogs()) {
         const { places: positions, lastSeq, byBatchId } = getJournal(upgradeFrom(log, 0));
@@ -244,7 +244,7 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'a migrated idempotency key deduplicates requests with any fingerprint',
+    title: 'an idempotency key migrated from a legacy state deduplicates requests regardless of their content',
     run: () => {
       let total = 0;
       for (const log of loadOldLogs()) {
@@ -281,7 +281,7 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'a batch ID that was used twice is stored only once after the upgrade',
+    title: 'a journal batch ID that occurs twice in a legacy state is stored once after the upgrade',
     run: () => {
       const sessionFields = { session: 1, ackedBelow: 0 };
       const put = { kind: 'put', batchId: 'again', count: 1, ...sessionFields };
@@ -309,7 +309,7 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'a legacy lock keeps its first token when the holder acquires it again',
+    title: 'a legacy lock keeps its original fencing token when the holder acquires it again',
     run: () => {
       const acquire = { op: 'acquire', lock: 'l', holder: 'x', ttlMs: 1000 };
       const sessionFields = {
