@@ -33,7 +33,7 @@ test('kv SET accepts a TTL or a lease, and GET reads a past revision', async t =
   await t.throwsAsync(run('SET one/b 3 --lease 999999'), leaseNotFound);
 });
 
-test('kv LIST filters by range and revision, sorts and counts', async t => {
+test('kv LIST can filter keys by range and revision, sort them and count them', async t => {
   for (const words of ['list/c 1', 'list/a 3', '"list/d e" 2', 'list/b "4 5"']) {
     await run(`SET ${words}`);
   }

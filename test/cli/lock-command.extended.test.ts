@@ -6,7 +6,7 @@ const { request, getCluster } = sharedCluster(test);
 
 const { start, run } = createCliRunner(getCluster);
 
-test.serial('lock runs a command while holding the lock and returns its exit code', async t => {
+test.serial("the lock command runs a child process while holding the lock and returns the child's exit code", async t => {
   const printToken = ['--', 'sh', '-c', 'echo "token $LOCK_TOKEN of $LOCK_NAME"; exit 7'];
   const first = await run('lock', 'door', ...printToken);
   t.is(first.code, 7, first.text);
@@ -33,7 +33,7 @@ const longRunningCommand = [
    console.log('runs');`,
 ];
 
-test.serial('lock forwards signals to the command and releases the lock when it exits', async t => {
+test.serial('the lock command forwards signals to its child process and releases the lock when the child exits', async t => {
   const holding = start('lock', 'door', ...longRunningCommand);
   await holding.waitForOutput(/runs/);
   t.like((await request('GET', '/v1/locks/door')).body, { held: true });
@@ -43,7 +43,7 @@ test.serial('lock forwards signals to the command and releases the lock when it 
 });
 
 test.serial(
-  'lock terminates the command when the lease is revoked or cannot be renewed',
+  'the lock command terminates its child process when the lease is revoked or cannot be renewed',
   async t => {
     const lost = { code: 6, text: 'runs\nlost lock gate; terminating the command\nended\n' };
     const revoked = start('lock', 'gate', '--ttl', '2', ...longRunningCommand);

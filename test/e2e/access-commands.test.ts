@@ -68,7 +68,7 @@ async function stopServer(): Promise<void> {
 
 anyTest.after.always(() => stopServer().finally(() => scope.end()));
 
-test('a service and its agent keep running while security is enabled', async t => {
+test('a service and its node agent keep running while the cluster switches security on', async t => {
   process.env['GOSSIP_RAFT_TOKEN'] = createToken().token;
   cluster.startServer('n0');
   delete process.env['GOSSIP_RAFT_TOKEN'];
@@ -122,7 +122,7 @@ test('a failed token command leaves no file and prints no secret', async t => {
   t.regex(await refuse('whoami --token-file', readToken('ann')), /_\[redacted\] cannot be read/);
 });
 
-test('the deployment port deploys over TLS with the rights of the token', async t => {
+test("a compose file sent to the deployment port over TLS is deployed with the permissions of the sender's token", async t => {
   const { ca, adminToken } = cluster.security;
   const send = (name: string) =>
     text(
@@ -147,7 +147,7 @@ test('the deployment port deploys over TLS with the rights of the token', async 
   t.regex(await text(socket.end('GET / HTTP/1.0\r\n\r\n')), /^HTTP\/1.1 200/);
 });
 
-test('commands run by lock and worker do not inherit the token', async t => {
+test('child processes of the lock and worker commands do not inherit the access token', async t => {
   process.env['GOSSIP_RAFT_TOKEN'] = readToken('spare');
   const locked = succeed('lock l -- env');
   const worker = start('worker', '-q', 'q', '-x', 'env');
@@ -162,7 +162,7 @@ test('commands run by lock and worker do not inherit the token', async t => {
   t.like(await worker.ended(), { code: 1 });
 });
 
-test('bench sends its token only over HTTPS', async t => {
+test('the bench command sends its access token only over HTTPS', async t => {
   const flags = ['--ca', cluster.security.caFile, ...as('admin')];
   t.regex(await succeed('bench --seconds 1 --warmup 0 --url', cluster.url, ...flags), /puts\/s/);
   t.regex(
@@ -214,7 +214,7 @@ test('recover and restore keep authentication on, and warn that revoked tokens m
   t.regex(await refuse('kv GET app/a'), /token/);
 });
 
-test("membership follows the configuration file, using a server's certificate", async t => {
+test('a secured server uses its own certificate to apply membership edits from the configuration file', async t => {
   t.is(await succeed('reconcile-local'), '1\n');
   await cluster.planMembers(['n0', 'n1']);
   cluster.writeConfigFiles('n0');

@@ -102,7 +102,7 @@ test.serial('a new member installs a snapshot when the log is compacted', async 
   await writers.check(t);
 });
 
-test.serial('retention drops the oldest journal entries, and reads report first_kept', async t => {
+test.serial('retention drops the oldest journal entries, and reads report the oldest retained one as first_kept', async t => {
   const cluster = await TestCluster.start(t, { limits, retention: { entriesMaxBytes: 30_000 } });
   const writers = new Writers(cluster);
   type Page = { entries: { seq: number }[]; first_kept: number; last: number };

@@ -41,7 +41,7 @@ test.serial(
 );
 
 test.serial(
-  'an edit to an address the leader cannot listen on is rejected and can be reverted',
+  "changing the leader's configured address to one it cannot listen on is rejected and can be reverted",
   async t => {
     const cluster = await TestCluster.start(t, { timing: 'default' });
     const leader = await cluster.leader();
@@ -65,7 +65,7 @@ test.serial(
 );
 
 test.serial(
-  'a running server warns about inconsistent edits and edits that need a restart',
+  'a running server warns about configuration edits that are inconsistent or need a restart',
   async t => {
     const cluster = await TestCluster.start(t, { count: 1 });
     const path = join(cluster.folder, 'n0.json');

@@ -82,7 +82,7 @@ export const containerCases: readonly ContainerCase[] = [
     },
   },
   {
-    title: 'a container has no capabilities, receives its environment and needs an allowed image',
+    title: 'a container runs without Linux capabilities, receives its environment variables and must use an allow-listed image',
     run: async (t, podman) => {
       const { start, folder } = createDriver(t, podman);
       const { image } = podman;
@@ -142,7 +142,7 @@ export const containerCases: readonly ContainerCase[] = [
     },
   },
   {
-    title: 'cancelling a start removes the containers created so far',
+    title: 'cancelling the start of an instance removes the containers created so far',
     run: async (t, podman) => {
       const { start } = createDriver(t, podman);
       const { web, image } = podman;
@@ -157,7 +157,7 @@ export const containerCases: readonly ContainerCase[] = [
     },
   },
   {
-    title: `${cycles} start and kill cycles leak no resources`,
+    title: `starting and killing containers ${cycles} times leaks no resources`,
     run: async (t, podman) => {
       const { start } = createDriver(t, podman);
       const times: number[] = [];

@@ -51,7 +51,7 @@ services:
 
 export const containerFleetCases: readonly ContainerCase[] = [
   {
-    title: 'containers are deployed over TCP, moved without downtime, adopted and rescheduled',
+    title: 'containers deployed over TCP move without downtime, are adopted after a restart and are rescheduled after a failure',
     run: async (t, podman) => {
       const fleet = await startFleet(t, podman);
       const { cluster } = fleet;

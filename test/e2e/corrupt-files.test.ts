@@ -71,7 +71,7 @@ test('a server repairs each kind of corrupt file and never returns wrong data', 
   }
 });
 
-test('entries corrupt on all servers are reported by health and return 503, while other requests succeed', async t => {
+test('journal entries that are corrupt on all servers appear in the health report, and only reads of them return 503', async t => {
   const cluster = await TestCluster.start(t, { limits: { snapshotIntervalBytes: 30_000 } });
   const objects = Array.from({ length: batchSize }, (_, index) => ({
     place: index,

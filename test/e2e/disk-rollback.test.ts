@@ -4,7 +4,7 @@ import test from 'ava';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-test('a server with a rolled-back data directory stops at every start until it is replaced', async t => {
+test('a server whose data directory was reverted to an older copy exits on every start until the member is replaced', async t => {
   t.timeout(90_000);
   const cluster = await TestCluster.start(t);
   const directory = join(cluster.folder, 'data', 'n1');

@@ -57,7 +57,7 @@ test.serial('writes continue while a follower, and then the leader, is suspended
 });
 
 test.serial(
-  'three servers are YELLOW with one down, RED with two down, and GREEN after restart',
+  'the health of a three-server cluster is YELLOW with one server down, RED with two down, and GREEN after they restart',
   async t => {
     const cluster = await TestCluster.start(t);
     t.is((await cluster.put([{ number: 1 }])).status, 200);
@@ -117,7 +117,7 @@ test.serial('a server with a wiped data directory does not count towards an elec
   t.pass();
 });
 
-test.serial('an Idempotency-Key deduplicates across a gateway restart and a failover', async t => {
+test.serial('an Idempotency-Key deduplicates a write across a gateway restart and a failover', async t => {
   const cluster = await TestCluster.start(t);
   const headers = { 'idempotency-key': 'order-17' };
   const first = await cluster.put([{ order: 17 }], headers);

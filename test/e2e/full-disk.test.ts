@@ -58,7 +58,7 @@ async function startFixture(t: ExecutionContext): Promise<Fixture> {
   };
 }
 
-test('full disks reject writes but serve reads, also after a restart, and recover when space is freed', async t => {
+test('servers with full disks reject writes but serve reads, even after a restart, and recover when space is freed', async t => {
   const { cluster, diskOf, isRefused, isAccepted } = await startFixture(t);
   const assertReadable = async (): Promise<void> => {
     const { status, body } = await cluster.get<{ entries: readonly unknown[] }>(
@@ -89,7 +89,7 @@ test('full disks reject writes but serve reads, also after a restart, and recove
   t.true(ids.some(id => /the disk has free space again/.test(cluster.output(id))));
 });
 
-test('a follower with a full disk catches up later, and a leader with one rejects writes until a transfer', async t => {
+test('a follower with a full disk catches up later, and a leader with a full disk rejects writes until leadership is transferred', async t => {
   const { cluster, diskOf, isRefused, isAccepted } = await startFixture(t);
   const leader = await cluster.leader();
   const [follower = '', other = ''] = ids.filter(id => id !== leader);

@@ -31,7 +31,7 @@ test.serial(
 );
 
 test.serial(
-  'replace rejects a live member, and health is YELLOW until the replacement starts',
+  'replacing a running member is rejected, and after a valid replacement health is YELLOW until the new server starts',
   async t => {
     const cluster = await TestCluster.start(t);
     await cluster.waitForHealth('GREEN');
@@ -70,7 +70,7 @@ test.serial(
   },
 );
 
-test.serial('remove, replace and leadership transfer return 404 for an unknown server', async t => {
+test.serial('member removal, member replacement and leadership transfer return 404 for an unknown server', async t => {
   const cluster = await TestCluster.start(t);
   const requests: readonly (readonly [string, string, string?])[] = [
     ['DELETE', '/v1/members/n9'],

@@ -158,7 +158,7 @@ test.serial('a job is not lost when a worker disconnects during its claim', asyn
   }
 });
 
-test.serial('killing the leader loses no job and accepts no result twice', async t => {
+test.serial('when the leader is killed, no job is lost and no job result is accepted twice', async t => {
   await api.request(
     'POST',
     '/v1/jobs',

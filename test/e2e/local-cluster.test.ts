@@ -13,7 +13,7 @@ const isAlive = (pid: number): boolean => {
 };
 
 test.serial(
-  'dev restarts a killed server, and Ctrl-C stops all servers without transfers or warnings',
+  'the dev command restarts a killed server, and Ctrl-C stops all servers without leadership transfers or warnings',
   async t => {
     const [port = 0] = await freePorts(1);
     const cluster = await LocalCluster.start(t, '--port', String(port), '--workloads');
@@ -58,7 +58,7 @@ test.serial('all servers exit when the dev process is killed', async t => {
   t.notRegex(cluster.output, /transferring/);
 });
 
-test.serial('dev stops restarting a server that crashes five times in a minute', async t => {
+test.serial('the dev command stops restarting a server that crashes five times in a minute', async t => {
   const [port = 0] = await freePorts(1);
   const cluster = await LocalCluster.start(t, '--port', String(port));
   await cluster.waitForOutput(/ready in/);
@@ -73,7 +73,7 @@ test.serial('dev stops restarting a server that crashes five times in a minute',
   t.regex(line, /2 of 3 servers running; it failed 5 times within a minute/);
 });
 
-test.serial('dev picks the next free HTTP port unless --port was given', async t => {
+test.serial('the dev command picks the next free HTTP port unless --port was given', async t => {
   const blocker = createServer().on('error', () => undefined);
   await new Promise<void>(resolve => {
     blocker.once('error', () => resolve());

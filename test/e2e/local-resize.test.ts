@@ -39,7 +39,7 @@ test.serial('run.sh grows and shrinks a stopped cluster and keeps its data', asy
 });
 
 test.serial(
-  'dev applies edits made while it was stopped, and re-adds a removed server',
+  'the dev command applies configuration edits made while it was stopped, and re-adds a removed server',
   async t => {
     const cluster = await TestCluster.create(t, { count: 0 });
     const config = join(cluster.folder, 'dev.json');
@@ -65,7 +65,7 @@ test.serial(
   },
 );
 
-test.serial('resizing does not change another cluster that uses the same ports', async t => {
+test.serial('resizing a local cluster does not change another cluster that uses the same ports', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const config = join(cluster.folder, 'other.json');
   const nodes = { n0: `:${cluster.addressOf('n0').port}`, n1: `:${(await freePorts(1))[0]}` };

@@ -65,7 +65,7 @@ testWithManyFiles('one server serves 10,000 distinct watches, also after a resta
   t.is(wrong?.text, undefined);
 });
 
-test.serial('watches of locks, jobs and history work beyond 1,000 streams', async t => {
+test.serial('watches of locks, jobs and past revisions work with more than 1,000 open streams', async t => {
   const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
   await cluster.send('PUT', '/v1/kv/old', '1');
   const paths = sequence(1100, index => `/v1/watch?start=old&end=old${index}&from=1`);
@@ -107,7 +107,7 @@ test.serial(
   },
 );
 
-test.serial('a revision too large for one message ends only the watches it affects', async t => {
+test.serial('a revision whose changes exceed the message size limit ends only the watches on the changed keys', async t => {
   const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
   for (let index = 0; index < 35; index += 1) {
     await cluster.send('PUT', `/v1/kv/large${index}`, 'x'.repeat(1_000_000), deadline);

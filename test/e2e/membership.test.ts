@@ -45,7 +45,7 @@ test.serial(
   },
 );
 
-test.serial('member replace --with replaces every server under load', async t => {
+test.serial('every server can be replaced under load using "member replace --with"', async t => {
   const cluster = await TestCluster.start(t);
   const writers = new Writers(cluster);
   for (const [old, replacement] of [
@@ -98,7 +98,7 @@ test.serial('all server addresses can be changed under load', async t => {
 });
 
 test.serial(
-  'four new servers configured for seven wait to be added instead of forming a second cluster',
+  'four new servers with a seven-server configuration wait to be added instead of forming a second cluster',
   async t => {
     const cluster = await TestCluster.start(t);
     const writers = new Writers(cluster);
@@ -189,7 +189,7 @@ test.serial(
 );
 
 test.serial(
-  'a wiped server rejoins only by replacement, and stale or invalid files do not change membership',
+  'a wiped server rejoins only by member replacement, and stale or invalid configuration files do not change membership',
   async t => {
     const cluster = await TestCluster.start(t);
     const writers = new Writers(cluster);

@@ -57,7 +57,7 @@ function createVolume(t: ExecutionContext, cluster: TestCluster, name: string) {
   return { path, mountPoint, start, run };
 }
 
-test('dev, export, restore and recover work on a mounted volume with foreign files', async t => {
+test('the dev, export, restore and recover commands work on a mounted volume that contains unrelated files', async t => {
   const cluster = await TestCluster.create(t, { count: 1, workloads: { drivers: ['mock'] } });
   const [backup, lines] = [join(cluster.folder, 'backup'), join(cluster.folder, 'lines')];
   const first = createVolume(t, cluster, 'first');

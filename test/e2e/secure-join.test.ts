@@ -57,7 +57,7 @@ test.after.always(async () => {
 });
 
 test.serial(
-  'an invitation needs an admin and a new name, and can expire or be cancelled',
+  'a join invitation requires an admin token and an unused server name, and can expire or be cancelled',
   async t => {
     const invite = `member invite n3=${address(3)}`;
     const expired = await asAdmin(`member invite n4=${address(4)} --ttl 1`);
@@ -73,7 +73,7 @@ test.serial(
   },
 );
 
-test.serial('a server joins by tls issue and an edit of the configuration', async t => {
+test.serial('a server joins a secured cluster after "tls issue" creates its certificate and it is added to the configuration', async t => {
   await runCli(cwd, 'tls issue server n1 --out n1/tls');
   const edited = setField(read(config), ['nodes', 'n1'], address(1));
   for (const directory of ['n1', '.']) writeFileSync(join(cwd, directory, config), edited);
@@ -82,7 +82,7 @@ test.serial('a server joins by tls issue and an edit of the configuration', asyn
 });
 
 test.serial(
-  'a server joins by invitation, which survives failed attempts and works once',
+  'a server joins with a single-use invitation that stays valid after failed join attempts',
   async t => {
     const text = await asAdmin(`member invite n2=${address(2)}`);
     const invitation = parseInvitation(text.trim());

@@ -102,7 +102,7 @@ test.serial('a suspended agent is replaced, and a dead instance is then restarte
 });
 
 test.serial(
-  'exactly one instance remains when the leader is killed at any step of a move',
+  'exactly one instance remains when the leader is killed at any step of moving a service to another server',
   async t => {
     const fleet = await ServiceCluster.start(t);
     const { cluster } = fleet;

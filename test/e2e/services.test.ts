@@ -38,7 +38,7 @@ test.serial(
   },
 );
 
-test.serial('removing a member moves its services first', async t => {
+test.serial("a member's services move to other servers before the member is removed", async t => {
   const fleet = await ServiceCluster.start(t);
   t.like(await fleet.deploy('shop', createProcessUnit('web')), { type: 'done' });
   const [{ node = '' } = {}] = await fleet.waitForHealthy(1);

@@ -57,7 +57,7 @@ test.serial('a batch of 1,000 entries is committed in order', async t => {
   }
 });
 
-test.serial('servers can start in any order, after the gateway', async t => {
+test.serial('servers can start in any order, even when the gateway starts first', async t => {
   const cluster = await TestCluster.create(t);
   cluster.startGateway();
   await until('RED without servers', async () => {

@@ -54,7 +54,7 @@ testUnless(missingProgram('promtool'))('/metrics passes promtool check metrics',
   t.regex(body, /^nodejs_active_handles_total \d+$/m);
 });
 
-test.serial('/metrics reports stored queues after a restart, and without a leader', async t => {
+test.serial('/metrics reports stored job queues after a restart and while there is no leader', async t => {
   const limits = { snapshotIntervalBytes: 4096 };
   const cluster = await TestCluster.start(t, { count: 2, timing: 'default', limits });
   await addJobs(cluster, ['idle', 'idle']);

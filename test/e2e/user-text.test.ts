@@ -27,7 +27,7 @@ async function cli(command: string, ...rest: readonly string[]): Promise<string>
   return (await promisify(execFile)(process.execPath, all)).stdout;
 }
 
-test.serial('only an explicit request deletes all keys, in every interface', async t => {
+test.serial('every interface deletes all keys only when explicitly asked to', async t => {
   const client = connect({ config: path('client.json') });
   t.teardown(() => client.close());
   const keys = new TextKeys(client, { timeoutMs: Number.POSITIVE_INFINITY });
@@ -50,7 +50,7 @@ test.serial('only an explicit request deletes all keys, in every interface', asy
 });
 
 test.serial(
-  'listings and text records escape control characters; a piped GET does not',
+  'CLI listings and text logs escape control characters, but piped GET output does not',
   async t => {
     await cluster.send('PUT', '/v1/kv/one%0Atwo%1B', '\x1b[2J');
     const key = String.raw`"one\ntwo\u001b"`;
@@ -66,7 +66,7 @@ test.serial(
   },
 );
 
-test.serial('non-ASCII text reaches a service and is shown back intact', async t => {
+test.serial('non-ASCII text is unchanged when passed to a service and when displayed to the user', async t => {
   const program = String.raw`console.log(process.env.WORD, 'naïve\x1b'); process.exit(3)`;
   const greet = {
     command: [process.execPath, '-e', program],

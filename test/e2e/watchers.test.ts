@@ -116,7 +116,7 @@ test.serial('watchers that do not read use bounded memory and are disconnected',
   for (const response of stuck) response.destroy();
 });
 
-test.serial('a watcher resumes from an old revision and then rejoins the shared watch', async t => {
+test.serial("a watcher that resumes from an old revision catches up and then shares the gateway's upstream watch", async t => {
   const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
   const agent = new Agent({ maxSockets: Number.POSITIVE_INFINITY });
   t.teardown(() => agent.destroy());

@@ -185,9 +185,9 @@ export const isolationCases: readonly Case[] = [
       assert.deepEqual([statuses, logged.length], [[status.INTERNAL], 1]);
     },
   })),
-  { title: 'a query that cannot be decoded, run or encoded fails alone', run: checkQueries },
-  { title: 'a result that cannot be encoded does not affect other acks', run: checkAcks },
+  { title: 'a query that cannot be decoded, run or encoded fails without affecting other queries', run: checkQueries },
+  { title: 'a write result that cannot be encoded does not affect the acknowledgements of other writes', run: checkAcks },
   { title: 'an event that cannot be encoded ends only its watch', run: checkWatch },
-  { title: 'a claim response that fails leaves the work stream open', run: checkWork },
-  { title: 'the rest of a rejected message is resent without new requests', run: checkRetry },
+  { title: "a failure to respond to one job claim leaves the worker's stream open", run: checkWork },
+  { title: 'the remaining requests of a rejected batch are resent without adding new requests to them', run: checkRetry },
 ];

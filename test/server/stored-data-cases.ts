@@ -22,7 +22,7 @@ const batches = [
 
 export const storedDataCases: readonly Case[] = [
   ...batches.map(([stored, expected]) => ({
-    title: `the malformed batch ${stored} survives the text mirror and a restore`,
+    title: `the malformed journal batch ${stored} can be written to the text log and restored from it`,
     run: () => {
       const data = Buffer.from(stored, 'latin1');
       const count = splitJsonArray(data).length;
@@ -48,7 +48,7 @@ export const storedDataCases: readonly Case[] = [
     },
   },
   {
-    title: 'a migrated key of 1,025 bytes fits a lookup, a page boundary and a watch event',
+    title: 'a migrated key of 1,025 bytes can be looked up, used as a pagination cursor and sent in a watch event',
     run: () =>
       assert.doesNotThrow(() => {
         const key = encodeUtf8(`\u0001\0${'z'.repeat(1023)}`);

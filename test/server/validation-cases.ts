@@ -130,7 +130,7 @@ function refusalOf(...commands: Buffer[]) {
 
 export const validationCases: readonly Case[] = [
   ...invalid.map(([operation, text]) => ({
-    title: `admission rejects only the invalid transactions, in either branch: ${text}`,
+    title: `request validation rejects only transactions with an invalid operation in their success or failure branch: ${text}`,
     run: () => {
       const refusal = refusalOf(
         command(good, request(operation)),
@@ -143,11 +143,11 @@ export const validationCases: readonly Case[] = [
     },
   })),
   {
-    title: 'admission accepts valid operations at the limits',
+    title: 'request validation accepts operations that are exactly at the limits',
     run: () => assert.equal(refusalOf(command(...valid.map(one => request(one)))), undefined),
   },
   {
-    title: 'admission rejects only the transaction that cannot be decoded',
+    title: 'request validation rejects an undecodable transaction and accepts the others in its batch',
     run: () => {
       const unknownOperation = Buffer.of(0, 0, 1, 127, 0);
       assert.deepEqual(

@@ -134,7 +134,7 @@ function connectAsServer(name: string, configuration: LoadedConfiguration) {
   const identity = { kind: 'server', name } as const;
   const client = createClusterClient(configuration, { connectsAtOnce: true, identity });
   const { credentials } = client;
-  assert(credentials !== undefined, 'a client created from a configuration has credentials');
+  assert(credentials !== undefined, 'a client created from a configuration must have credentials');
   return { client, credentials };
 }
 

@@ -26,7 +26,7 @@ export function protectService(
 ): GrpcService {
   const handlers = Object.keys(definition).map(name => {
     const permission = rpcPermissions[name];
-    assert(permission !== undefined, `the RPC ${name} declares no permission`);
+    assert(permission !== undefined, `the RPC ${name} must declare a permission`);
     const handle = (implementation[name] as Handler).bind(implementation);
     return [name, protectMethod(access, permission, handle)];
   });

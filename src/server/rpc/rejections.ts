@@ -88,7 +88,7 @@ const diskFull: Refused = refused(
 
 /** Converts a rejection of the consensus core to its wire form. */
 export function refusedByCore(result: RequestResult): Refused {
-  assert(result.type === 'refused', 'expected a rejection from the consensus core');
+  assert(result.type === 'refused', 'the result from the consensus core must be a rejection');
   switch (result.reason) {
     case 'notLeader':
     case 'deposed':

@@ -80,7 +80,7 @@ export class MemberCertificates implements PeerSecurity {
   }
 
   get #context(): HostContext {
-    assert(this.#startedContext !== undefined, 'a certificate was checked before the start');
+    assert(this.#startedContext !== undefined, 'the server must be started before a certificate is checked');
     return this.#startedContext;
   }
 

@@ -129,7 +129,7 @@ function* listCorruptions(path: string): Generator<readonly [string, () => void]
   }
 }
 
-test('inspecting a corrupt data directory returns the readable entries and reports the rest', async t => {
+test('inspecting a corrupt data directory returns the readable entries and reports the unreadable ones', async t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-survey-'));
   t.teardown(() => rmSync(root, { recursive: true, force: true }));
   const intact = join(root, 'whole');

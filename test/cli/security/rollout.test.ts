@@ -56,7 +56,7 @@ test('switching to security mode "require" is reported as unsafe if it would loc
   t.regex(assessRollout({ ...local, hasToken: false }, [idle]).blockers.join(), /--token-file/);
 });
 
-test('a CA rotation advances only when all servers and connected clients have the new files', t => {
+test('a CA rotation advances only when all servers and connected clients have the new certificates', t => {
   const assess = (...members: RolloutMember[]) =>
     assessRollout({ ...local, authorities: ['old', 'new'], nextAuthorities: ['new'] }, members);
   const authorities = [ca('old'), ca('new')];

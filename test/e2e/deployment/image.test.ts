@@ -43,14 +43,14 @@ if (isIsolated) {
   // The files disappear with the namespace.
   test.after.always(() => podman.stop());
 
-  test.serial('the image runs as a non-root user that can write only its data', async t => {
+  test.serial('the container image runs as a non-root user that can write only to its data directory', async t => {
     const flags = ['run', '--network=none', '--entrypoint=node', 'gossip-raft', '-p'];
     t.is(await podman.run(...flags, 'fs.mkdirSync("/data/n0"), process.getuid()'), '10001');
     await t.throwsAsync(podman.run(...flags, 'fs.mkdirSync("/app/x")'), { message: /EACCES/ });
   });
 
   for (const owner of [1234, 0]) {
-    test.serial(`run.sh starts containers on data that user ${owner} owns`, async t => {
+    test.serial(`run.sh starts containers when the data directory is owned by user ${owner}`, async t => {
       const directory = createDirectory();
       mkdirSync(join(directory, 'n0'), { mode: 0o700 });
       // Simulate user 1234 running the script against a container engine that runs as root.
@@ -90,7 +90,7 @@ if (isIsolated) {
     for (const origin of origins) t.is(await client.get(origin, 'greeting'), 'hello');
   });
 
-  test.serial("the StatefulSet's arguments and Secret give pods that pass its probes", async t => {
+  test.serial("pods started with the StatefulSet's arguments and Secret pass its health probes", async t => {
     const documents = parseAllDocuments(readFileSync('scripts/kubernetes.yaml', 'utf8'));
     const { containers, volumes }: PodSpec = documents.at(-1)?.toJS().spec.template.spec ?? {};
     const [{ image, args, startupProbe, livenessProbe, readinessProbe }] = containers;

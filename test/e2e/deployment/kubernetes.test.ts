@@ -39,7 +39,7 @@ async function startApiServer(t: ExecutionContext, cwd: string) {
 }
 
 if (isIsolated) {
-  test('the manifest is valid and meets the restricted Pod Security Standard', async t => {
+  test('the Kubernetes manifest is valid and meets the restricted Pod Security Standard', async t => {
     const directory = createDirectory();
     const kubectl = await startApiServer(t, directory);
     await kubectl('create', 'namespace', 'raft');

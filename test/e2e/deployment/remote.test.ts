@@ -48,7 +48,7 @@ if (isIsolated) {
   // The files disappear with the namespace.
   test.after.always(() => podman.run('rm', '--all', '--force').finally(() => podman.stop()));
 
-  test.serial('a dry run and a failed host check change nothing', async t => {
+  test.serial('a remote deployment changes nothing in a dry run or when a host fails its preflight check', async t => {
     t.regex(await deploy('--dry-run'), /n0 .*start the systemd unit\nn1 .*start the process/);
     await hosts.setReachable(2, false);
     await t.throwsAsync(run(script, ...flags, 'guest@10.77.0.2', ...targets.slice(1)), {
@@ -68,7 +68,7 @@ if (isIsolated) {
     for (const pids of await listPids()) t.regex(pids, /^\d+$/);
   });
 
-  test.serial('the only secret on a host is its own key', async t => {
+  test.serial("the only secret deployed to a host is that host's own private key", async t => {
     const find = "grep -rlE --exclude-dir=releases 'PRIVATE KEY|grt_' /opt/gossip-raft";
     t.deepEqual(
       await onAll(`${find} | xargs stat -c '%n %U %a'`),
@@ -76,13 +76,13 @@ if (isIsolated) {
     );
   });
 
-  test.serial('an unchanged deployment restarts nothing, in any order of hosts', async t => {
+  test.serial('repeating an unchanged deployment restarts no server, even if the hosts are listed in another order', async t => {
     const before = await listPids();
     await run(script, ...flags, ...targets.toReversed());
     t.deepEqual(await listPids(), before);
   });
 
-  test.serial('arguments that contradict the deployed cluster are rejected', async t => {
+  test.serial('the deploy script rejects arguments that conflict with the already deployed cluster', async t => {
     await t.throwsAsync(deploy('--dir', createDirectory()), { message: /another deployment/ });
     await t.throwsAsync(deploy('--insecure'), { message: /is secured/ });
     await t.throwsAsync(deploy('--prefix', '/srv/raft'), { message: /--prefix differs/ });
@@ -106,7 +106,7 @@ if (isIsolated) {
     t.deepEqual((await listPids()).slice(0, 2), before.slice(0, 2));
   });
 
-  test.serial('a release that crashes takes down one server, and is rolled back', async t => {
+  test.serial('deploying a release that crashes takes down only one server and is rolled back', async t => {
     const before = await listPids();
     await t.throwsAsync(deploy('--from', createRelease("throw new Error('broken build')")), {
       message: /the server exited.*broken build/s,
@@ -141,7 +141,7 @@ if (isIsolated) {
     return { lost, stderr, code: child.exitCode };
   };
 
-  test.serial('a second run completes an interrupted upgrade, and no write fails', async t => {
+  test.serial('rerunning the deploy script completes an interrupted upgrade, and no write fails', async t => {
     const upgrade = { isRunning: true };
     const write = async (): Promise<number> => {
       let count = 0;
@@ -173,7 +173,7 @@ if (isIsolated) {
     t.deepEqual(await onAll('ls /opt/gossip-raft/releases | wc -l'), ['2', '2', '2']);
   });
 
-  test.serial('systemd starts the server after a reboot, and --stop stops all', async t => {
+  test.serial("systemd restarts a server after a reboot, and the deploy script's --stop flag stops all servers", async t => {
     await hosts.reboot(0);
     await until('a healthy cluster', () => client.isHealthy(origin(0)));
     t.is(await client.get(origin(0), 'greeting'), 'hello');

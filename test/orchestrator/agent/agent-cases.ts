@@ -118,7 +118,7 @@ class AgentHarness {
 export const agentCases: readonly Case[] = [
   {
     title:
-      'the agent gives up, rather than starts, instances assigned to its node before it registered',
+      'the agent does not start instances that were assigned to its node before it registered',
     run: async () => {
       const harness = new AgentHarness();
       harness.assign(instance(5, 'starting'), instance(6, 'running'), instance(12, 'starting'));

@@ -73,7 +73,7 @@ test('the log reader neither skips nor repeats lines across a rotation', t => {
   t.deepEqual(new LogReader(path).tail(2), ['x'.repeat(1023), 'next']);
 });
 
-test('rotation keeps the tail of an oversized log, and keeps older files on a full disk', t => {
+test('log rotation keeps the tail of an oversized log, and keeps older files on a full disk', t => {
   const path = join(createTempDir(t), 'output.log');
   const getSize = (name: string): number | undefined =>
     statSync(name, { throwIfNoEntry: false })?.size;

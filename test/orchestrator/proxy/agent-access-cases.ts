@@ -29,7 +29,7 @@ async function assertEchoes(socket: Socket): Promise<void> {
 /** Access control of the agent's two listeners. */
 export const agentAccessCases: readonly Case[] = [
   agentCase(
-    'a tunnel needs a server certificate',
+    'opening a tunnel to an agent requires a server certificate',
     'require',
     async ({ tunnel, overTls, token }) => {
       await assertEchoes(await tunnel(overTls(n1), { token: 'unused' }));
@@ -45,7 +45,7 @@ export const agentAccessCases: readonly Case[] = [
     },
   ),
   agentCase(
-    'revoking a certificate ends its tunnels',
+    'revoking a certificate closes the agent tunnels opened with it',
     'require',
     async ({ tunnel, overTls, cluster }) => {
       const caller = overTls(n1);
@@ -56,7 +56,7 @@ export const agentAccessCases: readonly Case[] = [
     },
   ),
   agentCase(
-    'an agent that has reached no server refuses requests',
+    'an agent rejects requests until it has contacted a server',
     'require',
     async agent => {
       await assert.rejects(agent.tunnel(agent.overTls(n1)), /not known yet/);

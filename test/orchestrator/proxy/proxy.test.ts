@@ -82,7 +82,7 @@ test('the proxy holds a connection until an instance is available, and does not 
   t.is(await response, 'one hello ');
 });
 
-test('a busy port is bound once it is free, and released when unpublished', async t => {
+test('the proxy binds a busy port once it becomes free, and releases it when the port is no longer published', async t => {
   const other = createServer();
   const { port } = { port: Number((await listen(t, other)).split(':')[1]) };
   const ports = publish(t);

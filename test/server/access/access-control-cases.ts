@@ -45,7 +45,7 @@ function createFollower() {
 
 export const accessControlCases: readonly Case[] = [
   {
-    title: 'a service with an RPC that declares no permission cannot be served',
+    title: 'a gRPC service cannot be registered if one of its RPCs declares no permission',
     run: () => {
       const service = { definition: { NewRpc: {} }, implementation: { NewRpc: () => undefined } };
       assert.throws(() => protectService(createFollower().access, service as never), /NewRpc/);
@@ -69,7 +69,7 @@ export const accessControlCases: readonly Case[] = [
     },
   },
   {
-    title: 'a follower applies the committed entries before it decides on an unknown token',
+    title: 'a follower applies all committed entries before it accepts or rejects an unknown token',
     run: () => {
       const { access, log, hearLeader, advance, record, reasons } = createFollower();
       for (const id of ['new', 'never']) access.admit(caller(id), status, record);
@@ -83,7 +83,7 @@ export const accessControlCases: readonly Case[] = [
     },
   },
   {
-    title: 'a stream ends as soon as its revocation is applied, or on expiry without a new entry',
+    title: 'a stream ends as soon as its token is revoked or expires, even if no log entry follows the expiry',
     run: () => {
       const { access, log, applied, advance, record, reasons } = createFollower();
       log.expect('done', admin, createToken('brief', 'user', 5000));

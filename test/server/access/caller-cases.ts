@@ -38,7 +38,7 @@ async function acquire(client: ClusterClient, holder: string) {
 /** Several callers behind one gateway client. */
 export const callerCases: readonly ServerCase[] = [
   {
-    title: 'callers share a message, and a denied item does not fail its neighbours',
+    title: 'requests of different callers are batched in one message, and a denied request does not fail the others',
     run: async servers => {
       const { gateway } = servers;
       const a = (await servers.addUser('a', ['keys:write:a/', 'keys:read:a/'])).view;
@@ -72,7 +72,7 @@ export const callerCases: readonly ServerCase[] = [
     },
   },
   {
-    title: 'revocation ends watches and waiting reads before they see a later write',
+    title: 'revoking a token ends its watches and pending reads before they see a later write',
     run: async servers => {
       const { view, token, revoke } = await servers.addUser('r', ['keys:read:r/', 'keys:write:r/']);
       const direct = servers.connect({ token });
@@ -98,7 +98,7 @@ export const callerCases: readonly ServerCase[] = [
     },
   },
   {
-    title: 'multiplexed watches keep the rights of their callers, also after a role change',
+    title: "each multiplexed watch uses its own caller's permissions, even after a role change",
     run: async servers => {
       const wide = await servers.addUser('wide', ['keys:read']);
       const narrow = await servers.addUser('narrow', ['keys:read:m/']);
@@ -130,7 +130,7 @@ export const callerCases: readonly ServerCase[] = [
     },
   },
   {
-    title: 'a denied or revoked claim ends alone, and its job goes to another worker',
+    title: 'a job claim with a denied or revoked token fails without affecting other claims, and another worker gets the job',
     run: async servers => {
       const first = await servers.addUser('first', ['queues:work:q']);
       const second = await servers.addUser('second', ['queues:work:q']);
@@ -163,7 +163,7 @@ export const callerCases: readonly ServerCase[] = [
     },
   },
   {
-    title: 'a user with a lock prefix can wait for a lock until its token is revoked',
+    title: "a user with access to a lock name prefix can wait for a lock until the user's token is revoked",
     run: async servers => {
       const { view, revoke } = await servers.addUser('locker', ['locks:write:mine/']);
       const waiters = new LockWaiters(servers.gateway);

@@ -189,7 +189,7 @@ const methods = listMethods();
 
 export const rpcTableCases: readonly ServerCase[] = [
   {
-    title: 'every RPC admits exactly its roles and certificates, and admin RPCs are recorded',
+    title: 'every RPC accepts only the roles and certificates permitted to call it, and admin RPCs are audited',
     run: async servers => {
       const names = (rows: readonly (readonly [string, ...unknown[]])[]) =>
         new Set(rows.map(([name]) => name));

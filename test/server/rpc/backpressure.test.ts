@@ -83,14 +83,14 @@ test('AckStream sends keep-alives only while a commit is pending', async t => {
   t.true(call.written.length > 1);
 });
 
-test('a blocked write fails with the stream error, not with a timeout', async t => {
+test("a stream write blocked by backpressure fails with the stream's error, not with a timeout", async t => {
   const call = Object.assign(new EventEmitter(), { cancelled: false, write: () => false });
   const written = write(call as never, {});
   call.emit('error', new Error('the connection is gone'));
   await t.throwsAsync(written, { message: 'the connection is gone' });
 });
 
-test('a blocked write times out only if the client makes no progress', async t => {
+test('a stream write blocked by backpressure times out only if the client makes no progress', async t => {
   const call = Object.assign(new EventEmitter(), {
     cancelled: false,
     writableLength: 16,
@@ -148,7 +148,7 @@ test('a watch pauses while the client does not read, then delivers every change'
   call.emit('close');
 });
 
-test('a pull stream buffers little for a slow follower and drops batches of a superseded pull', t => {
+test('a replication stream bounds its buffer for a slow follower and drops the batches of a superseded pull request', t => {
   const call = new SlowStream();
   const answers = new PullReplyQueue(call as never);
   const { envelope } = makeMessage({ type: 'updatePosition', isOneWay: false }, [fact('n1')]);
@@ -179,7 +179,7 @@ test('a pull stream buffers little for a slow follower and drops batches of a su
   t.true(call.written.length < 6 + 4 * 34);
 });
 
-test('Queries encodes large responses only as the client reads, and drops expired ones', async t => {
+test('the Queries RPC encodes large responses only as fast as the client reads, and drops expired ones', async t => {
   const state = createReplicatedState();
   setKeys(state, 10);
   const view = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined } as never;

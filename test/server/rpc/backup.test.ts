@@ -83,7 +83,7 @@ async function runBackup(directory: ServerDirectory): Promise<string[]> {
   );
 }
 
-test('a backup fetches journal entries that the leader cannot read from another server', async t => {
+test('when the leader cannot read some journal entries, a backup fetches them from another server', async t => {
   const fixtures = await createServers(3);
   const [leader, second] = fixtures;
   const [, middle = ''] = leader?.archiveFiles ?? [];
@@ -134,7 +134,7 @@ test('a backup fails if the leader disconnects while sending the state', async t
   });
 });
 
-test('Backup rejects an invalid range and a range that the server has not applied', async t => {
+test('the Backup RPC rejects a range of entries that is invalid or not yet applied', async t => {
   const [server] = await createServers(1);
   const getRejection = (range: object): string | undefined => {
     let refused: string | undefined;

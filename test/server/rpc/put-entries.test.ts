@@ -33,7 +33,7 @@ function createStreamFactory() {
   };
 }
 
-test('PutEntries rejects chunks as overloaded while the reassembly memory is full', t => {
+test('PutEntries rejects chunks as overloaded while the buffer for reassembling chunked requests is full', t => {
   const open = createStreamFactory();
   // Four clients nearly fill the memory by sending all but their last chunk.
   const others = [1, 2, 3, 4].map(open);

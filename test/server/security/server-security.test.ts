@@ -7,7 +7,7 @@ import type { EventLog } from '../../../src/logging/event-log.ts';
 import type { ServerOptions } from '../../../src/server/core/server-options.ts';
 import { ServerSecurity } from '../../../src/server/security/server-security.ts';
 
-test('a server without security warns only if it listens beyond loopback', t => {
+test('a server with security disabled logs a warning only if it listens on a non-loopback address', t => {
   const dataRoot = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   t.teardown(() => rmSync(dataRoot, { recursive: true }));
   const options = { dataRoot, nodeId: 'n0', configuration: {} } as ServerOptions;

@@ -93,7 +93,7 @@ function corruptFile(directory: string, pattern: RegExp, index = 0): string {
   return name ?? '';
 }
 
-test('a scrub reads all intact files at the configured rate and reports nothing', async t => {
+test('the scrubber reads intact files at the configured rate and reports no corruption', async t => {
   const server = await createFixture(t);
   t.true(server.log.files.length > 3);
   const startedAt = performance.now();
@@ -109,7 +109,7 @@ test('a scrub reads all intact files at the configured rate and reports nothing'
   t.true(waitedMs + durationMs > leastMs - 20, `${waitedMs} of ${leastMs} ms`);
 });
 
-test('a file dropped during a scrub is not reported and does not hide corruption in others', async t => {
+test('a file deleted during a scrub is not reported as corrupt and does not hide corruption in other files', async t => {
   const server = await createFixture(t);
   const { archive, directory } = server;
   await archive.add(toAsync(batches(21, 10)), 31);
@@ -182,7 +182,7 @@ test('the scrubber rewrites a corrupt metadata file from memory', async t => {
   t.deepEqual(scrubber.damagedFiles, []);
 });
 
-test('the scrubber starts no further downloads after stop', async t => {
+test('the scrubber starts no further repair downloads after it is stopped', async t => {
   const downloads: string[] = [];
   let cancel = (): void => undefined;
   const archive = {

@@ -42,7 +42,7 @@ const signal = new AbortController().signal;
 const allow = { images: ['nginx'], mounts: [], pull: false };
 const hasDeployment = async () => true;
 
-test.serial('without an engine socket, each instance runs as a docker compose project', async t => {
+test.serial('without a container engine socket, each instance runs as a docker compose project', async t => {
   process.env['DOCKER_HOST'] = 'ssh://elsewhere';
   const { home, called } = fakeProgram(
     t,
@@ -125,7 +125,7 @@ test.serial('a failed docker compose start reports its stderr and is cleaned up'
   t.deepEqual(await new DockerDriver({ home, allow, hasDeployment }).listRunning(), []);
 });
 
-test.serial('a directory containing an engine socket cannot be mounted', async t => {
+test.serial("a directory containing the container engine's socket cannot be mounted into a container", async t => {
   process.env['DOCKER_HOST'] = 'ssh://elsewhere';
   const { home } = fakeProgram(t, 'docker', '');
   const before = process.env['XDG_RUNTIME_DIR'];
@@ -145,7 +145,7 @@ test.serial('a directory containing an engine socket cannot be mounted', async t
   await t.throwsAsync(starting, { message: /leads to the socket of a container engine$/ });
 });
 
-test.serial('the Docker driver rediscovers its backend if the marker file is empty', async t => {
+test.serial('the Docker driver detects its backend again if the file that records the backend is empty', async t => {
   process.env['DOCKER_HOST'] = 'ssh://elsewhere';
   const { home } = fakeProgram(t, 'docker', '');
   // A full disk leaves the marker file empty.

@@ -93,7 +93,7 @@ test('the Kubernetes manifest maps service settings and rejects a non-numeric us
   t.throws(() => buildPodSpec({ user: 'www' }), { message: /requires a numeric user ID/ });
 });
 
-test('an allow-list entry matches one image tag, or all tags if it has none', t => {
+test('an image allow-list entry with a tag matches only that tag, and one without a tag matches all tags', t => {
   const allowed = ['nginx', 'docker.io/library/redis:7', 'localhost:5000/team/app'];
   const cases: readonly (readonly [string, boolean])[] = [
     ['nginx', true],
@@ -110,7 +110,7 @@ test('an allow-list entry matches one image tag, or all tags if it has none', t 
   for (const [image, isAllowed] of cases) t.is(isImageAllowed(image, allowed), isAllowed, image);
 });
 
-test('only listed host paths are allowed, not paths inside them', t => {
+test('only allow-listed host paths can be mounted, not their subdirectories', t => {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'gossip-raft-paths-')));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const at = (name: string): string => join(folder, name);
@@ -144,7 +144,7 @@ test('DOCKER_HOST replaces the default engine sockets', t => {
   t.is(engineSockets({})[0], '/var/run/docker.sock');
 });
 
-test('container exit messages give the code, the signal and a likely memory limit kill', t => {
+test("a container's exit message reports the exit code, the signal and whether an out-of-memory kill is likely", t => {
   t.is(describeUnexpectedExit(service, 3), 'exit code 3');
   t.is(describeUnexpectedExit(service, 143), 'exit code 143, killed by SIGTERM');
   t.regex(describeUnexpectedExit(service, 137), /most likely over its memory limit of 64 MiB$/);

@@ -66,7 +66,7 @@ function createFixture(t: ExecutionContext, commands: readonly string[] = [node]
 const waitUntilHealthy = (running: RunningInstance): Promise<true> =>
   until('the instance is healthy', async () => (await running.check()) === '' || undefined);
 
-test("a process gets a directory, a port and its epoch, but not the agent's environment", async t => {
+test("a service process receives a working directory, a port and its instance epoch, but not the agent's environment variables", async t => {
   process.env['SECRET_OF_OURS'] = 'x';
   const { start, output } = createFixture(t);
   const command = [node, '-e', server];
@@ -91,7 +91,7 @@ test("a process gets a directory, a port and its epoch, but not the agent's envi
   t.like(await running.ended, { isSuccess: false });
 });
 
-test('each run starts in an empty directory that contains no agent files', async t => {
+test('each run of a service starts in an empty directory that contains no agent files', async t => {
   const { start, output } = createFixture(t, ['sh']);
   const command = ['sh', '-c', 'ls -A; touch left; rm -rf ./* && echo removed && touch left'];
   for (const _ of ['first', 'second']) await (await start('one', { command })).ended;
@@ -139,7 +139,7 @@ test('a service that exceeds its memory limit is killed with an explanation', as
   t.regex((await ended).message, /^killed: used \d+ MiB of memory, the limit is 150/);
 });
 
-test('a failed start leaks no file descriptor', async t => {
+test('a service process that fails to start leaks no file descriptor', async t => {
   const { start, folder } = createFixture(t);
   // A directory in the way makes writing the process record fail.
   mkdirSync(join(folder, 'one.web.process.json.new'));
@@ -191,7 +191,7 @@ test('a restarted agent adopts a running service and can stop it with its childr
   t.deepEqual(await open().listRunning(), []);
 });
 
-test('a process whose PID was never recorded is found by its environment and killed', async t => {
+test('a process whose PID was never recorded is identified by its environment variables and killed', async t => {
   const { start, open, folder } = createFixture(t);
   const running = await start('six', { command: [node, '-e', 'setInterval(() => {}, 1000)'] });
   const [path = ''] = readdirSync(folder).filter(name => name.endsWith('.process.json'));
@@ -229,7 +229,7 @@ test('a disallowed or missing command is not started', async t => {
   t.deepEqual(await open().listRunning(), []);
 });
 
-test('orphaned children are killed before the exit is reported', async t => {
+test("orphaned child processes are killed before the service's exit is reported", async t => {
   const { start } = createFixture(t);
   const orphan = `
     const { spawn } = require('node:child_process');
@@ -248,7 +248,7 @@ const printCommand = (text: string, then = ''): string[] => [
 ];
 const listenScript = "require('node:net').createServer().listen(process.env.PORT);";
 
-test('services of a unit start in dependency order, discover each other and stop together', async t => {
+test('services scheduled as one unit start in dependency order, discover each other and stop together', async t => {
   const { startAll, open, output } = createFixture(t);
   const checkMarker = "require('node:fs').existsSync('well') ? 0 : 1";
   const writeMarkerLater = "setTimeout(() => require('node:fs').writeFileSync('well', ''), 300);";
@@ -288,7 +288,7 @@ test('services of a unit start in dependency order, discover each other and stop
   t.deepEqual(await open().listRunning(), []);
 });
 
-test('a unit ends when one of its services exits or fails to start', async t => {
+test('a group of co-scheduled services ends when one of them exits or fails to start', async t => {
   const { startAll, open } = createFixture(t);
   const web = { name: 'web', command: printCommand('web', runForever) };
   const failing = { name: 'job', command: printCommand('job', 'process.exit(3);') };

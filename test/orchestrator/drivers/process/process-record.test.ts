@@ -36,7 +36,7 @@ test('a PID recorded before a reboot does not match a live process group', async
   t.false(isGroupAlive(createRecord({ pid, boot: 'yesterday' })));
 });
 
-test('processes started with the HOME of an older version are found', async t => {
+test('the driver finds service processes whose HOME variable was set by an older release', async t => {
   const env = { HOME: join(tmpdir(), 'one'), SERVICE_EPOCH: '7', SERVICE_NAME: 'web' };
   const pid = run(t, 'exec sleep 60', env);
   const findPids = (epoch: number) => findStrayPids(createRecord({ epoch }), tmpdir());
