@@ -104,7 +104,7 @@ test.serial(
   },
 );
 
-test.serial('dev --secure runs a secured copy and leaves the configuration unchanged', async t => {
+test.serial('dev --secure runs a secured cluster from a copy of the configuration and leaves the original unchanged', async t => {
   const original = JSON.stringify({ nodes: { n0: address(4) } });
   writeFileSync(join(cwd, 'dev.json'), original);
   start(`dev --secure --config dev.json --port ${devPort}`);
