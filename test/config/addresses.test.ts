@@ -92,14 +92,14 @@ test('different spellings of one address are recognised', t => {
   t.false(isLoopback('::'));
 });
 
-test('allowed hosts may be addresses or URLs', t => {
+test('the allowedHosts setting accepts host:port addresses and URLs', t => {
   t.deepEqual(extractHostNames(['a.test:80', 'https://b.test', '[::1]', '*']), [
     'a.test',
     'b.test',
   ]);
 });
 
-test('importing XML files replaces a wildcard listener with the address that peers use', t => {
+test('importing XML configuration files replaces a wildcard listen address with the address that peers connect to', t => {
   const peers = [1, 2].map(id => `<Peer><ID>${id}</ID><Address>h${id}:7000</Address></Peer>`);
   const files = [parseXml(1, '0.0.0.0:7000', peers.join('')), parseXml(2, '[::]:7000', peers[0])];
   t.deepEqual(joinXmlConfigurations(files).nodes, {

@@ -34,7 +34,7 @@ test('the environment overrides .env, which overrides the configuration file', t
   t.deepEqual(loadPorts({ RPC_PORT: '', GATEWAY_PORT: '6000' }), [4000, 4001, 4000, 6000]);
 });
 
-test('GATEWAY_PORT enables services without allowing any command', t => {
+test('setting GATEWAY_PORT enables service deployment but leaves the command allowlist empty', t => {
   const path = writeConfig(t, '');
   t.is(loadConfiguration(path, {}).workloads, undefined);
   const { workloads } = loadConfiguration(path, { GATEWAY_PORT: '9093' });
@@ -89,7 +89,7 @@ test('.env settings apply regardless of byte order mark, spacing, comments and l
   t.is(serverSettings(writeConfig(t, 'LOG_PATH="/café #1"'), {}).logPath, '/café #1');
 });
 
-test('a .env file that cannot be parsed is refused with its line or encoding', t => {
+test('the error for an unparsable .env file names the invalid line or the wrong encoding', t => {
   for (const [content, message] of [
     ['A=1\nTIME: 1', /\.env: line 2: expected NAME=value/],
     ['A="open\nTIME=1', /\.env: line 1: /],
@@ -100,7 +100,7 @@ test('a .env file that cannot be parsed is refused with its line or encoding', t
   }
 });
 
-test('.env lines that only look like settings produce a warning', t => {
+test('.env settings that would be ignored or used without expansion produce a warning', t => {
   const warnings = (content: string) =>
     loadConfiguration(writeConfig(t, content), {}).warnings.join();
   t.regex(warnings('RPC_PROT=1'), /did you mean RPC_PORT/);

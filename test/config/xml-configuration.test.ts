@@ -29,7 +29,7 @@ const read = (text: string, file = 'config1.xml') => readXmlConfiguration(file, 
 const joined = (...texts: readonly string[]) =>
   joinXmlConfigurations(texts.map((text, index) => read(text, `config${index + 1}.xml`)));
 
-test('a single XML file yields all servers and the timing', t => {
+test('one XML configuration file provides the full server list and the timing settings', t => {
   t.deepEqual(joined(buildXml()), {
     nodes: {
       n1: { host: 'localhost', port: 8081 },
@@ -100,7 +100,7 @@ test('conflicting XML files are rejected', t => {
   }
 });
 
-test('a peer may use PeerID and PeerAddress, inside or outside of Peers', t => {
+test('an XML peer may use the PeerID and PeerAddress elements, inside or outside the Peers element', t => {
   const second = '<PeerID>2</PeerID><PeerAddress>localhost:8082</PeerAddress>';
   for (const Peers of [
     peersXml(second, peer(3)),

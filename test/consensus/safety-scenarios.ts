@@ -207,7 +207,7 @@ const recovery: readonly Scenario[] = [
   },
   {
     title:
-      'log-loss recovery waits for the leader’s commit position, even if a heartbeat reply has a lower `upTo`',
+      'log-loss recovery waits for the leader’s commit position, even if a heartbeat reply reports a lower position',
     holds: () => recovering({ commit: at(2, 4), upTo: at(2, 3) }).recovery.isRecovering,
   },
   {
@@ -247,7 +247,7 @@ const rollbacks: readonly Scenario[] = [
   },
   {
     title:
-      'a server detects a rollback from a lost vote or term, even if its incarnation is current',
+      'a server detects that its disk was rolled back when a peer remembers a vote or term that the disk lacks',
     holds: () =>
       hasStopped(receiveOwnFact(replica({ term: 5 }), { term: 5, vote: nodeId('n2') })) &&
       hasStopped(receiveOwnFact(replica({ term: 4 }), { incarnation: 0, term: 5 })) &&
@@ -286,7 +286,7 @@ const rollbacks: readonly Scenario[] = [
   },
   {
     title:
-      'a peer with a rolled-back disk is sent its last known incarnation, regardless of the random suffix',
+      'a peer with a rolled-back disk is sent its last known boot ID, regardless of the random part of that ID',
     holds: () =>
       [0.4, 0.6].every(random => {
         const server = replica();
@@ -300,7 +300,7 @@ const rollbacks: readonly Scenario[] = [
   },
   {
     title:
-      'a disk rollback that repeats a boot count is detected by the random suffix of the incarnation number',
+      'a disk rollback is detected when two boots have the same boot count but different random IDs',
     holds: () => {
       const [own, other] = [nextIncarnation(4000, 0.9), nextIncarnation(4000, 0.1)];
       const server = replica({ incarnation: own });

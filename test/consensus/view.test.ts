@@ -34,7 +34,7 @@ test('reading a replica’s state through view() does not modify the replica', t
   );
 });
 
-test('describe shows the server’s current state even if it has not been published', t => {
+test('describe() returns the server’s current state even before that state is gossiped', t => {
   const server = replica({ terms: [1] });
   server.durableIndex = 0 as never;
   stepAt(server, 5, { type: 'persisted', logGeneration: 0, index: 1 as never });
@@ -56,7 +56,7 @@ test('the server of a single-server cluster keeps publishing its gossip fact', t
   t.true((second?.sequence ?? 0) > (first?.sequence ?? 0));
 });
 
-test('in a new cluster, membersBelow assumes that silent voters support a feature level and silent learners do not', t => {
+test('a new cluster assumes that voters support a feature level until they report otherwise, but does not assume it of learners', t => {
   const [own, voter] = threeServers.members;
   const joiner = { ...voter, id: nodeId('n3'), isVoter: false, directoryId: undefined };
   const members = [own, voter, joiner] as typeof threeServers.members;

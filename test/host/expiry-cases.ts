@@ -146,7 +146,7 @@ export const expiryCases: readonly Case[] = [
     },
   },
   {
-    title: 'the leader sets no timer and proposes no expiry tick when nothing can expire',
+    title: 'the leader sets no timer and proposes no expiry command when no stored record can expire',
     run: () => {
       const leader = new Leader();
       const session = openSession(leader);
@@ -158,7 +158,7 @@ export const expiryCases: readonly Case[] = [
     },
   },
   {
-    title: 'the leader keeps one timer for the next expiry and proposes a tick when it fires',
+    title: 'the leader keeps one timer for the next record to expire and proposes an expiry command when the timer fires',
     run: () => {
       const leader = new Leader({ ageMs: 4000 });
       const session = openSession(leader);
@@ -180,7 +180,7 @@ export const expiryCases: readonly Case[] = [
     },
   },
   {
-    title: 'the leader proposes expiry ticks one at a time until nothing is left to expire',
+    title: 'the leader proposes expiry commands one at a time until all expired records are removed',
     run: () => {
       const leader = new Leader({ ageMs: 4000, duePerEntryMax: 40 });
       const session = openSession(leader);
@@ -209,7 +209,7 @@ export const expiryCases: readonly Case[] = [
     },
   },
   {
-    title: 'the expiry timer is cancelled when the leader steps down',
+    title: 'the timer for expiring stored records is cancelled when the leader steps down',
     run: () => {
       const leader = new Leader({ ageMs: 1000 });
       const session = openSession(leader);

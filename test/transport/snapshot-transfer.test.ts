@@ -160,7 +160,7 @@ async function serveFile(t: ExecutionContext, content: () => Buffer) {
   return served;
 }
 
-test('a corrupt snapshot or one from another cluster is rejected along with its journal entries', async t => {
+test('a fetched snapshot and its journal entries are rejected if the snapshot is corrupt or from another cluster', async t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-transfer-'));
   t.teardown(() => rmSync(root, { recursive: true, force: true }));
   const [source, target] = [join(root, 'source'), join(root, 'target')];
@@ -226,7 +226,7 @@ test('a snapshot request from a non-member is rejected', async t => {
 
 const position = { term: 1, index: 2 };
 
-test('a snapshot transfer rejects an unrequested offset and invalid numbers', t => {
+test('a snapshot transfer rejects replies with an unrequested offset or invalid numeric fields', t => {
   const header = (offset: number, sizeBytes = 100) =>
     readTransferHeader({ position, offset, sizeBytes }, 40);
   t.is(header(0).offset, 0);

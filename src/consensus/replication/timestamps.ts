@@ -13,7 +13,7 @@ import type { MonotonicMs, WallMs } from '../state/types.ts';
 
 /** Returns the timestamp for an entry proposed now. Only the term's first call uses `wallMs`. */
 export function assignTimestamp({ leadership }: Replica, now: MonotonicMs, wallMs: WallMs): WallMs {
-  assert(leadership !== undefined, 'only a leader creates entries');
+  assert(leadership !== undefined, 'a server must be the leader to timestamp log entries');
   leadership.timestampOrigin ??= { wallMs, now };
   return computeTimestamp(leadership.timestampOrigin, now);
 }

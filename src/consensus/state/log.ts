@@ -104,7 +104,7 @@ export function appendToLog(log: Log, entries: readonly Entry[], tailMaxBytes: n
   for (const entry of entries) {
     assert(entry.index === log.lastIndex + 1, 'appended entries must be contiguous');
     const run = log.runs.at(-1);
-    assert(run === undefined || entry.term >= run.term, 'terms never decrease along the log');
+    assert(run === undefined || entry.term >= run.term, 'terms must not decrease along the log');
     if (run === undefined || entry.term > run.term) {
       log.runs.push({ term: entry.term, firstIndex: entry.index });
     }

@@ -81,7 +81,7 @@ export class MemoryStore implements LogStore {
   /** Removes the entries up to and including `baseIndex`. The removal is durable immediately. */
   compact(baseIndex: number): void {
     const last = this.#disk[baseIndex - 1 - this.#diskBase.index];
-    assert(last !== undefined, 'only durable entries can be compacted');
+    assert(last !== undefined, 'entries must be durable before they are compacted');
     const base = { term: last.term, index: last.index };
     this.#disk.splice(0, baseIndex - this.#diskBase.index);
     this.#entries.splice(0, baseIndex - this.#base.index);

@@ -276,25 +276,25 @@ export const failoverScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'a stalled leader steps down sooner when round trips are short',
+    title: 'a leader whose replication is stalled steps down sooner when round-trip times are short',
     holds: () =>
       runStalledLeader({ roundTripMs: 5 }).endedAtMs <= 2400 &&
       runStalledLeader({ roundTripMs: 300 }).endedAtMs === runStalledLeader({}).endedAtMs,
   },
   {
-    title: 'a stalled leader does not step down while a follower is catching up',
+    title: 'a leader that cannot commit does not step down while a follower is catching up',
     holds: () => runStalledLeader({ isCatchingUp: true }).server.role === 'leader',
   },
   {
-    title: 'a stalled leader does not step down while its followers need a snapshot',
+    title: 'a leader that cannot commit does not step down while its followers need a snapshot',
     holds: () => runStalledLeader({ base: at(1, 40) }).server.role === 'leader',
   },
   {
-    title: 'a stalled leader does not step down if the other voters have no quorum',
+    title: 'a leader that cannot commit does not step down if the other voters cannot form a quorum',
     holds: () => runStalledLeader({ others: ['n1'] }).server.role === 'leader',
   },
   {
-    title: 'a stalled leader does not step down while a large entry may be in flight',
+    title: 'a leader that cannot commit does not step down while a large entry may be in flight',
     holds: () => runStalledLeader({ bytes: 1_000_000 }).server.role === 'leader',
   },
 ];

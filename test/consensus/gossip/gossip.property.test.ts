@@ -47,7 +47,7 @@ test('merging gossip facts is commutative, associative and idempotent', t => {
   );
 });
 
-test('a gossip fact is resent only when the peer’s digest shows that the peer never received it', t => {
+test('gossiped state is resent only when a peer’s digest shows that the peer never received it', t => {
   const server = replica({ remembered: { knownBoots: [] } });
   receiveFacts(server, 1, fact('n2', { sequence: 5 }));
   const peer = server.peers.get('n1' as never);
@@ -62,7 +62,7 @@ test('a gossip fact is resent only when the peer’s digest shows that the peer 
   t.deepEqual(owners(), ['n0']);
 });
 
-test('a server that relays a gossip fact increases the fact’s age by the time it held the fact', t => {
+test('a server that relays gossiped state adds the time it held that state to the reported age', t => {
   const server = replica();
   mergeFact(server, makeGossipEntry(fact('n2', { sequence: 5 }), 30), monotonicMs(100));
   const peer = server.peers.get('n1' as never);
@@ -100,7 +100,7 @@ test('a server publishes no new gossip fact while its state is unchanged', t => 
   t.deepEqual(sequences, [1, 1, 1]);
 });
 
-test('granting a pre-vote again publishes a new gossip fact, so that peers relay the pre-vote', t => {
+test('a server that grants a pre-vote again gossips its state again, so that peers relay the pre-vote', t => {
   const server = replica({ term: 1 });
   const requestPreVote = (nowMs: number): Fact | undefined => {
     receiveFacts(server, nowMs, fact('n1', { term: 1, sequence: nowMs, role: 'preCandidate' }));

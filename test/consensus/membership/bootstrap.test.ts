@@ -67,7 +67,7 @@ test('the first server bootstraps the cluster once all listed servers are ready'
   t.is(ofType(effects, 'persistConfig').length, 1);
 });
 
-test('bootstrap is blocked by a server with a cluster, another server list or another bootstrap server', t => {
+test('bootstrap is blocked if a listed server already belongs to a cluster, or disagrees on the server list or on which server bootstraps', t => {
   const others = [
     freshFact('n2', { role: 'follower' }),
     freshFact('n2', { membersHash: 'other' }),
@@ -93,7 +93,7 @@ function receiveBootstrapConfig(from: string, sponsor: string | undefined): stri
   return server.role;
 }
 
-test('a fresh server joins the bootstrap server only if that server has the data directory ID accepted earlier', t => {
+test('a new server refuses to join a bootstrap server whose data directory ID has changed', t => {
   t.is(receiveBootstrapConfig('n0', 'another founder'), 'fresh');
   t.is(receiveBootstrapConfig('n0', directoryIdFor('n0')), 'follower');
 });
@@ -139,7 +139,7 @@ test('messages from another cluster or for another server are ignored', t => {
   t.true(sentMessages(receiveFacts(server, 2, freshFact('n1'))).length > 0);
 });
 
-test('a joining server reports the configuration that added it and ignores older ones', t => {
+test('a joining server gossips the ID of the configuration that added it and ignores older configurations', t => {
   const server = freshServer();
   const configured = (nowMs: number, config: Config): Effect[] => {
     const { envelope, body } = makeMessage({ type: 'heartbeat', probeMs: 0 }, [fact('n1')]);

@@ -74,7 +74,7 @@ test('a new leader writes its term into the configuration before it changes the 
   t.deepEqual(server.config?.id, { term: server.term, version: 1 });
 });
 
-test('a membership change is accepted only once a majority has it', t => {
+test('a membership change is acknowledged only once a majority has the new configuration', t => {
   const server = establishedLeader();
   t.is(firstResponse(change(server, 1100, put('n3'))), undefined);
   t.deepEqual(
@@ -195,7 +195,7 @@ test('a membership change invalidates the leader lease until a majority confirms
   );
 });
 
-test('a replaced server loses its vote and cannot rejoin on its own with its old data directory', t => {
+test('a replaced server stops being a voter and cannot rejoin automatically with its old data directory', t => {
   const server = establishedLeader();
   const directoryId = directoryIdFor('n2');
   change(server, 1100, { type: 'replace', id: nodeId('n2'), directoryId });

@@ -127,7 +127,7 @@ const votingN0 = threeServers.members[0];
 if (votingN0 === undefined) throw new Error('expected n0 to be a member');
 const pendingN0 = { ...votingN0, directoryId: undefined, isVoter: false };
 
-test('a removal is persisted before the server stops, and reported at the next start', t => {
+test('a removed server persists its removal before it stops, and logs the removal at its next start', t => {
   const server = replica({ terms: [1] });
   receiveConfig(server, 10, configWithoutN0);
   receiveFacts(server, 20, ackFact('n1'), ackFact('n2'));
@@ -179,7 +179,7 @@ test('a removed server neither adopts an old configuration nor bootstraps a new 
   t.is(server.config, undefined);
 });
 
-test('a replaced data directory rejoins only when a configuration lists it again', t => {
+test('a replaced server rejoins only when a new configuration lists its data directory again', t => {
   const config = { ...nextConfigWith(pendingN0), id: configWithoutN0.id };
   const server = restartRemoved(config);
   fireHeartbeatTimer(server, 10);

@@ -110,7 +110,7 @@ test('after a clock jump, a leader cannot bound read staleness until a heartbeat
   t.is(getHorizon(server)?.asOf, monotonicMs(1030));
 });
 
-test('a new leader defers commits until the old lease expires, then commits on a timer', t => {
+test('a new leader defers commits until a timer signals that the previous leader’s lease has expired', t => {
   const server = replica({ term: 1 });
   server.leases.seenAt = monotonicMs(0);
   fireElectionTimer(server, 2000);
@@ -236,7 +236,7 @@ test('leadership is not transferred to a server that is recovering from log loss
   });
 });
 
-test('a leadership transfer releases the lease, refuses writes and ends when the target campaigns', t => {
+test('during a leadership transfer, the leader releases its lease and refuses writes, then steps down when the target campaigns', t => {
   const server = leaderWithTransferee();
   const effects = stepAt(server, 1012, { type: 'transferLeadership', id: 7, to: nodeId('n1') });
   t.is(leaseRemainingMs(server, monotonicMs(1012)), 0);
@@ -260,7 +260,7 @@ test('a leadership transfer releases the lease, refuses writes and ends when the
   t.is(server.role, 'follower');
 });
 
-test('after a transfer times out, the leader continues without a lease', t => {
+test('after a leadership transfer times out, the leader stays leader but holds no read lease', t => {
   const server = leaderWithTransferee();
   stepAt(server, 1012, { type: 'transferLeadership', id: 7, to: nodeId('n1') });
   // Keep a quorum acknowledging heartbeats, so that the leader does not step down.
@@ -276,7 +276,7 @@ test('after a transfer times out, the leader continues without a lease', t => {
   t.is(leaseRemainingMs(server, monotonicMs(2020)), 0);
 });
 
-test('a transfer target campaigns immediately, and its voters report no old lease', t => {
+test('a leadership transfer target campaigns immediately, and voters report no remaining lease for the old leader', t => {
   const transferee = replica({ term: 1 });
   receiveFacts(
     transferee,

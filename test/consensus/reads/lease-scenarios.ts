@@ -129,7 +129,7 @@ export const leaseScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'a restarted voter assumes that a full lease started at its restart',
+    title: 'a restarted voter assumes that the leader’s lease was renewed at the moment of the restart',
     holds: () => {
       const server = replica({ term: 1 });
       receiveFacts(server, 100, nextFact('n1', { term: 2, role: 'candidate', last: at(9, 9) }));

@@ -177,7 +177,7 @@ test('a server still remembers an earlier log truncation after it truncates entr
   t.deepEqual(truncateAfter(at(1, 2)), at(2, 3), 'the record must not cover later writes');
 });
 
-test('two log truncations are recorded as one if the remaining log ends in a term before the earlier truncation', t => {
+test('log truncation records are merged if the earlier truncation removed a later term than the log now ends in', t => {
   const server = replica({ terms: [1, 2, 2, 4], remembered: { removedFrom: at(3, 2) } });
   recordTruncation(server, { now: server.bootedAt, effects: [], outbox: [] }, at(4, 4).index);
   t.deepEqual(server.recovery.removedFrom, at(4, 2));
@@ -233,7 +233,7 @@ test('a server with a rolled-back data directory halts before it votes', t => {
   t.deepEqual(ofType(receiveFacts(replica({ term: 1 }), 20, candidate, another), 'halt'), []);
 });
 
-test('a server echoes a peer’s last known gossip fact back until the peer sends one at least as new', t => {
+test('a server sends a peer’s last known state back to that peer until the peer reports state at least as new', t => {
   const server = replica({ term: 1 });
   const echoesN1Fact = (effects: readonly Effect[]): boolean[] =>
     ofType(effects, 'send')

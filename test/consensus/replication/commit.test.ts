@@ -69,7 +69,7 @@ test('a leader ignores an acknowledgement from a server with an unexpected data 
   t.deepEqual(committed(receiveFacts(server, 1001, wiped)), []);
 });
 
-test('a leader uses a follower’s newest reported position, not its highest', t => {
+test('a leader counts a follower’s most recently reported log position, even if an earlier report was higher', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   stepAt(server, 1001, {
@@ -97,7 +97,7 @@ test('a leader ignores an acknowledgement beyond the end of its log', t => {
   );
 });
 
-test('a follower adopts a commit position within its log only if the term matches', t => {
+test('a follower adopts a commit index only if its own entry at that index has the committed term', t => {
   const server = replica({ terms: [1, 1, 2] });
   receiveFacts(server, 1, fact('n1', { term: 3, commit: at(3, 2) }));
   t.is(server.commit.index, 0 as never);
@@ -105,7 +105,7 @@ test('a follower adopts a commit position within its log only if the term matche
   t.deepEqual(server.commit, at(1, 2));
 });
 
-test('a follower commits its entire log if a later entry of its last term is committed', t => {
+test('a follower commits its entire log when the commit position is beyond its last entry and in the same term', t => {
   const server = replica({ terms: [1, 2, 2] });
   receiveFacts(server, 1, fact('n1', { term: 2, commit: at(2, 9) }));
   t.deepEqual(server.commit, at(2, 3));

@@ -123,7 +123,7 @@ test('a follower keeps only one UpdatePosition in flight on a high-latency link'
   t.deepEqual(sentMessages(effects), [report]);
 });
 
-test('a sync source announces a commit in an empty batch if no entries follow soon', t => {
+test('a sync source sends the new commit index in an empty batch when it has no entries to send', t => {
   const source = createFollower([1, 1], 1);
   const puller = fact('n2', { term: 1, durable: at(1, 2), last: at(1, 2) });
   const flow = { logGeneration: 0, consumedBytes: 0, windowBytes: 4000 };
@@ -179,7 +179,7 @@ test('a follower truncates only the conflicting suffix when the source has a lat
   ]);
 });
 
-test('a follower does not truncate unless the source has a later last term', t => {
+test('a follower truncates its log only if the sync source’s log ends in a later term', t => {
   const server = createFollower([1, 2, 2], 3);
   deliver(server, { prev: at(1, 1), entries: makeEntries([1], 2), sourceLast: at(2, 9) });
   t.deepEqual(logTerms(server), [1, 2, 2]);
@@ -198,7 +198,7 @@ test('a follower never truncates committed entries', t => {
   t.true(ofType(effects, 'tell').some(({ event }) => event.type === 'truncationRefused'));
 });
 
-test('entries of a later term raise the term before they are appended', t => {
+test('a follower advances its current term before appending entries from a later term', t => {
   const server = createFollower([1], 1);
   const effects = receive(
     server,
@@ -297,7 +297,7 @@ test('a sync source sends entries from the requested position, up to the flow-co
   t.deepEqual(pull({ consumedBytes: 1000 }).length, 0, 'a duplicate window update has no effect');
 });
 
-test('a sync source refuses a diverged pull with a hint where the logs may match', t => {
+test('a sync source refuses a pull from a diverged follower and suggests a position where their logs may match', t => {
   const server = replica({ terms: [1, 1, 3] });
   const [body] = sentMessages(
     receive(

@@ -166,7 +166,7 @@ const latencyScenarios: readonly Scenario[] = [
   },
   {
     title:
-      'of two nearby followers far from the leader, the one with the higher ID starts pulling from the other sooner',
+      'when two followers could each replicate from the other, the follower with the higher ID switches first',
     holds: () => {
       const [first, second] = [measureSwitchMs('n0'), measureSwitchMs('n2')];
       return second < 6000 && first > second + 2000 && first < 12_000;

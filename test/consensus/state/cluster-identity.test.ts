@@ -69,7 +69,7 @@ test('cluster names are compared only if one side has no cluster ID', t => {
   t.deepEqual(sentMessages(receiveEnvelope(server, 20, withoutId, fact('n2'))), []);
 });
 
-test('every leader derives the same ID for a cluster that has none', t => {
+test('every leader derives the same cluster ID when the configuration has no cluster ID', t => {
   const older = { ...threeServers, clusterId: undefined };
   const server = replica({ config: older });
   makeLeader(server, 1000);

@@ -72,7 +72,7 @@ export const admissionCases: readonly Case[] = [
   },
   {
     title:
-      'commands above the feature level are retryable during a raise, and rejected while a member is outdated',
+      'commands that need a higher feature level are retryable while the level is being raised, and rejected while a member runs an older release',
     run: () => {
       const state = createReplicatedState();
       let outdated: readonly string[] = ['n2'];

@@ -97,7 +97,7 @@ export const featureLevelCases: readonly Case[] = [
   },
   {
     title:
-      'a new cluster raises its feature level without waiting for members that have not reported',
+      'a new cluster raises its feature level without waiting for every member to report its supported level',
     run: () => {
       const { advance, apply, state, world, raises } = createLeader({ n0: 3, n1: 2, n2: 0 });
       advance();
@@ -122,7 +122,7 @@ export const featureLevelCases: readonly Case[] = [
     },
   },
   {
-    title: 'a feature level raise is not proposed again while it is in flight',
+    title: 'the leader does not propose a feature level increase while an earlier proposal is in flight',
     run: () => {
       const { advance, apply, raises } = createLeader({ n0: 3, n1: 2, n2: 2 });
       advance();
@@ -133,7 +133,7 @@ export const featureLevelCases: readonly Case[] = [
     },
   },
   {
-    title: 'a rejected feature level raise is retried',
+    title: 'the leader retries a rejected proposal to increase the feature level',
     run: () => {
       const { advance, wait, world, raises } = createLeader({ n0: 3, n1: 2, n2: 2 });
       world.isBusy = true;

@@ -38,7 +38,7 @@ test('the host queues events until it is started', t => {
   t.true(kinds.includes('append'));
 });
 
-test('the host stops after a step throws, and rethrows the error from a timer', t => {
+test('the replica host stops when a consensus step throws, and rethrows the error asynchronously', t => {
   const { host, timers } = createTestHost();
   let steps = 0;
   host.start(() => {
@@ -54,7 +54,7 @@ test('the host stops after a step throws, and rethrows the error from a timer', 
   t.throws(() => timers.at(-1)?.(), { message: /only applied entries may be compacted/ });
 });
 
-test('wallNow follows the wall clock after a suspend', t => {
+test('wallNow() matches the system clock after the machine resumes from suspend', t => {
   const { host, times } = createTestHost();
   host.start(() => undefined);
   times.wallMs += 48 * 60 * 60 * 1000;

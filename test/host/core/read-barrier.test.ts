@@ -56,7 +56,7 @@ function stuckFollower() {
   return { read, pass: advanceTime, requests, timers };
 }
 
-test('a bounded-staleness read is rejected within its bound if the entry it waits for is never applied', t => {
+test('a bounded-staleness read times out within its staleness limit if the entry it waits for is never applied', t => {
   const { read, pass: advanceTime, timers } = stuckFollower();
   const results: (string | ReadRejection)[] = [];
   for (let count = 0; count < 100; count += 1) {

@@ -88,7 +88,7 @@ const local = { consistency: 'local', maxStalenessMs: 0, minIndex: 0 } as const;
 
 export const upgradingCases: readonly Case[] = [
   {
-    title: 'a 0.1 data directory is detected from its snapshot or from the first command after it',
+    title: 'a data directory from release 0.1 is recognized by its snapshot or by the first command after the snapshot',
     run: async () => {
       const log = firstLegacyLog();
       assert.equal(await isLegacy(loadLegacySnapshot(log).state, []), true);
@@ -107,7 +107,7 @@ export const upgradingCases: readonly Case[] = [
     },
   },
   {
-    title: 'reads and writes are rejected until all members are upgraded, naming the outdated ones',
+    title: 'until all members are upgraded, reads and writes fail with an error that lists the outdated members',
     run: async () => {
       const { state } = loadLegacySnapshot(firstLegacyLog());
       const { context } = createLeader(state, ['n1', 'n2']);
@@ -125,7 +125,7 @@ export const upgradingCases: readonly Case[] = [
     },
   },
   {
-    title: 'the leader proposes no expiry ticks until a 0.1 state is upgraded',
+    title: 'the leader proposes no expiry commands until state from release 0.1 is upgraded',
     run: () => {
       const { state } = loadLegacySnapshot(firstLegacyLog());
       const { context, proposed, advance } = createLeader(state, []);
@@ -143,7 +143,7 @@ export const upgradingCases: readonly Case[] = [
     },
   },
   {
-    title: 'unarchived journal entries of a 0.1 snapshot are located in the log',
+    title: 'after loading a snapshot from release 0.1, journal entries that were never archived are found in the Raft log',
     run: async () => {
       const { entries, snapshots } = firstLegacyLog();
       for (const from of snapshots.keys()) {

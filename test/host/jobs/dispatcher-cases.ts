@@ -118,7 +118,7 @@ const claimRequest = (id: string, max = 1) => ({
 
 export const jobDispatcherCases: readonly Case[] = [
   {
-    title: 'waiting workers add no log entries, and a job is claimed in the batch that adds it',
+    title: 'idle workers cause no log writes, and a new job is added and claimed in the same log batch',
     run: () => {
       const { open, add, commit, log, responses } = createLeader();
       const connection = open();
@@ -132,7 +132,7 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'jobs are assigned in arrival order, with several claims per entry',
+    title: 'jobs are assigned to workers in arrival order, with several claims batched into one log entry',
     run: () => {
       const { open, add, commit, claims, responses } = createLeader();
       add('1', '2', '3');
@@ -183,7 +183,7 @@ export const jobDispatcherCases: readonly Case[] = [
   },
   {
     title:
-      'a request that stops waiting gets its response only after its claim in flight is applied',
+      'a job claim request that stops waiting is answered only after its in-flight claim is applied',
     run: () => {
       const { open, add, commit, responses } = createLeader();
       const connection = open();
@@ -199,7 +199,7 @@ export const jobDispatcherCases: readonly Case[] = [
   },
   {
     title:
-      'a new leader does not answer a claim request with no jobs until it has applied earlier claims',
+      'a new leader applies earlier job claims before it tells a worker that no jobs are available',
     run: () => {
       const { open, add, commit, responses, reelect, append } = createLeader();
       open().claim(claimRequest('a'));
@@ -234,7 +234,7 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'jobs that were sent stay with their worker when its connection breaks',
+    title: 'jobs already delivered to a worker stay claimed when the worker’s connection breaks',
     run: () => {
       const { open, add, commit, responses, wait } = createLeader();
       const connection = open();

@@ -170,7 +170,7 @@ export const leaseCheckpointCases: readonly Case[] = [
     },
   },
   {
-    title: 'a keep-alive waits for a commit while the first command of the term is in flight',
+    title: 'a lease keep-alive is not confirmed while the new leader’s first command is still uncommitted',
     run: async () => {
       const leader = withLease(600_000);
       await leader.keepAlive();
@@ -194,7 +194,7 @@ export const leaseCheckpointCases: readonly Case[] = [
     },
   },
   {
-    title: 'a renewal in flight does not undo a later keep-alive',
+    title: 'a lease renewal that is still being replicated does not undo a later keep-alive',
     run: async () => {
       const leader = new FakeLeader().propose(acquire(8000)).commit();
       const token = leader.state.token;
@@ -228,7 +228,7 @@ export const leaseCheckpointCases: readonly Case[] = [
     },
   },
   {
-    title: 'a lease has its full TTL after a restore',
+    title: 'a lease has its full TTL again after the cluster is restored from a backup',
     run: () => {
       const leader = withLease(8000).wait(6000);
       replaceState(leader.state, createRestoredState(leader.state, 1e12));

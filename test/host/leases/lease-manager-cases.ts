@@ -166,7 +166,7 @@ export const leaseManagerCases: readonly Case[] = [
     },
   },
   {
-    title: 'a renewal through the log restarts the TTL',
+    title: 'a lease renewal committed through the Raft log restarts the lease’s TTL',
     run: () => {
       const { write, advanceTo, ended } = createLeader();
       const put = { op: 'keys.put', value: 'v', type: 't', lease: undefined, wantsPrevious: false };
@@ -221,7 +221,7 @@ export const leaseManagerCases: readonly Case[] = [
     },
   },
   {
-    title: 'a rejected expiry proposal is retried until the lease ends',
+    title: 'the leader retries a rejected proposal to expire a lease until the lease is removed',
     run: () => {
       const { write, advanceTo, world, ended } = createLeader();
       write(grant(500));
@@ -295,7 +295,7 @@ export const leaseManagerCases: readonly Case[] = [
     },
   },
   {
-    title: 'a keep-alive returns a TTL of 0 once the expiry has been proposed',
+    title: 'a lease keep-alive returns a TTL of 0 once the leader has proposed expiring the lease',
     run: () => {
       const { write, advanceTo, world, ended, manager, deferred, state } = createLeader();
       write(grant(500));

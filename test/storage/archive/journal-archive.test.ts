@@ -25,7 +25,7 @@ async function readFrom(archive: JournalArchive, seq: number): Promise<ArchivedB
 }
 const unlimited = { maxBytes: undefined, maxAgeMs: undefined };
 
-test('batches can be read from any sequence number, across files and restarts', async t => {
+test('archived journal batches can be read from any sequence number, across files and restarts', async t => {
   const disk = new SimulatedDisk();
   const archive = await JournalArchive.open(disk, directory);
   t.is(archive.firstSeq, undefined);
@@ -40,7 +40,7 @@ test('batches can be read from any sequence number, across files and restarts', 
   }
 });
 
-test('the archive rolls over large files, and retention drops the oldest', async t => {
+test('the journal archive starts a new file at the size limit, and retention deletes the oldest files', async t => {
   const disk = new SimulatedDisk();
   const archive = await JournalArchive.open(disk, directory);
   await archive.add(toAsync(batches(1, 6, 9_000_000)), 100);
@@ -59,7 +59,7 @@ test('the archive rolls over large files, and retention drops the oldest', async
   t.is(archive.firstSeq, 9, 'the newest file is always kept');
 });
 
-test('a power loss during add keeps existing batches and adds all new ones or none', async t => {
+test('a power loss while appending to the archive keeps existing batches and adds either all new batches or none', async t => {
   const baseline = new SimulatedDisk();
   const first = await JournalArchive.open(baseline, directory);
   await first.add(toAsync(batches(1, 4)), 20);
@@ -163,7 +163,7 @@ test('archive retention measures age from the newest entry’s timestamp if that
   t.is(archive.firstSeq, 1);
 });
 
-test('a lost file is reported as a missing range, but a dropped file is not', async t => {
+test('a lost archive file is reported as a gap, but a file deleted by retention is not', async t => {
   const disk = new SimulatedDisk();
   const archive = await filledArchive(disk);
   t.deepEqual(archive.missing, []);
@@ -194,11 +194,11 @@ test('sequence numbers continue after all archive files are lost', async t => {
   t.deepEqual(await readFrom(empty, 33), batches(33, 2));
 });
 
-test('extending the archive adds a range of entries completely and once, or not at all', async t => {
+test('extending the journal archive with a range of entries is atomic and idempotent', async t => {
   t.is(await checkExtending(), undefined);
 });
 
-test('an interrupted transfer leaks no file and can be retried', async t => {
+test('an interrupted transfer of archived journal entries leaks no file and can be retried', async t => {
   t.is(await checkInterruptedTransfer(), undefined);
 });
 
@@ -206,7 +206,7 @@ test('reading a file dropped by retention does not report corruption', async t =
   t.is(await checkDropped(), undefined);
 });
 
-test('a hold on the archive protects files from retention only from the held sequence number onward', async t => {
+test('a retention hold protects only the archive files at or after its sequence number', async t => {
   const disk = new SimulatedDisk();
   const archive = await JournalArchive.open(disk, directory);
   for (let first = 1; first <= 31; first += 10)

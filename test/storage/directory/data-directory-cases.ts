@@ -140,7 +140,7 @@ export const dataDirectoryCases: readonly Case[] = [
     assertForeignFilesIntact(path);
   }),
   inDirectory(
-    'an installation interrupted at any step leaves the old or the new state',
+    'installing new state into a data directory leaves either the old or the new state if interrupted at any step',
     async root => {
       const outcomes = new Set<Generation>();
       for (let count = 0, isDone = false; !isDone; count += 1) {
@@ -165,7 +165,7 @@ export const dataDirectoryCases: readonly Case[] = [
     },
   ),
   inDirectory(
-    'an installation syncs each phase before the next, and before it returns',
+    'installing new state into a data directory syncs each phase to disk before continuing or returning',
     async path => {
       await writeState(path, 'old');
       const unsynced = new Set<string>();

@@ -45,7 +45,7 @@ class SmallDisk extends SimulatedDisk {
   }
 }
 
-test('the disk counts as full before space runs out, and recovers only with ample space', async t => {
+test('the disk is reported full before space runs out, and stays so until free space is well above the threshold', async t => {
   const disk = new SmallDisk();
   const space = new DiskSpace(disk, directory, reserveBytes);
   const events: unknown[] = [];

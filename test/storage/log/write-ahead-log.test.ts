@@ -44,7 +44,7 @@ test('an entry appended just as the log goes idle is written without delay', asy
   t.true(endOffset < 96 + count * 56, 'no idle mark was written between the entries');
 });
 
-test('concurrent appends share a sync', async t => {
+test('concurrent log appends share one fsync', async t => {
   const disk = new SimulatedDisk();
   const { log } = await openLog(disk);
   for (let index = 1; index <= 50; index += 1) log.append([entry(index, 1, 1)], 0);
@@ -56,7 +56,7 @@ test('recovery of a corrupt log returns every entry or reports the loss', async 
   t.deepEqual(await checkBitFlips(), []);
 });
 
-test('a missing segment is reported, earlier ones are kept and later ones quarantined', async t => {
+test('log recovery reports a missing segment, keeps the segments before it and quarantines those after it', async t => {
   const disk = await filledDisk(24);
   const [, second = '', third = ''] = disk.paths().filter(path => path.endsWith('.wal'));
   const [from, next] = [getFirstIndex(second), getFirstIndex(third)];
@@ -71,7 +71,7 @@ test('a missing segment is reported, earlier ones are kept and later ones quaran
   t.true(openMetadata(disk).isRecovering);
 });
 
-test('a torn durability mark at the end of a full segment is harmless', async t => {
+test('log recovery tolerates a partially written sync marker at the end of a full segment', async t => {
   const disk = new SimulatedDisk();
   const { log } = await openLog(disk);
   log.append(entriesFrom(1, 8), 0);
@@ -125,7 +125,7 @@ test('a corrupt log that peers cannot rebuild fails startup and is left untouche
   t.false(openMetadata(disk).isRecovering);
 });
 
-test('corruption in entries that the snapshot covers loses nothing', async t => {
+test('log corruption causes no data loss if the snapshot covers the corrupt entries', async t => {
   const disk = await filledDisk(40);
   const [first = '', second = '', third = ''] = disk.paths().filter(path => path.endsWith('.wal'));
   disk.overwrite(first, disk.content(first).fill(0, 200, 300));
@@ -268,7 +268,7 @@ test('a log file of another data directory is refused', async t => {
   t.is(recovered.lastIndex, 0 as LogIndex, 'a segment with an incomplete header is discarded');
 });
 
-test('reads and compaction right after a reset do not see the old log', async t => {
+test('reads and compaction right after a log reset do not see entries from before the reset', async t => {
   const disk = new SimulatedDisk();
   const failed = (error: Error): void => t.fail(error.message);
   let durable = 0;

@@ -62,7 +62,7 @@ export const writeThroughCases: readonly Case[] = [
     },
   },
   ...(['write', 'flush'] as const).map((phase, index) => ({
-    title: `records are rewritten, not just synced, if the ${phase} runs out of space`,
+    title: `log records are written again if the disk runs out of space in the ${phase} phase`,
     run: async () => {
       const { disk, segment } = await createFixture();
       disk.errorAt = disk.operationCount + 1 + index;

@@ -26,7 +26,7 @@ const version1 = {
   },
 };
 
-test('format 1 metadata is readable and gains a checksum on the first write', t => {
+test('metadata in format version 1 is readable and gains a checksum on the first write', t => {
   const disk = diskWith(version1);
   const metadata = open(disk);
   t.is(metadata.term, 4 as Term);
@@ -60,7 +60,7 @@ test('edited metadata and metadata without its checksum are rejected', t => {
   }
 });
 
-test('the corruption check ignores the order in which fields were set', t => {
+test('the metadata corruption check does not depend on the order in which fields were set', t => {
   const metadata = open(diskWith(version1));
   const member = { hasMoved: false, isVoter: true, isLeaving: false, address: 'here:1' };
   metadata.persistConfig({

@@ -98,7 +98,7 @@ test('writeBackup rejects items that do not match the header and leaves no file'
   }
 });
 
-test('a format 1 backup is readable', async t => {
+test('a backup in format version 1 is readable', async t => {
   const disk = new SimulatedDisk(new Map([[path, readFileSync('test/fixtures/format-1.backup')]]));
   const header = await readBackupHeader(disk, path);
   t.is(header.clusterName, 'gossip-raft');

@@ -10,7 +10,7 @@ import {
   verifyNewest,
 } from './snapshot-crashes.ts';
 
-test('a snapshot round-trips, and only the newest is kept', async t => {
+test('a written snapshot reads back unchanged, and older snapshots are deleted', async t => {
   const disk = new SimulatedDisk();
   await writeSnapshot(disk, directory, header(7), sampleRecords(7));
   await writeSnapshot(disk, directory, header(20), sampleRecords(20));

@@ -59,7 +59,7 @@ async function socketTo(t: ExecutionContext, port: number): Promise<Socket> {
 
 const isClosed = (socket: Socket) => until('the connection is closed', () => socket.closed);
 
-test('a port that is in use is tried again until it is free', async t => {
+test('the gRPC server retries listening on a busy port until the port is free', async t => {
   const [port = 0] = await freePorts(1);
   const other = createServer().listen(port, host);
   await once(other, 'listening');
@@ -121,7 +121,7 @@ test('silent and non-HTTP/2 connections are rejected with a reason', async t => 
   t.is(refusals.length, 4);
 });
 
-test('streams of one connection beyond the limit wait until others end', async t => {
+test('gRPC streams above the per-connection limit wait until other streams end', async t => {
   const { port, open } = await countingServer(t);
   const openStream = connectClient(t, port);
   openStream();

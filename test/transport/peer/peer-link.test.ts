@@ -57,7 +57,7 @@ function linkTo(
   return { link, connections: () => connections };
 }
 
-test('a link reconnects to the peer’s new address first', async t => {
+test('after a peer’s address changes, reconnection tries the new address first', async t => {
   const [old, moved] = [await silentServer(t), await silentServer(t)];
   // With this long timeout, the link would hang if it tried the old address first.
   const { link, connections } = linkTo(t, old.address, 3_600_000);

@@ -29,12 +29,12 @@ async function healedAfter(
   return healedAt;
 }
 
-test('a partitioned link reconnects as soon as a probe succeeds', async t => {
+test('a connection to a partitioned peer is reopened as soon as a TCP probe succeeds', async t => {
   t.is(await healedAfter(t, ['silent', 'silent', 'open', 'open']), 3);
   t.is(await healedAfter(t, ['unreachable', 'open']), 2);
 });
 
-test('probes trigger no reconnect for a slow or crashed peer', async t => {
+test('TCP probes do not trigger a reconnect when the peer is slow or has crashed', async t => {
   t.is(await healedAfter(t, ['open', 'open', 'open']), undefined);
   t.is(await healedAfter(t, ['refused', 'open', 'open']), undefined);
 });

@@ -114,7 +114,7 @@ export const streamOwnerScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'a vote reply goes to the pending call, not to cancelled ones',
+    title: 'a vote reply is sent on the pending RequestVote call, not on cancelled calls',
     holds: () => {
       const { inbound, handlers } = createInboundStreams();
       const answered: string[] = [];

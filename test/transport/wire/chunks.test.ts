@@ -72,7 +72,7 @@ test('chunks with an invalid size, offset or total are rejected', t => {
   t.throws(addChunk(20_000, 0, 2 ** 60), { message: /piece.totalBytes/ });
 });
 
-test('senders share one reassembly budget, and a dropped payload frees its share', t => {
+test('all senders share one memory limit for chunk reassembly, and dropping a payload frees its memory', t => {
   const budget = createBudget(3 * chunkMaxBytes);
   const assemblers = Array.from({ length: 4 }, () => new ChunkAssembler(budget));
   const [firstAssembler, , , last] = assemblers;

@@ -224,7 +224,7 @@ const roundTrip = (reply: Extract<MessageBody, { type: 'pullBatch' | 'pullRefuse
   );
 };
 
-test('pull replies round-trip', t => {
+test('PullEntries replies are unchanged after encoding and decoding', t => {
   fc.assert(
     fc.property(anyReply, reply => {
       t.deepEqual(plain(roundTrip(reply)), plain([reply]));
