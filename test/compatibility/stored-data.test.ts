@@ -15,7 +15,7 @@ async function compareResponses(cluster: TestCluster, release: ReleaseFiles, sou
 }
 
 for (const release of listRecordedReleases()) {
-  test(`a data directory of ${release.version} gives the same responses, metrics and raft.db`, async t => {
+  test(`a server started on a data directory from release ${release.version} gives the same responses, metrics and raft.db as that release`, async t => {
     const cluster = await TestCluster.create(t, { count: 1, hasDatabase: true });
     t.deepEqual(await compareResponses(cluster, release, 'data-directory'), []);
 
@@ -29,7 +29,7 @@ for (const release of listRecordedReleases()) {
     t.deepEqual(await compare(), []);
   });
 
-  test(`a restored backup of ${release.version} gives the same responses`, async t => {
+  test(`a cluster restored from a backup of release ${release.version} gives the same responses as that release`, async t => {
     const cluster = await TestCluster.create(t, { count: 1 });
     t.deepEqual(await compareResponses(cluster, release, 'backup'), []);
   });

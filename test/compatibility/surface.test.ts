@@ -10,7 +10,7 @@ import { extractPackageTypes, extractTypes } from './type-graph.ts';
 const surface = await listSurface();
 
 for (const release of listRecordedReleases()) {
-  test(`exports and their types are compatible with ${release.version}`, t => {
+  test(`the package's exports and their types are compatible with release ${release.version}`, t => {
     t.deepEqual(findTypeBreaks(release.readTypes(), extractPackageTypes()), []);
   });
 

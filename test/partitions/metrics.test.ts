@@ -18,14 +18,14 @@ const sample = (
   })),
 });
 
-test('link patterns are resolved relative to the leader', t => {
+test("a partition scenario's patterns of blocked links are resolved to servers relative to the leader", t => {
   const servers = ['n2', 'n0', 'n1'];
   t.deepEqual(parseLinks('L-A B>L', servers), ['n2 n0', 'n0 n2', 'n1 n2']);
   t.deepEqual(parseLinks('*>L', servers), ['n0 n2', 'n1 n2']);
   t.deepEqual(parseLinks('', servers), []);
 });
 
-test('write gaps include those at the start and end of the partition', t => {
+test('the measured gaps between successful writes include those at the start and end of the partition', t => {
   t.deepEqual(findWriteGaps([900, 1500, 1600, 4100, 5100], times), [
     { atMs: 0, lengthMs: 500 },
     { atMs: 600, lengthMs: 2500 },
