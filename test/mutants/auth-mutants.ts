@@ -119,6 +119,10 @@ export const authMutants: readonly Mutant[] = [
     inFile('machines/runtime/authorize.ts', 'owner === ownerOf(states, principal)', 'true'),
   ),
   machineMutant(
+    'auth state: a user may adopt a session',
+    inFile('machines/runtime/authorize.ts', 'mayAdopt && ', ''),
+  ),
+  machineMutant(
     'auth state: snapshots lose the session owners',
     inFile(
       'machines/runtime/snapshot-records.ts',

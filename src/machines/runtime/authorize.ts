@@ -63,9 +63,15 @@ export function authorizeSession(
 ): Denial | undefined {
   if (principal === undefined) return missingToken;
   if (principal.kind === 'anonymous') return undefined;
-  const owner = sessions.byId.get(id)?.owner;
+  const session = sessions.byId.get(id);
+  const owner = session?.owner;
+  // A session from before the cluster was secured caches results that a user's grants may not
+  // cover. An evicted one is allowed, so that its client learns that it has expired.
+  const mayAdopt =
+    session === undefined || principal.kind === 'server' || principal.kind === 'gateway';
   // Session IDs are log indexes, so a caller could subscribe to one before its owner opens it.
-  const isAllowed = owner === undefined ? id <= appliedIndex : owner === ownerOf(states, principal);
+  const isAllowed =
+    owner === undefined ? mayAdopt && id <= appliedIndex : owner === ownerOf(states, principal);
   if (isAllowed) return undefined;
   const detail = `${describePrincipal(states, principal)} lacks ownership of session ${id}`;
   return { code: 'permissionDenied', detail };

@@ -156,8 +156,7 @@ export const enforcementCases: readonly Case[] = [
     },
   },
   {
-    title:
-      'a session belongs to the user who opened it, or else to the first authenticated user who uses it',
+    title: 'a session belongs to the user who opened it, or else to its first verified sender',
     run: () => {
       const log = new SecuredLog();
       const ann = log.addUser('ann');
@@ -179,6 +178,19 @@ export const enforcementCases: readonly Case[] = [
       assert.equal(authorizeSession(log.state, ann, opened + 1)?.code, 'permissionDenied');
       log.apply(log.encode([[admin, increment]], 'another owner'));
       assert.equal(log.value('n'), undefined);
+    },
+  },
+  {
+    title: 'a gateway may adopt a session without an owner, but a user may not',
+    run: () => {
+      const log = new SecuredLog();
+      const ann = log.addUser('ann');
+      log.apply(encodeCommand({ type: 'openSession', nonce: '' }));
+      const id = log.state.appliedIndex;
+      assert.equal(authorizeSession(log.state, { kind: 'gateway', name: 'g' }, id), undefined);
+      for (const user of [ann, { kind: 'user', name: 'ann' } as const]) {
+        assert.equal(authorizeSession(log.state, user, id)?.code, 'permissionDenied');
+      }
     },
   },
   {
