@@ -84,7 +84,8 @@ export class ClusterLinks {
     const { clusterName, security, pendingMaxBytes, stallMs } = this.#options;
     // The seed servers may have left the cluster since the main link was opened.
     const seeds = forwardsTokens ? this.main.directory.addresses : this.#options.servers;
-    const directory = new ServerDirectory(clusterName, seeds, security, forwardsTokens);
+    const store = forwardsTokens ? this.main.directory.credentials?.store : undefined;
+    const directory = new ServerDirectory(clusterName, seeds, security, store);
     const finder = new LeaderFinder(directory);
     const pipeline = new CommandPipeline({ directory, finder, pendingMaxBytes, stallMs });
     const calls = new ServerCalls(directory, finder, () => this.leader);

@@ -36,12 +36,15 @@ export class ClientCredentials {
   readonly hasToken: boolean;
   readonly #metadata = new Metadata();
 
-  /** Throws a StartupError if the token or a TLS file is unusable. */
-  constructor(security: ClientSecurity, forwardsTokens = false) {
+  /**
+   * Throws a StartupError if the token or a TLS file is unusable. Connections that forward tokens
+   * pass their client's store as `forwardingStore`, because the files may have become invalid.
+   */
+  constructor(security: ClientSecurity, forwardingStore?: CredentialStore) {
     const { token, ca, identity, isGateway } = security;
     if (token !== undefined && !isTokenWellFormed(token)) throw new StartupError(malformedMessage);
-    this.store = new CredentialStore(security, { ca, identity });
-    this.hasToken = token !== undefined || forwardsTokens;
+    this.store = forwardingStore ?? new CredentialStore(security, { ca, identity });
+    this.hasToken = token !== undefined || forwardingStore !== undefined;
     if (this.hasToken && this.store.current.tls === undefined) {
       this.store.close();
       throw new StartupError(plaintextMessage);

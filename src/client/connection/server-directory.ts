@@ -1,6 +1,7 @@
 import { resolveMemberAddress } from '../../common/addresses.ts';
 import { compareConfigIds } from '../../consensus/state/position.ts';
 import type { Config } from '../../consensus/state/types.ts';
+import type { CredentialStore } from '../../security/credential-store.ts';
 import { toGrpcAddress } from '../../transport/grpc/channel-options.ts';
 import { readConfig } from '../../transport/wire/gossip.ts';
 import { ClientCredentials, type ClientSecurity } from './client-credentials.ts';
@@ -39,9 +40,9 @@ export class ServerDirectory {
     clusterName: string,
     seeds: readonly ServerAddress[],
     security?: ClientSecurity,
-    forwardsTokens = false,
+    forwardingStore?: CredentialStore,
   ) {
-    this.credentials = security && new ClientCredentials(security, forwardsTokens);
+    this.credentials = security && new ClientCredentials(security, forwardingStore);
     this.#identity = new ClusterIdentity(clusterName);
     this.#seeds = seeds;
     this.#entries = seeds.map(address => this.#connect(address));
