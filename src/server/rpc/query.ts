@@ -26,6 +26,8 @@ const waitShare = 0.9;
  * other queries share.
  */
 const responseMaxBytes = messageMaxBytes - 1024;
+/** The only query that needs no credentials. */
+const publicQuery = 'auth.invitation';
 
 /** Handles Query: reads from one state machine and reports the consistency achieved. */
 export const query =
@@ -115,6 +117,9 @@ function parseRequest(
     if (level === undefined) throw new MalformedBytes('unknown consistency level');
     if (!Number.isSafeInteger(minIndex))
       throw new MalformedBytes('minIndex must be a safe integer');
+    // Callers without credentials could otherwise fill the wait list that all reads share.
+    if (name === publicQuery && minIndex !== 0)
+      throw new MalformedBytes(`${publicQuery} takes no minIndex`);
     const query = decodeQuery(name as QueryName, fields);
     const options = { consistency: level, maxStalenessMs, minIndex, waitMaxMs };
     return { name: name as QueryName, fields: query, options };
@@ -130,5 +135,7 @@ function mirrorRequest(
   fields: QueryFields<QueryName>,
 ): void {
   if (textMirror === undefined || host.view().role !== 'leader') return;
+  // Callers without credentials must not be able to write to the disk.
+  if (name === publicQuery) return;
   textMirror.emit({ type: 'requestReceived', operation: formatQuery(name, fields) });
 }

@@ -1,11 +1,12 @@
 import { X509Certificate } from 'node:crypto';
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { inspect } from 'node:util';
 import test from 'ava';
 import { ServerDirectory } from '../../../src/client/connection/server-directory.ts';
 import { connect } from '../../../src/sdk/client.ts';
 import { describeCertificate } from '../../../src/security/certificates.ts';
+import { identityFiles } from '../../../src/security/tls-files.ts';
 import { createToken, parseToken } from '../../../src/security/token.ts';
 import { putKey } from '../../fixtures/commands.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
@@ -64,6 +65,30 @@ test.serial('a user certificate has the rights of its user until it is revoked',
     expiresAtMs,
   });
   await t.throwsAsync(read(client, 'h/'), { code: 'unauthenticated', message: /revoked/ });
+});
+
+test.serial('the public invitation query cannot wait for a log index', async t => {
+  const client = servers.connect({});
+  const query = (minIndex: number) =>
+    client.query(
+      'auth.invitation',
+      { proofHash: '0' },
+      { consistency: 'local', minIndex },
+      timeoutMs,
+    );
+  t.is(await outcome(query(0)), 'ok');
+  await t.throwsAsync(query(2 ** 40), { message: /takes no minIndex/ });
+});
+
+test.serial('a gateway forwards its first token while its key file is invalid', async t => {
+  const { directory, adminToken } = servers.cluster.security;
+  const identity = { kind: 'gateway' } as const;
+  const gateway = servers.connect({ identity });
+  const { key } = identityFiles(directory, identity);
+  const original = readFileSync(key);
+  t.teardown(() => writeFileSync(key, original));
+  writeFileSync(key, '');
+  t.is(await outcome(read(gateway.withToken(adminToken), 'a')), 'ok');
 });
 
 test.serial('revocation ends a backup in progress', async t => {
