@@ -79,7 +79,7 @@ for (const [target, method, values, expected] of mistakes) {
 for (const { title, run } of keySelectorCases)
   test(title, t => t.notThrowsAsync(async () => run()));
 
-test('every public method that takes arguments checks them', async t => {
+test('every public client method that takes arguments validates them', async t => {
   for (const target of [client, keys]) {
     const members = Object.getOwnPropertyDescriptors(Object.getPrototypeOf(target));
     for (const [name, { value }] of Object.entries(members)) {

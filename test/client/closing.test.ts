@@ -48,7 +48,7 @@ const createClient = (port: number, connectsAtOnce: boolean): ClusterClient =>
     connectsAtOnce,
   });
 
-test('close throws nothing at any point while the client is connecting', async t => {
+test('closing the client does not throw at any stage of connecting', async t => {
   let subscribed = (): void => undefined;
   const leader = await startSilentLeader(() => subscribed());
   t.teardown(leader.close);
@@ -79,7 +79,7 @@ const retriesEndMs = 500;
 
 const { start, end } = keyRange({ limit: 1 });
 
-test('close rejects pending and later requests, and stops retries and watches', async t => {
+test('closing the client rejects pending and later requests, and stops its retries and watches', async t => {
   const [port = 0] = await freePorts(1);
   const client = createClient(port, false);
   const filter = { start, end, puts: true, deletes: true, withPrevious: false };

@@ -57,7 +57,7 @@ test('writes from outside a browser succeed with any content type or none', asyn
   }
 });
 
-test('no route requires a header or content type from outside a browser', async t => {
+test('non-browser clients can call every route without a CSRF header or a content type', async t => {
   for (const { method, path } of routes.filter(route => route.method !== 'get')) {
     // The body is invalid, so that members and leadership stay as they are.
     const { status } = await send(method, path.replaceAll(/[:*]\w+/g, '7'), '[', form);
@@ -65,7 +65,7 @@ test('no route requires a header or content type from outside a browser', async 
   }
 });
 
-test('a route without a body accepts {} and rejects any other body', async t => {
+test('a route that takes no request body accepts {} and rejects any other body', async t => {
   for (const content of ['{}', ' { }\n']) {
     t.is((await send('POST', '/v1/kv/empty/incr', content, form)).status, 200);
   }
@@ -89,7 +89,7 @@ test('only the health probes and /metrics accept a Host header that is not on th
   }
 });
 
-test('errors introduced after 0.1.0 keep their status and code', async t => {
+test('errors introduced after version 0.1.0 keep their HTTP status and error code', async t => {
   for (const [method, path, content, status, code] of [
     ['GET', '/v1/kv/a?_=1', '', 400, 'badParameter'],
     ['GET', '/v1/kv/a?revision=0', '', 400, 'badParameter'],
@@ -106,7 +106,7 @@ test('errors introduced after 0.1.0 keep their status and code', async t => {
   t.like(body, { status: 403, code: 'foreignOrigin' });
 });
 
-test('a transaction with only put_all has a null revision', async t => {
+test('a transaction that only appends journal entries (put_all) returns a null revision', async t => {
   const reply = await send('POST', '/v1/txn', '{"then":[{"op":"put_all","entries":[{}]}]}');
   t.like(reply, { status: 200, body: { revision: null } });
 });

@@ -11,7 +11,7 @@ test('the idempotency fingerprint covers everything that affects a write', t => 
   t.is(checkFingerprints(), undefined);
 });
 
-test('valid cursors round-trip and invalid ones are rejected', t => {
+test('valid pagination cursors round-trip, and invalid ones are rejected', t => {
   t.is(checkCursors(), undefined);
 });
 

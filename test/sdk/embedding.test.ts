@@ -26,7 +26,7 @@ function connectToPort(t: ExecutionContext, envFile: string | Buffer): number | 
   return client.servers[0]?.port;
 }
 
-test('connect ignores .env content that belongs to the application', t => {
+test("connect() ignores unrelated or unparsable lines in the host application's .env file", t => {
   const lines = 'source ./secrets\nA="b" c\nGATEWAY_PORT=auto\nMY_RPC_PORT="1\n';
   t.is(connectToPort(t, lines), port);
   t.is(connectToPort(t, `${lines}RPC_PORT=${envPort}\n[section]`), envPort);
@@ -41,7 +41,7 @@ test('connect rejects an unusable RPC_PORT in .env', t => {
   }
 });
 
-test('runServer and runGateway work without callbacks or flags', async t => {
+test('runServer and runGateway work when their optional callbacks and flags are omitted', async t => {
   const configuration = loadConfiguration(writeConfig(t, `RPC_PORT=${serverPort}`), {});
   const { dataRoot } = configuration;
   const server = await runServer({ nodeId: 'n0', configuration, dataRoot, settings: {} as never });

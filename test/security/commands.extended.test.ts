@@ -26,7 +26,7 @@ function createWorkspace(t: Owner) {
   return { dir, config, load };
 }
 
-test.serial('init writes private secrets, prints none and overwrites nothing', async t => {
+test.serial('the init command writes secrets to owner-only files, does not print them and does not overwrite existing files', async t => {
   const { dir, config, load } = createWorkspace(t);
   const output = await runCli(dir, 'init --dir . --host raft.test n0=a.test:1');
   const token = readFileSync(join(dir, 'admin.token'), 'utf8').trim();
@@ -75,7 +75,7 @@ test.serial(
 );
 
 test.serial(
-  'CA rotation needs no old key, keeps hosts and enforces the order of steps',
+  'CA rotation works without the old CA key, preserves certificate host names and rejects steps run out of order',
   async t => {
     const { dir, config, load } = createWorkspace(t);
     const security = await TestSecurity.create(dir, []);

@@ -28,7 +28,7 @@ test('the credential store picks up a new security section and a renewed certifi
   t.deepEqual(changes, ['off accept', 'accept connect', 'connect connect']);
 });
 
-test('invalid credentials fail at startup, and on reload warn once and change nothing', async t => {
+test('invalid credentials cause an error at startup; on reload they cause one warning and the previous credentials stay in use', async t => {
   const { store, security, path, warnings } = await createStore(t, 'require');
   const { authority, directory } = security;
   const [valid, other] = [await authority.issue(n0), await authority.issue(n1)];

@@ -20,7 +20,7 @@ test('an invitation round-trips, and every truncation is rejected', t => {
   }
 });
 
-test('sealed files open only with the secret and only if unchanged', t => {
+test('encrypted join files can be decrypted only with the invitation secret and only if unmodified', t => {
   const files = { name: 'n1', address: 'a:1', configuration: '{}', cert: 'CERT', key: 'PRIVATE' };
   const sealed = sealJoinFiles(secret, files);
   const error = { message: /cannot be decrypted/ };

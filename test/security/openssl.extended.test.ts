@@ -84,7 +84,7 @@ test('an intermediate CA with CRLF line endings works once its root is included'
   );
 });
 
-test('an unusable CA is rejected with the cause, and nothing is written', async t => {
+test('init rejects an unusable CA with an explanation and writes no files', async t => {
   const { createCa, init, read, openssl } = createWorkspace(t);
   createCa('own', ecKey);
   createCa('weak', 'genrsa 1024');

@@ -132,7 +132,7 @@ export class RadixMap<Item> {
     }
     this.#root = parent;
     this.#height += 1;
-    assert(this.#height <= heightMax, 'radix map keys are below 2^53');
+    assert(this.#height <= heightMax, 'radix map keys must be below 2^53');
   }
 
   /** Returns the mutable leaf for a key, creating or copying the nodes on its path. */

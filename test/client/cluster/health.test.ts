@@ -44,7 +44,7 @@ test("a joining server below the cluster's feature level is reported as needing 
   t.deepEqual(same.changes, ['n2 was added: waiting for it to start at localhost:2']);
 });
 
-test('membership is unknown when no server responds', t => {
+test('the cluster view reports membership as unknown when no server responds', t => {
   const servers = ['n0', 'n1'].map((id, index) => ({ id, host: 'localhost', port: 1 + index }));
   const { health, reason, members } = mergeViews(servers, []);
   t.is(health, 'RED');

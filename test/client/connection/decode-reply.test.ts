@@ -74,7 +74,7 @@ for (const [title, result] of [
   ['an empty result', ''],
   ['a trailing byte', '\u0006\u0000'],
 ] as const) {
-  test(`an acknowledgement with ${title} gives an unknown outcome`, async t => {
+  test(`a write fails with an unknown outcome when its acknowledgement has ${title}`, async t => {
     let acks: { write(reply: object): void } | undefined;
     const client = await connectToFakeServers(t, [
       {

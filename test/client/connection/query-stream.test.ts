@@ -37,7 +37,7 @@ function createFakeStream() {
   return { stream, calls, written };
 }
 
-test('queries of one event-loop iteration share a message and get their own replies', async t => {
+test('queries made in the same event-loop iteration are batched into one message, and each gets its own reply', async t => {
   const { stream, calls, written } = createFakeStream();
   const replies = [1, 2, 3].map(() => stream.query(query, 10_000));
   await written();
@@ -61,7 +61,7 @@ test('a stream failure rejects sent queries, and unsent queries open a new strea
   t.is((await unsent).answer?.view?.server, 'n2');
 });
 
-test('a reply after the timeout is ignored and does not affect later queries', async t => {
+test('a query reply that arrives after the timeout is ignored and does not affect later queries', async t => {
   const { stream, calls, written } = createFakeStream();
   const late = stream.query(query, 1);
   await written();

@@ -58,7 +58,7 @@ function setUpJobInFlight(refusals: ClusterError[] = []) {
 
 export const jobClaimsCases: readonly Case[] = [
   {
-    title: 'a job delivered without a reconnect needs no extra log entry',
+    title: 'a claimed job that is delivered without a reconnect needs no log entry to renew its lease',
     run: async () => {
       const { log, claimed, arrive } = setUpJobInFlight();
       const { appliedIndex } = log.state;
@@ -90,7 +90,7 @@ export const jobClaimsCases: readonly Case[] = [
     },
   },
   {
-    title: 'drain releases jobs in flight and rejects new claims',
+    title: 'draining JobClaims releases jobs that are still being delivered and rejects new claim requests',
     run: async () => {
       const { claims, claimed, job, arrive } = setUpJobInFlight();
       const drained = claims.drain(60_000);
@@ -102,7 +102,7 @@ export const jobClaimsCases: readonly Case[] = [
     },
   },
   {
-    title: 'drain releases jobs whose leases are being renewed',
+    title: 'draining JobClaims releases jobs whose leases are being renewed',
     run: async () => {
       const { claims, claimed, job, reconnect, arrive } = setUpJobInFlight();
       reconnect();

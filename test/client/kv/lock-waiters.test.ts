@@ -46,7 +46,7 @@ const ticket = {
 const waitOptions = { waitMs: 20_000, signal: new AbortController().signal };
 const compacted = new ClusterError('forgotten', 'no longer kept');
 
-test('a waiter gets a lock that was granted while its watch revision was compacted', async t => {
+test('a lock waiter still gets its lock when the grant event was compacted before its watch saw it', async t => {
   const { waiters, startRevisions, grant, end, fail } = fakeCluster();
   const acquired = waiters.wait(ticket, waitOptions);
   await new Promise(resolve => setImmediate(resolve));
@@ -59,7 +59,7 @@ test('a waiter gets a lock that was granted while its watch revision was compact
   t.deepEqual(startRevisions, [5, 90]);
 });
 
-test('a waiter is rejected when its watch fails permanently', async t => {
+test('waiting for a lock fails when the underlying watch fails permanently', async t => {
   const { waiters, end } = fakeCluster();
   const acquired = waiters.wait(ticket, waitOptions);
   await new Promise(resolve => setImmediate(resolve));

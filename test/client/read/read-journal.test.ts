@@ -96,7 +96,7 @@ test('readEntries fails with unreadable when no server has a complete page', asy
   );
 });
 
-test("entries from a follower are limited to the leader's last sequence number", async t => {
+test("journal entries read from a follower do not go past the leader's last sequence number", async t => {
   const leader = fake({ id: 'n0', leads: true, read: () => undefined, last: 6 });
   const client = await connectToFakeServers(t, [leader, ...followers]);
   const page = await client.readEntries({ from: 4, limit: 100 }, 5000);
@@ -106,7 +106,7 @@ test("entries from a follower are limited to the leader's last sequence number",
   );
 });
 
-test('readEntriesAt rejects a page with a gap', async t => {
+test('readEntriesAt rejects a journal page with a gap in its sequence numbers', async t => {
   const client = await connectToFakeServers(t, [
     fake({ id: 'n0', leads: true, read: fullPage }),
     fake({ id: 'n1', read: (from, limit) => fullPage(from, limit).filter(n => n !== 3) }),
@@ -118,6 +118,6 @@ test('readEntriesAt rejects a page with a gap', async t => {
   });
 });
 
-test('gap detection accepts complete pages and finds every missing entry', t => {
+test('findGap accepts complete journal pages and detects every missing entry', t => {
   t.is(checkPages(), undefined);
 });

@@ -153,7 +153,7 @@ const matchesServerFiltering = fc.asyncProperty(fc.array(step, { minLength: 60 }
 
 export const watchMultiplexerCases: readonly Case[] = [
   {
-    title: 'shared watches receive exactly the changes that a stream of their own would',
+    title: 'a watch on a shared stream receives the same changes as a watch on a dedicated stream',
     async run() {
       const options = { seed: 1, numRuns: 100, endOnFailure: true };
       const result = await fc.check(matchesServerFiltering, options);
@@ -161,7 +161,7 @@ export const watchMultiplexerCases: readonly Case[] = [
     },
   },
   {
-    title: 'a watch paused by the callback of another watch misses nothing',
+    title: 'a watch misses no changes when the callback of another watch pauses it',
     async run() {
       const harness = new Harness();
       harness.watch(everything, 0, () => second.pause());

@@ -8,7 +8,7 @@ import { inFlightCases } from './in-flight-cases.ts';
 
 type Transact = Extract<Command, { type: 'transact' }>;
 
-test('a refused command is resent with the same sequence number, and ackedBelow does not advance past it', async t => {
+test('a refused command is resent with the same sequence number and is not marked as acknowledged', async t => {
   const seen: Transact[] = [];
   let acks: { write(reply: object): void } | undefined;
   const result = encodeResult({ type: 'done', succeeded: true, answers: [] });

@@ -96,7 +96,7 @@ export const inFlightCases: readonly Case[] = [
       }),
   },
   {
-    title: 'refusing one message does not affect another one in flight',
+    title: 'when the leader refuses one batch of writes, another batch in flight is unaffected',
     run: () =>
       withTwoPutsInFlight(async ({ acks, replies }, [first, second]) => {
         replies?.write({ requestId: 2, refused: { reason: 'REFUSAL_DISK_FULL' } });

@@ -116,7 +116,7 @@ test('encode rejects values that decode would reject', t => {
   t.deepEqual([...encode(count(), 300)], [0xac, 0x02]);
 });
 
-test('a forged length is rejected before memory is allocated', t => {
+test('decoding rejects a forged length prefix before allocating memory', t => {
   const forged = encode(count(), 2 ** 40);
   const before = process.memoryUsage();
   for (const codec of [
@@ -134,14 +134,14 @@ test('a forged length is rejected before memory is allocated', t => {
   t.true(after.heapTotal + after.external - before.heapTotal - before.external < 32 * 1024 * 1024);
 });
 
-test('an unknown variant code is distinguished from corruption', t => {
+test('decoding distinguishes an unknown union variant from corrupt input', t => {
   t.throws(() => decode(codecs['oneOf'] as Codec<unknown>, Buffer.of(3, 1)), {
     instanceOf: UnknownVariant,
     message: 'unknown is code 3',
   });
 });
 
-test('a later encode does not overwrite an earlier result', t => {
+test('calling encode again does not overwrite the buffer returned by an earlier call', t => {
   const first = encode(byteString(), 'first' as never);
   encode(byteString(), 'other' as never);
   t.is(decode(byteString(), first), 'first' as never);

@@ -7,7 +7,7 @@ const member = (json: string, name: string): string | undefined => {
   return found && new TextDecoder().decode(found);
 };
 
-test('a JSON member is returned verbatim, and the last duplicate wins', t => {
+test("findJsonMember returns a member's value verbatim, and picks the last one if the name is repeated", t => {
   const json = ' {"a" : [1, {"b":2}] , "\\u0062": 12345678901234567890 ,"a":"x,\\"}"}\n';
   t.is(member(json, 'a'), '"x,\\"}"');
   t.is(member(json, 'b'), '12345678901234567890');
@@ -15,7 +15,7 @@ test('a JSON member is returned verbatim, and the last duplicate wins', t => {
   t.is(member('{}', 'a'), undefined);
 });
 
-test('extracted members agree with JSON.parse for arbitrary objects', t => {
+test('findJsonMember agrees with JSON.parse for arbitrary objects', t => {
   t.notThrows(() =>
     fc.assert(
       fc.property(fc.dictionary(fc.string(), fc.jsonValue()), fc.nat(3), (values, indent) => {

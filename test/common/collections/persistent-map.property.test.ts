@@ -102,11 +102,11 @@ test('withAll is equivalent to inserting the entries one by one', t => {
   fc.assert(property, { numRuns: 60 });
 });
 
-test('range counts and iteration in both directions match a reference model', t => {
+test('PersistentMap matches a reference model when counting ranges and iterating in either direction', t => {
   t.is(checkCounts(60), undefined);
 });
 
-test('differences yields exactly the entries that changed between two versions', t => {
+test('PersistentMap.differences yields exactly the entries that changed between two versions', t => {
   const changes = fc.array(change, { maxLength: 60 });
   const names = fc.uniqueArray(fc.string({ maxLength: 2 }), { maxLength: 1500, size: 'max' });
   const property = fc.property(names, changes, (first, plan) => {

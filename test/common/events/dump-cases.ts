@@ -30,12 +30,12 @@ export const dumpCases: readonly {
     lines: [waiting, leads, renews],
   },
   {
-    title: 'other events during the lease wait do not log "became the leader" early',
+    title: "dump.txt does not show \"became the leader\" while the election winner is waiting for the old leader's lease",
     events: [won, leaseWait, lost, leaseExpired],
     lines: [waiting, 'Error occurred while sending RPC to Node 2.', leads],
   },
   {
-    title: 'without an old lease, the election winner is logged as leader at once',
+    title: 'an election winner is logged as leader immediately if there is no previous leader lease to wait for',
     events: [won],
     lines: [leads],
   },

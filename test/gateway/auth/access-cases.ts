@@ -48,7 +48,7 @@ async function checkSharedWatch(gateway: SecuredGateway): Promise<void> {
 
 export const gatewayAccessCases: readonly Case[] = [
   {
-    title: 'an embedded gateway shares neither its identity, its own data nor its watches',
+    title: "a gateway embedded in a server does not let callers use the server's identity, read gateway data without permission or share each other's watches",
     run: () =>
       withEmbeddedGateway('require', async gateway => {
         await checkOwnData(gateway);
@@ -61,7 +61,7 @@ export const gatewayAccessCases: readonly Case[] = [
       }),
   },
   {
-    title: 'while tokens are optional, they need TLS and still limit their holders',
+    title: "when authentication is optional, a request with a token still requires TLS and gets only that token's permissions",
     run: () =>
       withEmbeddedGateway('connect', async gateway => {
         const { token } = await gateway.addUser(['reader']);

@@ -67,7 +67,7 @@ for (const [allowed, pattern, content] of routeTable) {
   });
 }
 
-test('concurrent callers keep their own prefixes, on and off the fast path', async t => {
+test('concurrent callers can access only the key prefixes granted to them, both on the fast path and through Koa', async t => {
   const { token } = await gateway.addUserWithGrants('keys:write:app/');
   // The fast path leaves uppercase paths to Koa.
   for (const base of ['/v1/kv', '/V1/KV']) {
@@ -82,7 +82,7 @@ test('concurrent callers keep their own prefixes, on and off the fast path', asy
   }
 });
 
-test('revocation ends the waits and streams of one caller and leaves the others', async t => {
+test("revoking a token ends that caller's long polls and event streams without affecting other callers", async t => {
   const acquire = 'POST /v1/locks/shared/acquire';
   const lock = await gateway.admin<{ token: number }>(acquire, { holder: 'admin', ttl: 60 });
   await gateway.admin('POST /v1/jobs', { id: 'awaited', queue: 'shared-a', payload: 1 });
@@ -122,7 +122,7 @@ test('revocation ends the waits and streams of one caller and leaves the others'
   t.deepEqual(await keptWaits, [200, 200, 200]);
 });
 
-test('users, roles and tokens are managed over HTTP and audited without secrets', async t => {
+test('users, roles and tokens can be managed over HTTP, and the audit log contains no secrets', async t => {
   const { name, id, token } = await gateway.addUserWithGrants('keys:read:a/');
   await gateway.admin(`PATCH /v1/auth/roles/${name}`, {
     add: ['journal:read'],
@@ -168,7 +168,7 @@ test('users, roles and tokens are managed over HTTP and audited without secrets'
   t.notRegex(`${audit}${gateway.cluster.output('client')}`, /grt_/);
 });
 
-test('a running gateway follows the mode from plaintext to require', async t => {
+test('a running gateway applies each security mode change, from plaintext to mandatory TLS', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const { url } = cluster;
   const secured = new SecuredGateway(cluster);

@@ -10,7 +10,7 @@ const view = buildView({
   n4: { member: { isVoter: false } },
 });
 
-test('a standalone gateway, a voter and a learner are ready', t => {
+test('the readiness check passes for a standalone gateway, a voter and a learner', t => {
   for (const server of [undefined, 'n1', 'n4']) t.notThrows(() => assertReady(view, server));
 });
 

@@ -104,7 +104,7 @@ test('incomplete headers time out with 408', async t => {
   for (const client of clients) t.like(client.problem, { status: 408, code: 'requestTimeout' });
 });
 
-test('an idle connection is closed', async t => {
+test('the HTTP server closes an idle connection', async t => {
   const port = await listen(
     t,
     createHttpServer((_, response) => response.write('a part'), {
@@ -197,7 +197,7 @@ const put = (bytes: number, extraHeaders = ''): string =>
   `PUT /v1/kv/a HTTP/1.1\r\nHost: 127.0.0.1\r\n${extraHeaders}Content-Length: ${bytes}\r\n\r\n`;
 const hasLeader = (): boolean => true;
 
-test('a write over the limit gets 429 before its body arrives, and /livez still responds', async t => {
+test('a write over the concurrency limit gets 429 before its body arrives, and /livez still responds', async t => {
   const limiter = new ConcurrencyLimiter({ writesMax: 1, bytesMax: 1e6, hasLeader });
   const { ends: finishers, port } = slowApp(t, limiter);
   const [first, second, other] = [1, 2, 3].map(async () => new RawClient(t, await port));
@@ -217,7 +217,7 @@ test('a write over the limit gets 429 before its body arrives, and /livez still 
   await until('the next write is admitted', () => finishers.length === 2);
 });
 
-test('the shared byte limit counts only the body bytes received so far', async t => {
+test('the limit on in-flight write bytes counts only the body bytes received so far', async t => {
   const limiter = new ConcurrencyLimiter({ writesMax: 100, bytesMax: 50_000, hasLeader });
   const { ends: finishers, port } = slowApp(t, limiter);
   const [slow, other] = [new RawClient(t, await port), new RawClient(t, await port)];

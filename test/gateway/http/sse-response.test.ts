@@ -9,7 +9,7 @@ test('an event stream writes nothing after its end event', t => {
   t.is(checkSseResponse(), undefined);
 });
 
-test('ping and end do not throw on an ended stream with a stalled client', async t => {
+test('ping() and end() do not throw on an event stream that has ended while its client is not reading', async t => {
   const server = createServer().listen(0, '127.0.0.1');
   t.teardown(() => server.close());
   await once(server, 'listening');

@@ -128,7 +128,7 @@ test('a claim token can finish a job attempt only once, and only an identical re
   t.like(await settle(app, three, 'complete'), stale);
 });
 
-test('cancelling a claimed job shows in the heartbeat and invalidates the token', async t => {
+test('cancelling a claimed job is reported in the heartbeat response and invalidates the claim token', async t => {
   const app = new InMemoryGateway();
   const { id } = (await app.post('/v1/jobs', { payload: 1 })).body as Claimed;
   const [job] = (await claim(app)) as [Claimed];

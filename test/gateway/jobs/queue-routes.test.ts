@@ -60,7 +60,7 @@ test('an unused queue can be read but is not listed until it is configured', asy
   t.like((await app.get('/v1/queues')).body, { queues: [{ queue: 'default', paused: true }] });
 });
 
-test('a full queue returns 429 with its limit', async t => {
+test("adding jobs to a full queue returns 429 and states the queue's job limit", async t => {
   const app = new InMemoryGateway();
   await set(app, { maxJobs: 2 });
   const three = [{ payload: 1 }, { payload: 2 }, { payload: 3 }];

@@ -294,7 +294,7 @@ for (const [label, table] of Object.entries(tables)) {
   });
 }
 
-test('a job may have a date before 1970, a non-ASCII ID and a null payload', async t => {
+test('a job is accepted with a runAt date before 1970, a non-ASCII ID and a null payload', async t => {
   const app = new InMemoryGateway();
   const past = { runAt: '1960-01-01T00:00:00+01:00' };
   t.like(await app.request({ method: 'POST', path: '/v1/jobs', ...job(past) }), {

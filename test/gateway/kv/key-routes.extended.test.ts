@@ -189,7 +189,7 @@ test('a binary value round-trips with its content type, history and ETag', async
   t.like(JSON.parse((await cluster.send('DELETE', path)).body), { deleted: false });
 });
 
-test('key pages are in byte order and read at the revision of the first page', async t => {
+test('a paginated key listing is in byte order, and every page is read at the revision of the first page', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const names = ['a', 'b', 'é', 'z', '𐀀', '￿'];
   for (const name of names.toReversed()) {
@@ -246,7 +246,7 @@ test('a write with the fencing token of an expired or released lock is rejected'
   t.is((await fencedPut(second.token)).status, 409);
 });
 
-test('a transaction over keys and journal entries runs exactly one branch', async t => {
+test('a transaction on keys and journal entries runs either its "then" or its "else" branch, never both', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const transact = async (body: object) =>
     JSON.parse((await cluster.send('POST', '/v1/txn', JSON.stringify(body))).body);

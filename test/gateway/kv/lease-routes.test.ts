@@ -95,7 +95,7 @@ test('one keep-alive request renews several leases', async t => {
   t.is((await request('POST', `/v1/leases/${abandoned}/keepalive`)).status, 404);
 });
 
-test('a TTL creates a private lease that can be renewed without rewriting the key', async t => {
+test('writing a key with a TTL creates a private lease that can be renewed without rewriting the key', async t => {
   const put = await request('PUT', '/v1/kv/brief?ttl=1.5', 'x');
   const lease = Number(put.body['lease']);
   const { body } = await request('GET', `/v1/leases/${lease}`);
@@ -113,7 +113,7 @@ test('a TTL creates a private lease that can be renewed without rewriting the ke
   await until('the key expires', async () => (await request('GET', '/v1/kv/brief')).status === 404);
 });
 
-test('leases are listed in ID order from the start parameter', async t => {
+test('leases are listed in ID order, beginning at the ID in the "start" parameter', async t => {
   const first = await grantLease(60_000);
   const second = await grantLease(60_000);
   const { body } = await request('GET', `/v1/leases?start=${first}&limit=1`);

@@ -37,7 +37,7 @@ test('listing a key range supports counting, sorting and revision filters', asyn
   t.is(first?.value, undefined);
 });
 
-test('deleting a range returns the count and the previous values', async t => {
+test('deleting a key range returns the number of deleted keys and their previous values', async t => {
   for (const key of ['r/1', 'r/2', 'r/3', 'q', 's']) await put(key, key);
   const { body } = await request('DELETE', '/v1/kv?prefix=r/&prev=true');
   t.is(body['deleted'], 3);
@@ -112,7 +112,7 @@ test.serial('journal entries in a transaction keep their exact bytes', async t =
   t.deepEqual(written, [big, '{"b":2}', '{"c":3}']);
 });
 
-test('a transaction compares, reads and deletes ranges', async t => {
+test('a transaction can compare, read and delete key ranges', async t => {
   const transact = async (body: object) => (await request('POST', '/v1/txn', body)).body;
   const all = { prefix: 't/' };
   const free = { ...all, exists: false };

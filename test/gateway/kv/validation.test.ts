@@ -9,7 +9,7 @@ const encodeCursor = (value: unknown): string =>
   Buffer.from(JSON.stringify(value)).toString('base64url');
 const transact = (body: object) => request('POST', '/v1/txn', body);
 
-test('a forged cursor is rejected', async t => {
+test('listing keys with a forged pagination cursor is rejected', async t => {
   await request('PUT', '/v1/kv/cursor', 'x');
   await request('POST', '/v1/locks/cursor/acquire', { holder: 'me', ttl: 60 });
   const { body } = await request('POST', '/v1/leases', { ttlMs: 60_000 });

@@ -28,7 +28,7 @@ const formatEvents = (reader: EventReader): string =>
     .map(({ event, data }) => `${event} ${data['key']} ${data['value'] ?? ''}`.trim())
     .join(', ');
 
-test('a watch starts at a past revision given by after, from or Last-Event-ID', async t => {
+test('a watch can start at a past revision set by the "after" or "from" parameter or the Last-Event-ID header', async t => {
   const [first = 0, second = 0] = await makeChanges('any/');
   const readers = [
     watch(t, `prefix=any/&after=${first}`),
@@ -79,7 +79,7 @@ test('an idle watch with progress=true sends periodic progress events', async t 
 });
 
 test.serial(
-  'a watch from a compacted revision ends with the oldest available revision',
+  'a watch from a compacted revision ends with an error that states the oldest available revision',
   async t => {
     const [first = 0, , , last = 0] = await makeChanges('old/');
     await request('POST', '/v1/kv/compact', { revision: last });

@@ -51,7 +51,7 @@ function reportAllHealthy({ log }: InMemoryGateway): void {
 const json = { 'content-type': 'application/json' };
 const yaml = { 'content-type': 'application/yaml' };
 
-test('a deployment is placed on the least loaded nodes, and redeploying changes nothing', async t => {
+test('a deployment is placed on the least loaded nodes, and deploying the same file again changes nothing', async t => {
   const app = appWithNodes();
   const desired = shop({ deploy: { replicas: 2 }, expose: [8080] });
   const planned = await app.post('/v1/deployments?plan=true', desired);
@@ -150,7 +150,7 @@ test('a deployment plan covers the whole rollout and lists the instances to stop
 });
 const order = 'stop-first';
 
-test('a deployment is rejected with the reason when no server has its driver', async t => {
+test('a deployment is rejected with an explanation when no server has the runtime driver it needs', async t => {
   const app = new InMemoryGateway();
   const driverNotes = [{ driver: 'docker', note: 'no container engine answers' }];
   const reports = nodes.map(node => ({ ...node, standing: { ...node.standing, driverNotes } }));
@@ -196,7 +196,7 @@ test('PATCH changes only the given placement settings', async t => {
   t.is((await patch(app, '/v1/placement', { weights: { luck: 7 } })).status, 422);
 });
 
-test('a published port belongs to one deployment and lists its listening nodes', async t => {
+test('only one deployment can publish a given port, and the API lists the nodes that listen on it', async t => {
   const app = appWithNodes();
   const deploy = (name: string, ...ports: readonly number[]) => {
     const published = { host: '127.0.0.1', service: 'web', target: 80 };

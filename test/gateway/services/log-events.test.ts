@@ -6,13 +6,13 @@ import { ClusterError } from '../../../src/common/errors/cluster-error.ts';
 import { toLogEvents } from '../../../src/gateway/services/log-events.ts';
 import { until } from '../../fixtures/until.ts';
 
-test('each log line becomes one event, however it is chunked', async t => {
+test('each service log line becomes one server-sent event, regardless of chunk boundaries', async t => {
   const chunks = [...Buffer.from('é\r1\n\n')].map(byte => Buffer.of(byte));
   const events = await text(toLogEvents(Readable.from(chunks, { objectMode: false })));
   t.is(events, 'event:log\ndata:{"line":"é\\r1"}\n\nevent:log\ndata:{"line":""}\n\n');
 });
 
-test('an idle log sends keep-alive comments until the reader closes it', async t => {
+test('an idle service log stream sends SSE keep-alive comments until the reader closes it', async t => {
   const source = new PassThrough();
   const events = toLogEvents(source, 1);
   t.is(String(await once(events, 'data')), ':\n\n');
@@ -20,7 +20,7 @@ test('an idle log sends keep-alive comments until the reader closes it', async t
   await until('the source is closed', () => source.destroyed);
 });
 
-test('log events finish with an end event when the caller loses access', async t => {
+test('a service log stream finishes with an "end" event when the caller loses access', async t => {
   const text = new PassThrough();
   const events = toLogEvents(text);
   text.destroy(new ClusterError('unauthenticated', 'revoked'));

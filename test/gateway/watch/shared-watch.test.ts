@@ -158,7 +158,7 @@ const createSharedWatch = (
   onClose = (): void => undefined,
 ): SharedWatch<'keys'> => new SharedWatch({ open: history.open, subject, after, onClose });
 
-test('every reader gets each change after its start revision exactly once, in order', async t => {
+test('every reader of a shared watch gets each change after its start revision exactly once, in order', async t => {
   const history = new FakeCluster();
   history.advance(20);
   const watch = createSharedWatch(history, 20);
@@ -185,7 +185,7 @@ test('every reader gets each change after its start revision exactly once, in or
   t.is(watch.upstreamCount, 1);
 });
 
-test("an event's ID is the last fully delivered revision", async t => {
+test("a watch event's SSE ID is the last revision whose changes were all delivered", async t => {
   const history = new FakeCluster();
   const watch = createSharedWatch(history, 0);
   const reader = new Reader(0);
@@ -198,11 +198,11 @@ test("an event's ID is the last fully delivered revision", async t => {
   t.deepEqual(ids, [0, 1, 2, 2, 3, 4]);
 });
 
-test('resuming partway through a batch delivers exactly the remaining events', t => {
+test('resuming a watch partway through a batch of changes delivers exactly the remaining events', t => {
   t.is(checkWatchEvents(), undefined);
 });
 
-test('the upstream watch closes when the last reader leaves', async t => {
+test('a shared watch closes its upstream watch on the cluster when the last reader leaves', async t => {
   const history = new FakeCluster();
   let isClosed = false;
   const watch = createSharedWatch(history, 0, () => {
@@ -218,7 +218,7 @@ test('the upstream watch closes when the last reader leaves', async t => {
   t.is(history.watchCount, 0);
 });
 
-test('readers share the encoded events, and the replay buffer is bounded', async t => {
+test('readers of a shared watch reuse the same encoded events, and its replay buffer is bounded', async t => {
   const history = new FakeCluster(100_000);
   const watch = createSharedWatch(history, 0);
   const readers = Array.from({ length: 200 }, () => new Reader(0));
@@ -244,7 +244,7 @@ test('readers share the encoded events, and the replay buffer is bounded', async
   await until('the reader catches up', () => old.seen === 120);
 });
 
-test('a stalled reader is disconnected without delaying other readers', async t => {
+test('a stalled reader of a shared watch is disconnected without delaying other readers', async t => {
   const history = new FakeCluster(200_000);
   const watch = createSharedWatch(history, 0);
   const stuck = new Reader(0);
@@ -262,7 +262,7 @@ test('a stalled reader is disconnected without delaying other readers', async t 
   t.true(stuck.backlogBytes < 8 * 1024 * 1024, `${stuck.backlogBytes} bytes`);
 });
 
-test('a slow reader applies backpressure to its catch-up watch', async t => {
+test('a slow watch reader applies backpressure to the stream that replays past changes to it', async t => {
   const history = new FakeCluster(200_000);
   history.advance(300);
   const watch = createSharedWatch(history, 300);
@@ -279,7 +279,7 @@ test('a slow reader applies backpressure to its catch-up watch', async t => {
   t.deepEqual(slow.revisions, expectedRevisions(0, 300));
 });
 
-test('a reader that has caught up is not disconnected by the burst from the replay buffer', async t => {
+test('a watch reader is not disconnected as too slow when it receives a burst of buffered events after catching up', async t => {
   const history = new FakeCluster(200_000);
   history.advance(300);
   const watch = createSharedWatch(history, 250);
@@ -298,7 +298,7 @@ test('a reader that has caught up is not disconnected by the burst from the repl
   t.deepEqual(resumed.revisions, expectedRevisions(0, 300));
 });
 
-test('an upstream error ends the stream of every reader', async t => {
+test('an error in the upstream watch ends the event stream of every reader', async t => {
   let end: ((error: ClusterError) => void) | undefined;
   const noop = (): void => undefined;
   let isClosed = false;

@@ -108,7 +108,7 @@ testBackends(
   },
 );
 
-testBackends('a hung handler is reported and frees its slot', async (t, { queue, work }) => {
+testBackends('a hung job handler is reported, and its concurrency slot is freed', async (t, { queue, work }) => {
   const worker = work(async ({ id, type }) => {
     if (type === 'cancelled') await queue.cancel(id);
     return type === 'quick' ? 1 : hang();
@@ -230,14 +230,14 @@ test('a missing, empty or misspelled selector never selects all jobs', async t =
   t.like(await queue.get(id), { state: 'ready', attempt: 0 });
 });
 
-test('bench fails when the gateway never responds', t =>
+test('the bench command fails when the gateway never responds', t =>
   withMockGateway(hang, async url => {
     const { code, text } = await run('bench', '--url', url);
     t.is(code, 1);
     t.regex(text, /no response/);
   }));
 
-test('service logs end with a notice when an agent stalls', t =>
+test('a service log stream ends with a notice when the node agent stops responding', t =>
   withMockGateway(
     (_, response) => response.write('{"instance":"a","line":"first"}\n'),
     async url => {

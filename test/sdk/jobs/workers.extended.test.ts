@@ -71,7 +71,7 @@ testBackends('the return value of a handler is the job result', async (t, fixtur
   t.like(await queue.describe(), { queue: queue.name, jobs: { done: 1 } });
 });
 
-testBackends('the error that a handler throws controls the retry', async (t, fixture) => {
+testBackends('the error that a job handler throws determines whether and when the job is retried', async (t, fixture) => {
   const { queue } = fixture;
   fixture.work(job => {
     if (job.type === 'hopeless') throw new UnrecoverableError('never');
@@ -107,7 +107,7 @@ testBackends('cancelling a job aborts the signal of its handler', async (t, fixt
   t.like(((await cancelled) as object[])[0], { id, type: 'long' });
 });
 
-testBackends('a handler that blocks the event loop keeps its job', async (t, fixture) => {
+testBackends('a job keeps its lease while its handler blocks the event loop', async (t, fixture) => {
   const { queue } = fixture;
   const worker = fixture.work(() => {
     for (const endsAt = Date.now() + 4500; Date.now() < endsAt; );
@@ -169,7 +169,7 @@ testBackends(
   },
 );
 
-testBackends('a throwing listener emits error and the worker continues', async (t, fixture) => {
+testBackends('a worker emits "error" and keeps running when one of its event listeners throws', async (t, fixture) => {
   const worker = fixture.work(() => 1);
   const reported = once(worker, 'error');
   worker.on('error', () => undefined);
@@ -183,7 +183,7 @@ testBackends('a throwing listener emits error and the worker continues', async (
   t.like(await fixture.queue.finished(id), { state: 'done', attempt: 1 });
 });
 
-test('the Worker constructor rejects invalid options by name', t => {
+test('the Worker constructor rejects an invalid option with an error that names it', t => {
   const createWorker = (queue: string | string[], options: object) => () =>
     new Worker('http://127.0.0.1:1', queue, () => 1, options);
   t.throws(createWorker('q', { concurrency: 1.5 }), {

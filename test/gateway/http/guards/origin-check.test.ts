@@ -112,7 +112,7 @@ test('CORS preflight requests are denied', async t => {
   }
 });
 
-test('cross-origin requests can read only the probes and metrics', async t => {
+test('cross-origin requests can read only the health probes and /metrics', async t => {
   await cluster.send('PUT', '/v1/kv/page', '<script>alert(1)</script>', {
     'content-type': 'text/html',
   });

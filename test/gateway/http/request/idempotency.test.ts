@@ -67,7 +67,7 @@ test('reusing an Idempotency-Key for a different request returns 422', async t =
   t.is(longerDeadline.headers.get('idempotent-replayed'), 'true', 'the deadline may differ');
 });
 
-test('a failed precondition is replayed for the same Idempotency-Key', async t => {
+test('retrying a write with the same Idempotency-Key replays its "precondition failed" response', async t => {
   const headers = { 'idempotency-key': 'refused', 'if-match': '"99999"' };
   t.is((await request('PUT', '/v1/kv/refused', 'x', headers)).status, 412);
   await request('PUT', '/v1/kv/refused', 'there');

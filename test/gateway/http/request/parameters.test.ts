@@ -328,7 +328,7 @@ test.serial(
   },
 );
 
-test.serial('false, empty and negative parameter values are honoured', async t => {
+test.serial('parameter values that are false, empty or negative are not treated as missing', async t => {
   const getJson = async (path: string) => JSON.parse((await cluster.send('GET', path)).body);
   await cluster.send('PUT', '/v1/kv/a', 'x');
   const [withValue] = (await getJson('/v1/kv?keys_only=false')).keys;
