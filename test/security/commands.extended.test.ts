@@ -62,7 +62,7 @@ test.serial('init rejects an invalid server list and writes nothing', async t =>
 });
 
 test.serial(
-  'security init keeps other settings, and the mode changes one step at a time',
+  'the security init command preserves other settings, and the security mode can change only one step at a time',
   async t => {
     const { dir, config } = createWorkspace(t);
     writeFileSync(config, '\ufeff{"nodes": {"n0": "a:1"},\r\n"clusterName": "old"}');

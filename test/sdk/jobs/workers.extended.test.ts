@@ -169,7 +169,7 @@ testBackends(
   },
 );
 
-testBackends('a worker emits "error" and keeps running when one of its event listeners throws', async (t, fixture) => {
+testBackends('a worker emits an error and keeps running when one of its event listeners throws', async (t, fixture) => {
   const worker = fixture.work(() => 1);
   const reported = once(worker, 'error');
   worker.on('error', () => undefined);
