@@ -104,11 +104,13 @@ export const callerCases: readonly ServerCase[] = [
       const narrow = await servers.addUser('narrow', ['keys:read:m/']);
       const dedicated = Array.from({ length: 64 }, () => watchPrefix(wide.view, 'unused'));
       const [kept, lost] = [watchPrefix(wide.view, 'm/'), watchPrefix(wide.view, 'x/')];
-      const [allowed, denied] = [watchPrefix(narrow.view, 'm/'), watchPrefix(narrow.view, 'x/')];
+      const allowed = watchPrefix(narrow.view, 'm/');
       for (const key of ['m/1', 'x/1']) await execute(servers.admin, putKey(key, ''));
       await waitFor('the changes', () =>
         [kept, lost, allowed].every(({ keys }) => keys.length > 0),
       );
+      // Start at the newest revision: replaying history would use a separate stream.
+      const denied = watchPrefix(narrow.view, 'x/', (await read(wide.view, 'x/')).answer.revision);
       await execute(servers.admin, putKey('x/2', ''));
       assert.equal(
         await waitFor('the denial', () => denied.ended ?? denied.keys[0]),

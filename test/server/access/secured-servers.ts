@@ -109,12 +109,12 @@ export const outcome = (request: Promise<unknown>): Promise<string> =>
   );
 
 /** Collects the keys that a watch delivers, and the code with which it ends. */
-export function watchPrefix(client: ClusterClient, prefix: string) {
+export function watchPrefix(client: ClusterClient, prefix: string, after = 0) {
   const seen = { keys: [] as string[], ended: undefined as string | undefined };
   const watch = client.watch({
     machine: 'keys',
     filter: prefixFilter(prefix),
-    after: 0,
+    after,
     onChanges: changes => seen.keys.push(...changes.map(({ key }) => key)),
     onEnd: ({ code }) => {
       seen.ended = code;
