@@ -67,6 +67,17 @@ export async function sendAll(
 }
 
 /**
+ * Returns requests per second, ignoring the first fifth of the responses, during which the clients
+ * connect and shake hands, and the last tenth, during which some have already finished.
+ */
+export async function measureSteadyRate(request: HttpRequest, load: HttpLoad): Promise<number> {
+  const { answered } = await send(request, load);
+  const endsUs = Float64Array.from(answered, ({ beganAt, took }) => beganAt + took).sort();
+  const steady = endsUs.subarray(Math.floor(0.2 * endsUs.length), Math.ceil(0.9 * endsUs.length));
+  return (1e6 * (steady.length - 1)) / ((steady.at(-1) ?? 0) - (steady[0] ?? 0));
+}
+
+/**
  * Corrects for coordinated omission by measuring each latency from the scheduled send time. A
  * client that is waiting for a response sends its next request late, which would hide the delay.
  *

@@ -1,11 +1,9 @@
-import { execFile } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { parseArgs, promisify } from 'node:util';
+import { parseArgs } from 'node:util';
 import { buildRelease } from '../fixtures/release-build.ts';
 import { TeardownScope } from '../fixtures/teardown-scope.ts';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { SecuredGateway } from '../gateway/auth/secured-gateway.ts';
+import { type HttpRequest, measureSteadyRate } from './http-load.ts';
 import { deadlineHeaders, value } from './target.ts';
 
 /*
@@ -15,9 +13,7 @@ import { deadlineHeaders, value } from './target.ts';
  */
 
 const clients = 64;
-/** The start of each turn is not measured, because the clients connect and shake hands in it. */
-const connectMs = 400;
-const turnMinMs = 300;
+const firstCount = 1000;
 const warmUpRounds = 2;
 const rounds = 6;
 const workloads = ['PUT', 'GET'] as const;
@@ -30,9 +26,7 @@ const goals = [
 type Variant = (typeof variants)[number];
 type Series = {
   readonly variant: Variant;
-  readonly method: string;
-  /** The h2load arguments that describe the request. */
-  readonly flags: readonly string[];
+  readonly request: HttpRequest;
   /** Requests per second in each round, including the warm-up. */
   readonly rates: number[];
 };
@@ -61,15 +55,11 @@ async function start(scope: TeardownScope, variant: Variant): Promise<Series[]> 
   await cluster.leader();
   const headers = { ...deadlineHeaders, ...(isSecured && (await createAuthorization(cluster))) };
   const url = `${cluster.url}/v1/kv/bench/key`;
-  const bodyFile = join(cluster.folder, 'body');
-  writeFileSync(bodyFile, value);
-  await cluster.send('PUT', new URL(url).pathname, value);
-  return workloads.map(method => {
-    const lines = Object.entries({ ...headers, ':method': method }).map(pair => pair.join(': '));
-    const body = method === 'PUT' ? ['-d', bodyFile] : [];
-    const flags = [...lines.flatMap(line => ['-H', line]), ...body, url];
-    return { variant, method, flags, rates: [] };
-  });
+  return workloads.map(method => ({
+    variant,
+    request: { method, url, headers, ...(method === 'PUT' && { body: Buffer.from(value) }) },
+    rates: [],
+  }));
 }
 
 /** Uses prefix grants, because an admin would skip the range checks. */
@@ -83,21 +73,16 @@ async function createAuthorization(cluster: TestCluster): Promise<Record<string,
 /** Divides the time that is left of `seconds` among the rounds, and rotates their order. */
 async function measure(clusters: readonly Series[][]): Promise<void> {
   for (let left = warmUpRounds + rounds; left > 0; left -= 1) {
+    // A slow machine gets fewer rounds, but at least one after the warm-up.
+    if (left < rounds && process.uptime() > seconds) return;
     const first = left % clusters.length;
     const order = [...clusters.slice(first), ...clusters.slice(0, first)].flat();
-    const shareMs = (1000 * (seconds - process.uptime())) / left / order.length;
-    const turnMs = Math.max(turnMinMs, Math.round(shareMs - connectMs));
-    for (const { flags, rates } of order) rates.push(await measureRate(flags, turnMs));
+    const turnSeconds = (seconds - process.uptime()) / left / order.length;
+    for (const { request, rates } of order) {
+      const count = Math.max(firstCount, Math.round((rates.at(-1) ?? 0) * turnSeconds));
+      rates.push(await measureSteadyRate(request, { clients, count }));
+    }
   }
-}
-
-/** Returns successful requests per second. Throws if any request fails. */
-async function measureRate(flags: readonly string[], turnMs: number): Promise<number> {
-  const load = ['--h1', `-c${clients}`, `--warm-up-time=${connectMs}ms`, `--duration=${turnMs}ms`];
-  const { stdout } = await promisify(execFile)('h2load', [...load, ...flags]);
-  const succeeded = / (\d+) succeeded, 0 failed/.exec(stdout)?.[1];
-  if (succeeded === undefined) throw new Error(`requests failed: ${stdout.slice(-2000)}`);
-  return (1000 * Number(succeeded)) / turnMs;
 }
 
 function summarize(samples: readonly number[], digits: number): string {
@@ -110,10 +95,10 @@ function summarize(samples: readonly number[], digits: number): string {
 function report(method: string, series: readonly Series[]): string {
   const getRates = (name: Variant): number[] =>
     series
-      .find(entry => entry.variant === name && entry.method === method)
+      .find(({ variant, request }) => variant === name && request.method === method)
       ?.rates.slice(warmUpRounds) ?? [];
   return [
-    `${method} /v1/kv/{key}: ${clients} clients, ${servers} servers, median and range of ${rounds} rounds`,
+    `${method} /v1/kv/{key}: ${clients} clients, ${servers} servers, median and range of ${getRates('secured').length} rounds`,
     ...variants.map(name => `  ${name.padEnd(20)} ${summarize(getRates(name), 0)} requests/s`),
     ...goals.map(([name, base, goal]) => {
       const ratios = getRates(name).map((rate, round) => rate / (getRates(base)[round] ?? 0));
