@@ -1,3 +1,4 @@
+import { assertSecrets } from './arguments/client-arguments.ts';
 import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError, isAccessError } from '../common/errors/cluster-error.ts';
 import { type MemberChange, type NodeId, timerMaxMs } from '../common/types.ts';
@@ -92,6 +93,7 @@ export class ClusterClient {
    */
   withToken(token: string | undefined): ClusterClient {
     const isChecked = this.#checks !== undefined;
+    if (isChecked) assertSecrets('ClusterClient.withToken', 'arguments', { token });
     return new ClusterClient(this.#options, { shared: this, token: token ?? '', isChecked });
   }
 

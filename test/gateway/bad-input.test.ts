@@ -146,7 +146,7 @@ const invalidRequests: readonly (readonly [string, TestRequest, number, string, 
   ['no server', { method: 'GET', path: '/v1/gossip' }, 400, 'badParameter', /server.*missing/],
 ];
 
-test('invalid requests get a descriptive error and store nothing', async t => {
+test.serial('invalid requests get a descriptive error and store nothing', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   for (const [label, input, status, code, detail] of invalidRequests) {
     const reply = await send(cluster.gatewayPort, input);
@@ -164,7 +164,7 @@ test('invalid requests get a descriptive error and store nothing', async t => {
   t.deepEqual(await cluster.entries(), []);
 });
 
-test('unusual JSON is stored byte for byte, apart from trailing commas', async t => {
+test.serial('unusual JSON is stored byte for byte, apart from trailing commas', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const bodies: readonly TestRequest[] = [
     { body: '[{"big":12345678901234567890, "x" : 1e400}]' },
@@ -198,7 +198,7 @@ test('unusual JSON is stored byte for byte, apart from trailing commas', async t
   t.is(({} as { admin?: boolean }).admin, undefined);
 });
 
-test('the gateway serves entry pages, local reads, gossip, batch status and metrics', async t => {
+test.serial('the gateway serves entry pages, local reads, gossip, batch status and metrics', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   await cluster.put(Array.from({ length: 250 }, (_, index) => ({ place: index })));
   const page = await cluster.get<{ entries: { seq: number }[]; next: number }>(
@@ -225,7 +225,7 @@ test('the gateway serves entry pages, local reads, gossip, batch status and metr
   );
 });
 
-test('requests return 503 when no server is reachable', async t => {
+test.serial('requests return 503 when no server is reachable', async t => {
   const parsed = parseConfiguration({ nodes: { n0: { host: 'localhost', port: 1 } } });
   if (parsed.type === 'invalid') throw new Error(parsed.problem);
   const gateway = await runGateway({
@@ -256,7 +256,7 @@ test('requests return 503 when no server is reachable', async t => {
   t.is((await send(gateway.port, { method: 'GET', path: '/readyz' })).status, 503);
 });
 
-test('requests return 502 with the cluster name when the servers belong to another cluster', async t => {
+test.serial('requests return 502 with the cluster name when the servers belong to another cluster', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const text = readFileSync(join(cluster.folder, 'n0.json'), 'utf8');
   const parsed = parseConfiguration({ ...JSON.parse(text), clusterName: 'another' });

@@ -50,6 +50,7 @@ export function suggestName(name: string, known: readonly string[]): string {
   const normalized = name.toLowerCase().replaceAll(/[_-]/g, '');
   const nearest =
     nearestName(name, known) ??
+    known.find(other => other.endsWith(`.${name}`)) ??
     known.find(other => normalized.length > 2 && other.toLowerCase().includes(normalized));
   if (nearest !== undefined) return `did you mean "${nearest}"?`;
   return known.length === 0 ? 'expected none' : `expected one of ${known.join(', ')}`;

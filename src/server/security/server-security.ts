@@ -7,10 +7,16 @@ import { CredentialStore } from '../../security/credential-store.ts';
 import type { Credentials } from '../../security/credentials.ts';
 import { monitorExpiry } from '../../security/expiry.ts';
 import type { SecurityStatus } from '../../transport/generated/gossipraft/SecurityStatus.ts';
-import type { ServerOptions } from '../core/server-options.ts';
+import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import { CallerTracker } from './caller-tracker.ts';
 import { MemberCertificates } from './member-certificates.ts';
 import { assertNeverRequired, updateRequireMarker } from './require-marker.ts';
+
+type SecurityOptions = {
+  readonly configuration: LoadedConfiguration;
+  readonly dataRoot: string;
+  readonly nodeId: string;
+};
 
 /** Owns a server's credentials, and reports on them in its log and status. */
 export class ServerSecurity {
@@ -23,7 +29,7 @@ export class ServerSecurity {
   #stopExpiryWarnings: (() => void) | undefined;
 
   /** Throws a StartupError if the credentials are missing or invalid. Writes nothing. */
-  constructor(options: ServerOptions, endpoint: Endpoint, eventLog: EventLog) {
+  constructor(options: SecurityOptions, endpoint: Endpoint, eventLog: EventLog) {
     const { configuration, dataRoot, nodeId } = options;
     this.#directory = join(dataRoot, nodeId);
     this.#endpoint = endpoint;

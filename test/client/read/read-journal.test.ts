@@ -62,7 +62,7 @@ const leaders: readonly (readonly [title: string, shows: FakeJournal['read']])[]
 ];
 
 for (const [title, read] of leaders) {
-  test(`readEntries falls back to a follower when the leader ${title}`, async t => {
+  test.serial(`readEntries falls back to a follower when the leader ${title}`, async t => {
     const leader = fake({ id: 'n0', leads: true, read });
     const client = await connectToFakeServers(t, [leader, ...followers]);
     const page = await client.readEntries({ from: 2, limit: 6 }, 5000);
@@ -76,7 +76,7 @@ for (const [title, read] of leaders) {
   });
 }
 
-test('readEntries fails with unreadable when no server has a complete page', async t => {
+test.serial('readEntries fails with unreadable when no server has a complete page', async t => {
   const client = await connectToFakeServers(t, [
     fake({ id: 'n0', leads: true, read: () => [] }),
     fake({ id: 'n1', read: () => undefined }),
@@ -96,7 +96,7 @@ test('readEntries fails with unreadable when no server has a complete page', asy
   );
 });
 
-test("journal entries read from a follower do not go past the leader's last sequence number", async t => {
+test.serial("journal entries read from a follower do not go past the leader's last sequence number", async t => {
   const leader = fake({ id: 'n0', leads: true, read: () => undefined, last: 6 });
   const client = await connectToFakeServers(t, [leader, ...followers]);
   const page = await client.readEntries({ from: 4, limit: 100 }, 5000);
@@ -106,7 +106,7 @@ test("journal entries read from a follower do not go past the leader's last sequ
   );
 });
 
-test('readEntriesAt rejects a journal page with a gap in its sequence numbers', async t => {
+test.serial('readEntriesAt rejects a journal page with a gap in its sequence numbers', async t => {
   const client = await connectToFakeServers(t, [
     fake({ id: 'n0', leads: true, read: fullPage }),
     fake({ id: 'n1', read: (from, limit) => fullPage(from, limit).filter(n => n !== 3) }),
@@ -118,6 +118,6 @@ test('readEntriesAt rejects a journal page with a gap in its sequence numbers', 
   });
 });
 
-test('findGap accepts complete journal pages and detects every missing entry', t => {
+test.serial('findGap accepts complete journal pages and detects every missing entry', t => {
   t.is(checkPages(), undefined);
 });
