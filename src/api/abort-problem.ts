@@ -2,7 +2,7 @@ import { RequestProblem, type RequestProblemCode } from './core/problem.ts';
 
 type ProblemText = readonly [code: RequestProblemCode, detail: string, hint: string];
 
-const problems: Readonly<Record<string, ProblemText>> = {
+const problemsByReason: Readonly<Record<string, ProblemText>> = {
   notANumber: [
     'notANumber',
     'the stored value is not a number (expected a decimal integer)',
@@ -177,7 +177,7 @@ export function abortProblem(reason: string, index?: number): RequestProblem {
   const [name = '', ...rest] = reason.split(' ');
   const text =
     problemsWithArgument[name]?.(rest.join(' ')) ??
-    problems[reason] ??
+    problemsByReason[reason] ??
     describeUnknownReason(reason);
   const [code, detail, hint] = text;
   const prefix = index === undefined ? '' : `operation ${index} (counted from 0): `;

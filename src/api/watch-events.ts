@@ -68,14 +68,14 @@ export function encodeChanges<Change>(
   const parts: Buffer[] = [];
   const starts: { revision: number; at: number }[] = [];
   let at = 0;
-  let seen = before;
+  let seenRevision = before;
   const events = changes.map(serialize);
   for (const [index, [event, body, revision]] of events.entries()) {
     if (events[index - 1]?.[2] !== revision) starts.push({ revision, at });
     // Only the last event of a revision carries that revision as its ID. A client that disconnects
     // partway through a revision therefore receives all of it again.
-    if (events[index + 1]?.[2] !== revision) seen = revision;
-    const part = Buffer.from(formatEvent(event, seen, body));
+    if (events[index + 1]?.[2] !== revision) seenRevision = revision;
+    const part = Buffer.from(formatEvent(event, seenRevision, body));
     parts.push(part);
     at += part.length;
   }
@@ -89,9 +89,11 @@ export const formatProgress = (through: number): string =>
 /** Returns the encoded events after revision `seen`. */
 export function sliceEventsAfter(
   { before, through, bytes, starts }: WatchMessage,
-  seen: number,
+  seenRevision: number,
 ): Buffer {
-  if (seen <= before) return bytes;
-  const first = starts.find(({ revision }) => revision > seen);
-  return first === undefined || seen >= through ? Buffer.alloc(0) : bytes.subarray(first.at);
+  if (seenRevision <= before) return bytes;
+  const first = starts.find(({ revision }) => revision > seenRevision);
+  return first === undefined || seenRevision >= through
+    ? Buffer.alloc(0)
+    : bytes.subarray(first.at);
 }

@@ -1,4 +1,3 @@
-import { assertSecrets } from './arguments/client-arguments.ts';
 import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError, isAccessError } from '../common/errors/cluster-error.ts';
 import { type MemberChange, type NodeId, timerMaxMs } from '../common/types.ts';
@@ -11,7 +10,7 @@ import type { CredentialStore } from '../security/credential-store.ts';
 import type { Door } from '../transport/generated/gossipraft/Door.ts';
 import type { ForwardedToken, PermissionName } from '../transport/wire/access.ts';
 import { getMalformedReason } from '../transport/wire/validate.ts';
-import { clientChecks } from './arguments/client-arguments.ts';
+import { assertSecrets, clientChecks } from './arguments/client-arguments.ts';
 import { type ClusterClientOptions, type ClusterLink, ClusterLinks } from './cluster-links.ts';
 import { unreachableError } from './connection/server-calls.ts';
 import type { ServerAddress, ServerConnection } from './connection/server-connection.ts';
@@ -188,8 +187,8 @@ export class ClusterClient {
     timeoutMs: number,
   ): Promise<Read<Name>> {
     this.#checks?.query(name, query, options, timeoutMs);
-    const forwarded = this.#token === undefined ? options : { token: this.#token, ...options };
-    return await sendQuery(this.#link.calls, name, query, forwarded, capTimeout(timeoutMs));
+    const readOptions = this.#token === undefined ? options : { token: this.#token, ...options };
+    return await sendQuery(this.#link.calls, name, query, readOptions, capTimeout(timeoutMs));
   }
 
   /** Reads a linearizable page of journal entries, without gaps. */
@@ -245,17 +244,17 @@ export class ClusterClient {
     this.#checks?.transferLeadership(to, timeoutMs);
     const deadline = Date.now() + timeoutMs;
     if (to !== undefined) await this.member(to, timeoutMs);
-    let previous = '';
+    let previousLeader = '';
     const transfer = (connection: ServerConnection, attemptMs: number) => {
-      previous = connection.id;
+      previousLeader = connection.id;
       return connection.transferLeadership(to, attemptMs, this.#token);
     };
     await this.#link.calls.callLeader(timeoutMs, transfer, { isChange: true });
     while (Date.now() < deadline) {
-      const leader = this.leader ?? previous;
-      if (leader !== previous) return leader;
-      const next = await this.#findNewLeader(previous);
-      if (next !== undefined) return next;
+      const leader = this.leader ?? previousLeader;
+      if (leader !== previousLeader) return leader;
+      const newLeader = await this.#findNewLeader(previousLeader);
+      if (newLeader !== undefined) return newLeader;
       await wait(transferPollMs);
     }
     throw new ClusterError(
@@ -265,10 +264,10 @@ export class ClusterClient {
   }
 
   /** Returns the first server, other than the previous leader, that reports being leader. */
-  #findNewLeader(previous: string): Promise<string | undefined> {
+  #findNewLeader(previousLeader: string): Promise<string | undefined> {
     const responses = this.servers.map(async ({ id }) => {
       const { server, facts } = await this.describe(id, describeTimeoutMs);
-      const isNewLeader = facts[0]?.fact.role === 'leader' && server !== previous;
+      const isNewLeader = facts[0]?.fact.role === 'leader' && server !== previousLeader;
       return isNewLeader ? server : Promise.reject(new Error('not the leader'));
     });
     return Promise.any(responses).catch(() => undefined);
@@ -315,8 +314,8 @@ export class ClusterClient {
     const config = await this.currentConfig(timeoutMs);
     const member = findMember(config, name as NodeId);
     if (member !== undefined) return member;
-    const known = config.members.map(({ id }) => id).join(', ');
-    const message = `member not found: there is no ${name.slice(0, 64)}, only ${known}`;
+    const memberNames = config.members.map(({ id }) => id).join(', ');
+    const message = `member not found: there is no ${name.slice(0, 64)}, only ${memberNames}`;
     throw new ClusterError('unknownServer', message);
   }
 

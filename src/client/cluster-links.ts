@@ -47,7 +47,7 @@ export class ClusterLinks {
   readonly main: ClusterLink;
   readonly all: ClusterLink[] = [];
   readonly #options: ClusterClientOptions;
-  #forwarding: ClusterLink | undefined;
+  #forwardingLink: ClusterLink | undefined;
 
   constructor(options: ClusterClientOptions) {
     this.#options = options;
@@ -56,7 +56,7 @@ export class ClusterLinks {
   }
 
   get leader(): string | undefined {
-    return this.#forwarding?.pipeline.leader ?? this.main.pipeline.leader;
+    return this.#forwardingLink?.pipeline.leader ?? this.main.pipeline.leader;
   }
 
   /** Returns the link that can carry the token. Throws a ClusterError if there is none. */
@@ -65,8 +65,8 @@ export class ClusterLinks {
     const { credentials, isClosed } = this.main.directory;
     assertForwardable(token, credentials);
     if (credentials?.hasToken || isClosed) return this.main;
-    this.#forwarding ??= this.#open(true);
-    return this.#forwarding;
+    this.#forwardingLink ??= this.#open(true);
+    return this.#forwardingLink;
   }
 
   setSeeds(seeds: readonly ServerAddress[]): void {

@@ -7,7 +7,7 @@ export type PeerAddress = Endpoint & { readonly id: NodeId };
 
 const addressMaxLength = 256;
 
-export const hostRule = 'expected a host name or an IP address, without a scheme or port';
+export const invalidHostMessage = 'expected a host name or an IP address, without a scheme or port';
 
 /**
  * Encodes an address for storage and for peers. IPv6 hosts have no brackets here, because releases
@@ -21,8 +21,8 @@ export const formatAddress = ({ host, port }: Endpoint): string =>
 
 /** Parses a host name or IP address and removes IPv6 brackets. Returns undefined if invalid. */
 export function parseHost(text: string): string | undefined {
-  const bare = text.replace(/^\[(.*)\]$/, '$1');
-  if (isIPv6(bare)) return bare;
+  const unbracketedHost = text.replace(/^\[(.*)\]$/, '$1');
+  if (isIPv6(unbracketedHost)) return unbracketedHost;
   return /^[\p{L}\p{N}_.-]{1,253}$/u.test(text) ? text : undefined;
 }
 
@@ -55,9 +55,9 @@ export const normalizeAddress = (text: string): string =>
  * Returns a base URL without a trailing slash, or undefined if the input is invalid.
  */
 export function parseGatewayUrl(text: string): string | undefined {
-  const full = findAddressError(text) === undefined ? formatUrl(parseAddress(text)) : text;
-  if (!/^https?:\/\//i.test(full) || !URL.canParse(full)) return undefined;
-  const { origin, pathname, username, password, search, hash } = new URL(full);
+  const url = findAddressError(text) === undefined ? formatUrl(parseAddress(text)) : text;
+  if (!/^https?:\/\//i.test(url) || !URL.canParse(url)) return undefined;
+  const { origin, pathname, username, password, search, hash } = new URL(url);
   if (username || password || search || hash) return undefined;
   return `${origin}${pathname.replace(/\/$/, '')}`;
 }
@@ -96,8 +96,9 @@ export function connectableHost(host: string): string {
  */
 export const resolveMemberAddress = (
   { address, hasMoved }: { readonly address: string; readonly hasMoved: boolean },
-  listed: Endpoint | undefined,
-): Endpoint => (hasMoved || listed === undefined ? parseAddress(address) : listed);
+  configuredAddress: Endpoint | undefined,
+): Endpoint =>
+  hasMoved || configuredAddress === undefined ? parseAddress(address) : configuredAddress;
 
 /** Maps `localhost` to IPv4. It also resolves to ::1, where another program may be listening. */
 export const resolveLocalhost = (host: string): string =>

@@ -1,10 +1,15 @@
 import { z } from 'zod';
-import { findAddressError, hostRule, parseAddress, parseHost } from '../common/addresses.ts';
+import {
+  findAddressError,
+  invalidHostMessage,
+  parseAddress,
+  parseHost,
+} from '../common/addresses.ts';
 
 /** A host name or IP address. IPv6 brackets are removed. */
 export const hostSchema = z.string({ error: 'expected a host name' }).transform((text, context) => {
   const host = parseHost(text);
-  if (host === undefined) context.addIssue({ code: 'custom', message: hostRule });
+  if (host === undefined) context.addIssue({ code: 'custom', message: invalidHostMessage });
   return host ?? text;
 });
 

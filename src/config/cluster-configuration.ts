@@ -14,7 +14,7 @@ const port = z
   .min(1, { error: 'expected a port from 1 to 65535' })
   .max(65_535, { error: 'expected a port from 1 to 65535' });
 
-const positive = (unit: string) =>
+const positiveInteger = (unit: string) =>
   z
     .number({ error: `expected a number of ${unit}` })
     .int({ error: `expected an integer number of ${unit}` })
@@ -58,9 +58,9 @@ const timingSchema = z
       z.enum(profileNames).transform(profile => ({ profile })),
       z.strictObject({
         profile: z.enum(profileNames).default('default'),
-        heartbeatMs: positive('milliseconds').optional(),
-        electionMs: positive('milliseconds').optional(),
-        leaseMs: positive('milliseconds').optional(),
+        heartbeatMs: positiveInteger('milliseconds').optional(),
+        electionMs: positiveInteger('milliseconds').optional(),
+        leaseMs: positiveInteger('milliseconds').optional(),
       }),
     ],
     {
@@ -97,14 +97,14 @@ const timingSchema = z
  * Fills in omitted values from the profile. If the profile's value conflicts with the given ones,
  * it is derived from them instead, with the heartbeat ratios of the default profile.
  */
-function completeTiming(profile: TimingValues, given: Partial<TimingValues>): TimingValues {
-  const { heartbeatMs = profile.heartbeatMs } = given;
+function completeTiming(profile: TimingValues, overrides: Partial<TimingValues>): TimingValues {
+  const { heartbeatMs = profile.heartbeatMs } = overrides;
   const isElectionTooShort = profile.electionMs < 3 * heartbeatMs;
-  const { electionMs = isElectionTooShort ? 5 * heartbeatMs : profile.electionMs } = given;
+  const { electionMs = isElectionTooShort ? 5 * heartbeatMs : profile.electionMs } = overrides;
   let { leaseMs } = profile;
   if (leaseMs < 2 * heartbeatMs) leaseMs = Math.ceil(2.5 * heartbeatMs);
   if (leaseMs > 2 * electionMs) leaseMs = electionMs;
-  return { heartbeatMs, electionMs, leaseMs: given.leaseMs ?? leaseMs };
+  return { heartbeatMs, electionMs, leaseMs: overrides.leaseMs ?? leaseMs };
 }
 
 const omitUndefined = <T extends object>(values: T): { [Key in keyof T]?: NonNullable<T[Key]> } =>
@@ -121,66 +121,66 @@ export const memoryQuotaMinBytes = 16 * mebibyte;
 const limitsSchema = z.strictObject(
   {
     /** Maximum request body size in bytes, before and after decompression. Defaults to 8 MiB. */
-    bodyMaxBytes: positive('bytes')
+    bodyMaxBytes: positiveInteger('bytes')
       .max(16 * mebibyte, { error: 'expected at most 16 MiB' })
       .default(8 * mebibyte),
     /**
      * Backpressure limit on the bytes of uncommitted writes, at the leader and at each gateway.
      * Defaults to 64 MiB.
      */
-    uncommittedMaxBytes: positive('bytes').default(64 * mebibyte),
+    uncommittedMaxBytes: positiveInteger('bytes').default(64 * mebibyte),
     /** Bytes of recent log entries that a server caches in memory. Defaults to 8 MiB. */
-    tailMaxBytes: positive('bytes').default(8 * mebibyte),
+    tailMaxBytes: positiveInteger('bytes').default(8 * mebibyte),
     /**
      * Maximum number of replication hops from the leader when followers pull from a nearer peer.
      * With 1, every follower that can reach the leader pulls from it. Defaults to 3.
      */
-    pullDepthMax: positive('servers').default(3),
+    pullDepthMax: positiveInteger('servers').default(3),
     /**
      * Bytes of log between snapshots. The size of the last snapshot applies instead if it is
      * larger. Defaults to 64 MiB.
      */
-    snapshotIntervalBytes: positive('bytes').default(64 * mebibyte),
+    snapshotIntervalBytes: positiveInteger('bytes').default(64 * mebibyte),
     /**
      * Free disk space in bytes below which writes are rejected, capped at 5% of the disk. Defaults
      * to 16 MiB.
      */
-    diskReserveBytes: positive('bytes').default(16 * mebibyte),
+    diskReserveBytes: positiveInteger('bytes').default(16 * mebibyte),
     /**
      * Read rate of the daily file scrub in bytes per second. It is exceeded if the scrub would not
      * finish within a day. Defaults to 8 MiB.
      */
-    checkBytesPerSecond: positive('bytes per second').default(8 * mebibyte),
+    checkBytesPerSecond: positiveInteger('bytes per second').default(8 * mebibyte),
     /**
      * Memory in bytes for idempotency records: 76 bytes each plus the stored result. The leader's
      * value applies to all servers. Defaults to 64 MiB.
      */
-    idempotencyMaxBytes: positive('bytes')
+    idempotencyMaxBytes: positiveInteger('bytes')
       .min(mebibyte, { error: 'expected at least 1 MiB' })
       .default(64 * mebibyte),
     /** Revisions of key history to keep. The leader's value applies. Defaults to 100,000. */
-    historyMaxRevisions: positive('revisions').default(100_000),
+    historyMaxRevisions: positiveInteger('revisions').default(100_000),
     /** Bytes of key history to keep. The leader's value applies. Defaults to 64 MiB. */
-    historyMaxBytes: positive('bytes').default(64 * mebibyte),
+    historyMaxBytes: positiveInteger('bytes').default(64 * mebibyte),
     /** Hours of key history to keep. The leader's value applies. Unlimited by default. */
-    historyMaxHours: positive('hours').optional(),
+    historyMaxHours: positiveInteger('hours').optional(),
     /**
      * Memory in bytes for all jobs, including payloads and results. The leader's value applies to
      * all servers. Defaults to 512 MiB.
      */
-    jobsMaxBytes: positive('bytes').default(512 * mebibyte),
+    jobsMaxBytes: positiveInteger('bytes').default(512 * mebibyte),
     /**
      * Memory quota for all replicated state; the smallest value among the members applies. Defaults
      * to a quarter of the heap or an eighth of the container's memory, whichever is less.
      */
-    memoryQuotaBytes: positive('bytes')
+    memoryQuotaBytes: positiveInteger('bytes')
       .min(memoryQuotaMinBytes, { error: 'expected at least 16 MiB' })
       .max(mebibyte * mebibyte, { error: 'expected at most 1 TiB' })
       .optional(),
     /** Maximum concurrent connections per gateway, not counting streams. Defaults to 4096. */
-    httpConnectionsMax: positive('connections').default(4096),
+    httpConnectionsMax: positiveInteger('connections').default(4096),
     /** Open streams per gateway. Defaults to 10,000, or to `httpConnectionsMax` if higher. */
-    httpStreamsMax: positive('streams').optional(),
+    httpStreamsMax: positiveInteger('streams').optional(),
   },
   { error: objectError },
 );
@@ -191,9 +191,9 @@ const retentionSchema = z.strictObject(
      * Journal size in bytes above which the oldest entries are dropped, in files of up to 16 MiB.
      * Unlimited by default.
      */
-    entriesMaxBytes: positive('bytes').optional(),
+    entriesMaxBytes: positiveInteger('bytes').optional(),
     /** Age in hours after which journal entries are dropped. Unlimited by default. */
-    entriesMaxHours: positive('hours').optional(),
+    entriesMaxHours: positiveInteger('hours').optional(),
   },
   { error: objectError },
 );
@@ -202,7 +202,7 @@ const nonEmptyString = z
   .string({ error: 'expected a string' })
   .min(1, { error: 'expected a non-empty string' });
 const labelsMaxBytes = 1500;
-const labelText = nonEmptyString.refine(text => Buffer.byteLength(text) <= 100, {
+const labelSchema = nonEmptyString.refine(text => Buffer.byteLength(text) <= 100, {
   error: 'expected at most 100 bytes',
 });
 
@@ -241,7 +241,7 @@ export const workloadsSchema = z.strictObject(
     allow: allowSchema.default(() => allowSchema.parse({})),
     /** Node labels for placement constraints, such as `{"disk": "fast"}`. Defaults to none. */
     labels: z
-      .record(labelText, labelText, { error: 'expected an object with string values' })
+      .record(labelSchema, labelSchema, { error: 'expected an object with string values' })
       .refine(labels => Object.keys(labels).length <= 50, { error: 'expected at most 50 labels' })
       // Labels are gossiped in every peer message, so they must stay small.
       .refine(labels => JSON.stringify(labels).length <= labelsMaxBytes, {
@@ -278,7 +278,7 @@ const configurationSchema = z
   .strictObject(
     {
       /** Optional server count. A mismatch with `nodes` only causes a warning. */
-      num_nodes: positive('servers').optional(),
+      num_nodes: positiveInteger('servers').optional(),
       /** The gRPC address of each server, by server name. */
       nodes: z
         .record(
@@ -334,9 +334,9 @@ const configurationSchema = z
     for (const [id, { host, port: number }] of Object.entries(nodes)) {
       // Normalize the host, since localhost and 127.0.0.1 are the same address.
       const address = formatAddress({ host: canonicalHost(host), port: number });
-      const other = serverByAddress.get(address);
-      if (other !== undefined) {
-        const message = `${address} is already used by ${other}`;
+      const existingId = serverByAddress.get(address);
+      if (existingId !== undefined) {
+        const message = `${address} is already used by ${existingId}`;
         context.addIssue({ code: 'custom', path: ['nodes', id, 'port'], message });
       }
       serverByAddress.set(address, id);

@@ -10,24 +10,24 @@ import { positionAt } from './json-document.ts';
 
 const fileMaxBytes = mebibyte;
 
-const blank = String.raw`[^\S\n]*`;
+const spacePattern = String.raw`[^\S\n]*`;
 /**
  * Matches a double-quoted value. The second alternative ignores escapes, for a Windows path that
  * ends in a backslash.
  */
-const doubleQuoted = String.raw`"(?:\\[^]|[^"\\])*"|"[^"]*"`;
-const anyQuoted = `${doubleQuoted}|'[^']*'|\`[^\`]*\``;
-const unquoted = '[^\\s#"\'`](?:[^\\n#]*[^\\s#])?';
-const value = `(?:(?<quoted>${anyQuoted})|(?<plain>${unquoted}))${blank}`;
-const variable = String.raw`(?:export[ \t]+)?(?<name>[\w.-]+)`;
-const assignment = `${variable}${blank}(?<rest>=${blank}(?:${value})?)?`;
+const doubleQuotedPattern = String.raw`"(?:\\[^]|[^"\\])*"|"[^"]*"`;
+const quotedPattern = `${doubleQuotedPattern}|'[^']*'|\`[^\`]*\``;
+const unquotedPattern = '[^\\s#"\'`](?:[^\\n#]*[^\\s#])?';
+const valuePattern = `(?:(?<quoted>${quotedPattern})|(?<plain>${unquotedPattern}))${spacePattern}`;
+const variablePattern = String.raw`(?:export[ \t]+)?(?<name>[\w.-]+)`;
+const assignmentPattern = `${variablePattern}${spacePattern}(?<rest>=${spacePattern}(?:${valuePattern})?)?`;
 /**
  * Matches a line with an optional assignment and an optional comment. A leading byte order mark
  * counts as whitespace.
  */
-const validLine = String.raw`${blank}(?:${assignment})?(?:#[^\n]*)?\n`;
-const statement = new RegExp(String.raw`${validLine}|(?<invalid>[^\n]*)\n`, 'gy');
-const leadingName = new RegExp(`^${blank}${variable}`);
+const validLinePattern = String.raw`${spacePattern}(?:${assignmentPattern})?(?:#[^\n]*)?\n`;
+const statementRegex = new RegExp(String.raw`${validLinePattern}|(?<invalid>[^\n]*)\n`, 'gy');
+const leadingNameRegex = new RegExp(`^${spacePattern}${variablePattern}`);
 
 /**
  * The variables in `file`; none if it does not exist. The last assignment of a name wins. A name
@@ -38,12 +38,12 @@ export function readEnvFile(file: string, onlyName?: string): ReadonlyMap<string
   const variables = new Map<string, string>();
   if (onlyName !== undefined && !mayContain(file, onlyName)) return variables;
   const text = `${readText(file).replaceAll(/\r\n?/g, '\n')}\n`;
-  for (const match of text.matchAll(statement)) {
+  for (const match of text.matchAll(statementRegex)) {
     const { name, rest, quoted, plain = '', invalid } = match.groups ?? {};
     if (name !== undefined && rest !== undefined)
       variables.set(name, quoted?.slice(1, -1) ?? plain);
     if (invalid === undefined) continue;
-    if (onlyName !== undefined && leadingName.exec(invalid)?.[1] !== onlyName) continue;
+    if (onlyName !== undefined && leadingNameRegex.exec(invalid)?.[1] !== onlyName) continue;
     // The line is not quoted in the message because it may contain a secret.
     throw new StartupError(
       `${file}: line ${positionAt(text, match.index).line}: expected NAME=value with balanced ` +

@@ -44,14 +44,14 @@ type Environment = NodeJS.Dict<string>;
 
 /** Reads the settings for the configuration file at `path`. Throws a StartupError if invalid. */
 export function serverSettings(path: string, environment: Environment): ServerSettings {
-  const read = createReader(path, environment);
-  const bind = read('GOSSIP_RAFT_BIND', parseBindAddress, 'HOST or HOST:PORT');
+  const readSetting = createReader(path, environment);
+  const bind = readSetting('GOSSIP_RAFT_BIND', parseBindAddress, 'HOST or HOST:PORT');
   return {
     ...(bind === undefined ? {} : { bind }),
-    logPath: read('LOG_PATH', text => resolvePath(dirname(path), text), 'a path'),
-    isDebug: read('DEBUG', text => parseBoolean(text) ?? false, '1 or 0') ?? false,
-    ownHost: read('NET_IFACE', resolveHost, 'an address, or an interface that has one'),
-    hasTimes: read('TIME', parseBoolean, '1 or 0') ?? false,
+    logPath: readSetting('LOG_PATH', text => resolvePath(dirname(path), text), 'a path'),
+    isDebug: readSetting('DEBUG', text => parseBoolean(text) ?? false, '1 or 0') ?? false,
+    ownHost: readSetting('NET_IFACE', resolveHost, 'an address, or an interface that has one'),
+    hasTimes: readSetting('TIME', parseBoolean, '1 or 0') ?? false,
   };
 }
 
@@ -61,10 +61,10 @@ export function withEnvironment<Configuration extends ClusterConfiguration>(
   path: string,
   environment: Environment,
 ): Configuration {
-  const read = createReader(path, environment);
-  const rpcPort = read('RPC_PORT', parsePort, 'a port from 1 to 65535');
-  const gatewayPort = read('GATEWAY_PORT', parsePort, 'a port from 1 to 65535');
-  const isDemo = read('GOSSIP_RAFT_WORKLOADS', parseBoolean, '1 or 0') === true;
+  const readSetting = createReader(path, environment);
+  const rpcPort = readSetting('RPC_PORT', parsePort, 'a port from 1 to 65535');
+  const gatewayPort = readSetting('GATEWAY_PORT', parsePort, 'a port from 1 to 65535');
+  const isDemo = readSetting('GOSSIP_RAFT_WORKLOADS', parseBoolean, '1 or 0') === true;
   const { nodes, workloads = isDemo ? demoWorkloads : undefined } = configuration;
   return {
     ...configuration,
@@ -88,18 +88,18 @@ const demoWorkloads: typeof noWorkloads = {
  * and the process environment belong to the application, and are ignored.
  */
 export function applyClientEnvFile(nodes: Nodes, path: string): Nodes {
-  const read = createReader(path, {}, 'RPC_PORT');
-  const rpcPort = read('RPC_PORT', parsePort, 'a port from 1 to 65535');
+  const readSetting = createReader(path, {}, 'RPC_PORT');
+  const rpcPort = readSetting('RPC_PORT', parsePort, 'a port from 1 to 65535');
   return rpcPort === undefined ? nodes : assignPorts(nodes, rpcPort);
 }
 
-type Read = <Value>(
+type SettingReader = <Value>(
   name: (typeof settingNames)[number],
   parse: (text: string) => Value | undefined,
   expected: string,
 ) => Value | undefined;
 
-function createReader(path: string, environment: Environment, onlyName?: string): Read {
+function createReader(path: string, environment: Environment, onlyName?: string): SettingReader {
   const file = join(dirname(path), '.env');
   const fileVariables = Object.fromEntries(readEnvFile(file, onlyName));
   return (name, parse, expected) => {
@@ -129,16 +129,16 @@ export function findEnvWarnings(path: string): string[] {
 }
 
 function findWarning(name: string, value: string): string | undefined {
-  const nearest = nearestName(name, settingNames);
-  if (nearest === undefined) {
+  const closestSetting = nearestName(name, settingNames);
+  if (closestSetting === undefined) {
     const hasRaftPrefix = /^(?:GOSSIP_)?RAFT_/.test(name);
     return hasRaftPrefix ? 'is not read from this file; set it in the environment' : undefined;
   }
-  if (nearest !== name) {
+  if (closestSetting !== name) {
     // Report a typo only for a difference in case or for a setting with an underscore. Short names
     // give false matches: NAME and HOME both resemble TIME.
-    const isTypo = nearest === name.toUpperCase() || nearest.includes('_');
-    return isTypo ? `is ignored; did you mean ${nearest}?` : undefined;
+    const isTypo = closestSetting === name.toUpperCase() || closestSetting.includes('_');
+    return isTypo ? `is ignored; did you mean ${closestSetting}?` : undefined;
   }
   if (name === 'DEBUG' && parseBoolean(value) === undefined) return 'is ignored; expected 1 or 0';
   return /^~|\$/.test(value) ? 'is used literally; ~ and $VARIABLE are not expanded' : undefined;
@@ -147,9 +147,9 @@ function findWarning(name: string, value: string): string | undefined {
 type Nodes = ClusterConfiguration['nodes'];
 
 /** Overrides the configured host of one server, unless `host` is undefined. */
-export type OwnHost = { readonly id: string; readonly host: string | undefined };
+export type HostOverride = { readonly id: string; readonly host: string | undefined };
 
-export function withOwnHost(nodes: Nodes, { id, host }: OwnHost): Nodes {
+export function withOwnHost(nodes: Nodes, { id, host }: HostOverride): Nodes {
   const node = nodes[id];
   if (node === undefined || host === undefined) return nodes;
   return Object.assign(Object.create(null) as Nodes, nodes, { [id]: { ...node, host } });
@@ -157,13 +157,13 @@ export function withOwnHost(nodes: Nodes, { id, host }: OwnHost): Nodes {
 
 /** Assigns consecutive ports, starting at `first`, to the servers of each host. */
 function assignPorts(nodes: Nodes, first: number): Nodes {
-  const next = new Map<string, number>();
-  const changed = Object.entries(nodes).map(([id, node]) => {
-    const port = next.get(canonicalHost(node.host)) ?? first;
-    next.set(canonicalHost(node.host), port + 1);
+  const nextPortByHost = new Map<string, number>();
+  const updatedNodes = Object.entries(nodes).map(([id, node]) => {
+    const port = nextPortByHost.get(canonicalHost(node.host)) ?? first;
+    nextPortByHost.set(canonicalHost(node.host), port + 1);
     return [id, { ...node, port }] as const;
   });
-  return Object.assign(Object.create(null) as Nodes, Object.fromEntries(changed));
+  return Object.assign(Object.create(null) as Nodes, Object.fromEntries(updatedNodes));
 }
 
 /** Resolves a path and keeps a trailing slash, which marks it as a directory. */
@@ -182,6 +182,6 @@ function resolveHost(text: string): string | undefined {
   const interfaces = networkInterfaces();
   if (!Object.hasOwn(interfaces, text)) return parseHost(text);
   // A link-local IPv6 address needs a scope ID, which differs between machines.
-  const usable = interfaces[text]?.filter(({ scopeid }) => !scopeid) ?? [];
-  return (usable.find(({ family }) => family === 'IPv4') ?? usable[0])?.address;
+  const usableAddresses = interfaces[text]?.filter(({ scopeid }) => !scopeid) ?? [];
+  return (usableAddresses.find(({ family }) => family === 'IPv4') ?? usableAddresses[0])?.address;
 }

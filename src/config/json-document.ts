@@ -16,7 +16,7 @@ export type JsonDocument = {
   /** Returns the position of a field, or of its nearest ancestor if the field is missing. */
   locate(path: readonly PropertyKey[]): TextPosition;
 };
-export type ReadDocument =
+export type JsonParseResult =
   | ({ readonly type: 'read' } & JsonDocument)
   | {
       readonly type: 'notJson';
@@ -26,12 +26,12 @@ export type ReadDocument =
     };
 
 /** Parses JSON and keeps the source position of every field. */
-export function readJsonDocument(text: string): ReadDocument {
+export function readJsonDocument(text: string): JsonParseResult {
   const errors: ParseError[] = [];
   const tree = tryParseTree(text, errors);
-  if (tree === undefined || errors.length > 0) return notJson(text, errors[0]);
+  if (tree === undefined || errors.length > 0) return toParseFailure(text, errors[0]);
   const value = tryParseJson(text);
-  if (value === undefined) return notJson(text, undefined);
+  if (value === undefined) return toParseFailure(text, undefined);
   return {
     type: 'read',
     value: value.parsed,
@@ -62,7 +62,7 @@ function tryParseJson(text: string): { readonly parsed: unknown } | undefined {
   }
 }
 
-function notJson(text: string, error: ParseError | undefined): ReadDocument {
+function toParseFailure(text: string, error: ParseError | undefined): JsonParseResult {
   const errorCode = error === undefined ? 'CannotBeRead' : printParseErrorCode(error.error);
   const problem = errorCode.replaceAll(/(?<=.)[A-Z]/g, letter => ` ${letter}`).toLowerCase();
   const offset = error?.offset ?? 0;
@@ -70,30 +70,30 @@ function notJson(text: string, error: ParseError | undefined): ReadDocument {
     type: 'notJson',
     position: positionAt(text, offset),
     problem,
-    advice: advise(text, offset),
+    advice: suggestFix(text, offset),
   };
 }
 
 /** Names the common mistakes that the parser's error codes do not explain. */
-function advise(text: string, offset: number): string {
-  const [before, after] = [text.slice(0, offset).trimEnd(), text.slice(offset)];
+function suggestFix(text: string, offset: number): string {
+  const [textBefore, textAfter] = [text.slice(0, offset).trimEnd(), text.slice(offset)];
   if (text.trim() === '') return 'the file is empty; list the servers under "nodes"';
-  if (before.endsWith(',') && /^[}\]]/.test(after)) return 'remove the trailing comma';
-  if (/^(?:\/[/*]|#)/.test(after)) return 'remove the comment';
-  if (after.startsWith('```')) return 'remove the Markdown fence';
-  return /^['‘“„]/.test(after) ? 'use straight double quotes' : 'correct it';
+  if (textBefore.endsWith(',') && /^[}\]]/.test(textAfter)) return 'remove the trailing comma';
+  if (/^(?:\/[/*]|#)/.test(textAfter)) return 'remove the comment';
+  if (textAfter.startsWith('```')) return 'remove the Markdown fence';
+  return /^['‘“„]/.test(textAfter) ? 'use straight double quotes' : 'correct it';
 }
 
 /** Converts a character offset to a line and column. */
 export function positionAt(text: string, offset: number): TextPosition {
-  const before = text.slice(0, offset).split(/\r\n|\r|\n/);
-  return { line: before.length, column: (before.at(-1)?.length ?? 0) + 1 };
+  const linesBefore = text.slice(0, offset).split(/\r\n|\r|\n/);
+  return { line: linesBefore.length, column: (linesBefore.at(-1)?.length ?? 0) + 1 };
 }
 
 function nearestNode(tree: Node, path: readonly PropertyKey[]): Node {
-  const steps = path.filter(step => typeof step !== 'symbol');
-  for (let length = steps.length; length > 0; length -= 1) {
-    const node = findNodeAtLocation(tree, steps.slice(0, length));
+  const segments = path.filter(step => typeof step !== 'symbol');
+  for (let length = segments.length; length > 0; length -= 1) {
+    const node = findNodeAtLocation(tree, segments.slice(0, length));
     // Point at the key rather than at its value.
     if (node !== undefined) return node.parent?.type === 'property' ? node.parent : node;
   }
@@ -110,7 +110,7 @@ function findDuplicates(
     const name = key === undefined ? path : `${path}${path === '' ? '' : '.'}${key.value}`;
     const isRepeated = key !== undefined && names.has(name);
     names.add(name);
-    const inside = value === undefined ? [] : findDuplicates(value, name);
-    return isRepeated ? [{ field: name, node: child }, ...inside] : inside;
+    const nestedDuplicates = value === undefined ? [] : findDuplicates(value, name);
+    return isRepeated ? [{ field: name, node: child }, ...nestedDuplicates] : nestedDuplicates;
   });
 }

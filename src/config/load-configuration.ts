@@ -69,8 +69,8 @@ function loadFile(path: string): LoadedConfiguration {
   const parsed = parseConfiguration(document.value);
   if (parsed.type === 'invalid') {
     const position = formatPosition(document.locate(parsed.path));
-    const where = parsed.field === '' ? 'the document' : `the field ${parsed.field}`;
-    throw new StartupError(`${path}: ${position}: ${where}: ${parsed.problem}; correct it`);
+    const location = parsed.field === '' ? 'the document' : `the field ${parsed.field}`;
+    throw new StartupError(`${path}: ${position}: ${location}: ${parsed.problem}; correct it`);
   }
   const { configuration } = parsed;
   return {
@@ -84,10 +84,16 @@ function loadFile(path: string): LoadedConfiguration {
 
 /** Loads one server's XML file, which also lists all its peers. */
 function loadXml(path: string, text: string): LoadedConfiguration {
-  const read = readXmlConfiguration(path, text);
-  const configuration = completeConfiguration(joinXmlConfigurations([read]), [path]);
+  const xmlConfig = readXmlConfiguration(path, text);
+  const configuration = completeConfiguration(joinXmlConfigurations([xmlConfig]), [path]);
   const dataRoot = resolve(dirname(path), configuration.dataDirectory);
-  return { ...configuration, path, dataRoot, warnings: read.warnings, ownServer: read.own.id };
+  return {
+    ...configuration,
+    path,
+    dataRoot,
+    warnings: xmlConfig.warnings,
+    ownServer: xmlConfig.own.id,
+  };
 }
 
 const formatPosition = ({ line, column }: TextPosition): string => `line ${line}, column ${column}`;
@@ -95,12 +101,12 @@ const formatPosition = ({ line, column }: TextPosition): string => `line ${line}
 function readJson(path: string, text: string): JsonDocument {
   const document = readJsonDocument(stripBom(text));
   if (document.type === 'notJson') {
-    const where = `${formatPosition(document.position)}: ${document.problem}`;
-    throw new StartupError(`${path} is not JSON (${where}); ${document.advice}`);
+    const location = `${formatPosition(document.position)}: ${document.problem}`;
+    throw new StartupError(`${path} is not JSON (${location}); ${document.advice}`);
   }
-  const [repeated] = document.repeated;
-  if (repeated === undefined) return document;
-  const { field, position } = repeated;
+  const [duplicateKey] = document.repeated;
+  if (duplicateKey === undefined) return document;
+  const { field, position } = duplicateKey;
   const reason = 'duplicate key';
   throw new StartupError(
     `${path}: ${formatPosition(position)}: the field ${field}: ${reason}; remove one`,

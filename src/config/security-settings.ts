@@ -9,7 +9,7 @@ import { objectError } from './object-error.ts';
 export const securityModes = ['off', 'accept', 'connect', 'require'] as const;
 export type SecurityMode = (typeof securityModes)[number];
 
-const path = z.string({ error: 'expected a path' }).min(1, { error: 'expected a path' });
+const pathSchema = z.string({ error: 'expected a path' }).min(1, { error: 'expected a path' });
 const hashError = 'expected the ID:HASH value that "gossip-raft init" writes, not the token';
 
 export const securitySchema = z.strictObject(
@@ -22,7 +22,7 @@ export const securitySchema = z.strictObject(
       .enum(securityModes, { error: 'expected "off", "accept", "connect" or "require"' })
       .default('require'),
     /** Directory of the certificates, relative to the configuration file. Defaults to `./tls`. */
-    tls: path.default('./tls'),
+    tls: pathSchema.default('./tls'),
     /** ID and SHA-256 hash of the first admin token. The cluster installs it once. */
     adminTokenHash: z
       .string({ error: hashError })
@@ -33,9 +33,9 @@ export const securitySchema = z.strictObject(
       .strictObject(
         {
           /** PEM certificate chain, relative to the configuration file. */
-          cert: path,
+          cert: pathSchema,
           /** PEM private key, relative to the configuration file. */
-          key: path,
+          key: pathSchema,
         },
         { error: 'expected {"cert": FILE, "key": FILE}' },
       )
@@ -51,11 +51,11 @@ export function resolveSecurityPaths(
   settings: SecuritySettings,
   configurationPath: string,
 ): SecuritySettings {
-  const absolute = (file: string): string => resolve(dirname(configurationPath), file);
+  const toAbsolutePath = (file: string): string => resolve(dirname(configurationPath), file);
   const { tls, https } = settings;
   return {
     ...settings,
-    tls: absolute(tls),
-    ...(https && { https: { cert: absolute(https.cert), key: absolute(https.key) } }),
+    tls: toAbsolutePath(tls),
+    ...(https && { https: { cert: toAbsolutePath(https.cert), key: toAbsolutePath(https.key) } }),
   };
 }

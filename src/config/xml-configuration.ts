@@ -73,18 +73,18 @@ export function readXmlConfiguration(file: string, text: string): XmlConfigurati
   if (typeof root !== 'object' || root === null) {
     throw new StartupError(`${file}: the element ClusterConfig is missing; is it the right file?`);
   }
-  const read = new ElementReader(file, root as Element);
-  const warnings = read.checkNames(rootElements);
-  const own = { id: read.id('MyID'), ...read.address('ListenerAddress') };
-  const peers = read.peers().filter(peer => !isSame(peer, own));
+  const reader = new ElementReader(file, root as Element);
+  const warnings = reader.checkNames(rootElements);
+  const own = { id: reader.id('MyID'), ...reader.address('ListenerAddress') };
+  const peers = reader.peers().filter(peer => !isSameServer(peer, own));
   for (const [index, { id }] of [own, ...peers].entries()) {
     if ([own, ...peers].findIndex(server => server.id === id) === index) continue;
-    throw read.problem('Peers', `the ID ${id} appears more than once`);
+    throw reader.problem('Peers', `the ID ${id} appears more than once`);
   }
-  return { file, own, peers, timing: read.timing(), warnings };
+  return { file, own, peers, timing: reader.timing(), warnings };
 }
 
-const isSame = (server: Server, other: Server): boolean =>
+const isSameServer = (server: Server, other: Server): boolean =>
   server.id === other.id && isReachableAt(other, server);
 
 /**
@@ -109,7 +109,7 @@ class ElementReader {
   }
 
   id(name: string): string {
-    const text = this.#text(name);
+    const text = this.#readText(name);
     const id = /^\d+$/.test(text) ? `n${Number(text)}` : text;
     if (serverName.test(id)) return id;
     throw this.problem(name, `${JSON.stringify(text)}, ${serverNameRule}`);
@@ -117,7 +117,7 @@ class ElementReader {
 
   /** Reads an address. One without a host, such as `:8081`, means localhost. */
   address(name: string): Endpoint {
-    const text = this.#text(name);
+    const text = this.#readText(name);
     const problem = findAddressError(text);
     if (problem !== undefined) throw this.problem(name, problem);
     return parseAddress(text);
@@ -142,14 +142,14 @@ class ElementReader {
    * Returns a warning for each unknown child. Throws for one that looks like a peer list: ignoring
    * it would make this server bootstrap a cluster of its own.
    */
-  checkNames(known: readonly string[]): string[] {
-    const unknown = Object.keys(this.#element).filter(name => !known.includes(name));
+  checkNames(knownNames: readonly string[]): string[] {
+    const unknownNames = Object.keys(this.#element).filter(name => !knownNames.includes(name));
     const hasPeers = 'Peers' in this.#element || 'Peer' in this.#element;
-    return unknown.map(name => {
+    return unknownNames.map(name => {
       if (nearestName(name, ['Peers']) !== undefined || (!hasPeers && /^peer/i.test(name))) {
         throw this.problem(name, 'unknown element, expected Peers');
       }
-      return `${this.#file}: the unknown element ${name} is ignored${didYouMean(name, known)}`;
+      return `${this.#file}: the unknown element ${name} is ignored${didYouMean(name, knownNames)}`;
     });
   }
 
@@ -173,13 +173,13 @@ class ElementReader {
    * HeartbeatTimeout and CommitTimeout sets their interval. The format has no lease setting.
    */
   timing(): TimingValues {
-    const electionMs = this.#milliseconds('ElectionTimeout');
-    const heartbeatMs = this.#milliseconds('HeartbeatTimeout');
+    const electionMs = this.#readDurationMs('ElectionTimeout');
+    const heartbeatMs = this.#readDurationMs('HeartbeatTimeout');
     if (heartbeatMs >= electionMs) {
       const text = `${heartbeatMs} ms, expected less than the ElectionTimeout of ${electionMs} ms`;
       throw this.problem('HeartbeatTimeout', text);
     }
-    const requestedMs = Math.min(heartbeatMs, this.#milliseconds('CommitTimeout'));
+    const requestedMs = Math.min(heartbeatMs, this.#readDurationMs('CommitTimeout'));
     // Shorten the interval if necessary, so that one lost heartbeat cannot trigger an election.
     const intervalMs = Math.min(requestedMs, Math.floor(electionMs / heartbeatsPerElection));
     if (intervalMs < 1)
@@ -187,43 +187,43 @@ class ElementReader {
     return { heartbeatMs: intervalMs, electionMs, leaseMs: electionMs };
   }
 
-  #milliseconds(name: string): number {
-    const text = this.#text(name);
+  #readDurationMs(name: string): number {
+    const text = this.#readText(name);
     const ms = /^\d{1,18}$/.test(text) ? Math.round(Number(text) / nanosecondsPerMs) : 0;
     if (ms >= 1) return ms;
     const example = `expected nanoseconds, such as ${500 * nanosecondsPerMs} for half a second`;
     throw this.problem(name, `${JSON.stringify(text.slice(0, 64))}, ${example}`);
   }
 
-  #text(name: string): string {
-    const [value, ...more] = this.#element[name] ?? [];
+  #readText(name: string): string {
+    const [value, ...extraValues] = this.#element[name] ?? [];
     if (value === undefined) throw this.problem(name, 'it is missing');
-    if (more.length > 0) throw this.problem(name, 'it appears more than once');
+    if (extraValues.length > 0) throw this.problem(name, 'it appears more than once');
     if (typeof value === 'string') return value.trim();
     throw this.problem(name, 'expected text, not child elements');
   }
 }
 
 /** Merges per-server XML files into the JSON configuration format. Throws if they conflict. */
-export function joinXmlConfigurations(all: readonly XmlConfiguration[]): {
+export function joinXmlConfigurations(configs: readonly XmlConfiguration[]): {
   readonly nodes: Readonly<Record<string, Endpoint>>;
   readonly timing: TimingValues;
 } {
-  const [first, ...others] = all;
+  const [first, ...others] = configs;
   if (first === undefined) throw new StartupError('pass one XML file per server');
   for (const other of others) assertSameTiming(first, other);
-  assertUniqueIds(all);
-  const nodes = new Map(all.map(({ own: { id, host, port } }) => [id, { host, port }]));
-  for (const config of all) {
+  assertUniqueIds(configs);
+  const nodes = new Map(configs.map(({ own: { id, host, port } }) => [id, { host, port }]));
+  for (const config of configs) {
     for (const { id, host, port } of config.peers) {
-      const known = nodes.get(id);
+      const knownAddress = nodes.get(id);
       // A single file describes the entire cluster. With several files, every peer needs one.
-      if (known === undefined && others.length > 0) {
+      if (knownAddress === undefined && others.length > 0) {
         throw conflictError(config, 'Peers', `no file was given for ${id}`);
       }
-      if (known !== undefined && !isReachableAt(known, { host, port })) {
-        const listed = formatAddress({ host, port });
-        const text = `${id} is at ${listed} here but at ${formatAddress(known)} in another file`;
+      if (knownAddress !== undefined && !isReachableAt(knownAddress, { host, port })) {
+        const listedAddress = formatAddress({ host, port });
+        const text = `${id} is at ${listedAddress} here but at ${formatAddress(knownAddress)} in another file`;
         throw conflictError(config, 'Peers', text);
       }
       nodes.set(id, { host, port });
@@ -242,12 +242,13 @@ export function completeConfiguration(
   throw new StartupError(`${files.join(', ')}: ${parsed.field}: ${parsed.problem}; correct it`);
 }
 
-function assertUniqueIds(all: readonly XmlConfiguration[]): void {
-  const owners = new Map<string, XmlConfiguration>();
-  for (const config of all) {
-    const known = owners.get(config.own.id);
-    if (known !== undefined) throw conflictError(config, 'MyID', `${known.file} has the same ID`);
-    owners.set(config.own.id, config);
+function assertUniqueIds(configs: readonly XmlConfiguration[]): void {
+  const configsById = new Map<string, XmlConfiguration>();
+  for (const config of configs) {
+    const duplicate = configsById.get(config.own.id);
+    if (duplicate !== undefined)
+      throw conflictError(config, 'MyID', `${duplicate.file} has the same ID`);
+    configsById.set(config.own.id, config);
   }
 }
 
@@ -257,8 +258,10 @@ const conflictError = ({ file }: XmlConfiguration, element: string, detail: stri
 function assertSameTiming(first: XmlConfiguration, other: XmlConfiguration): void {
   const elements = { electionMs: 'ElectionTimeout', heartbeatMs: 'HeartbeatTimeout' } as const;
   for (const [field, element] of Object.entries(elements)) {
-    const [mine, theirs] = [first, other].map(({ timing }) => timing[field as keyof TimingValues]);
-    if (mine === theirs) continue;
-    throw conflictError(other, element, `${theirs} ms here but ${mine} ms in ${first.file}`);
+    const [firstMs, otherMs] = [first, other].map(
+      ({ timing }) => timing[field as keyof TimingValues],
+    );
+    if (firstMs === otherMs) continue;
+    throw conflictError(other, element, `${otherMs} ms here but ${firstMs} ms in ${first.file}`);
   }
 }

@@ -41,15 +41,15 @@ import { onTick } from './tick.ts';
  */
 export function step(replica: Replica, event: Event, now: MonotonicMs): Effect[] {
   const context: StepContext = { now, effects: [], outbox: [] };
-  if (!replica.isRolledBack) handle(replica, context, event);
+  if (!replica.isRolledBack) handleEvent(replica, context, event);
   // A rolled-back server must send nothing, because peers would trust its stale state.
   if (replica.isRolledBack) return [...context.effects, haltAfterRollback(replica)];
-  advance(replica, context);
+  advanceReplica(replica, context);
   flushOutbox(replica, context);
   return context.effects;
 }
 
-function handle(replica: Replica, context: StepContext, event: Event): void {
+function handleEvent(replica: Replica, context: StepContext, event: Event): void {
   switch (event.type) {
     case 'message':
       onMessage(replica, context, event.message);
@@ -162,7 +162,7 @@ function onMemberMessage(
  * Runs the follow-up work after an event, such as committing, applying and replicating entries.
  * Each call checks its own preconditions, so it is safe after any event.
  */
-function advance(replica: Replica, context: StepContext): void {
+function advanceReplica(replica: Replica, context: StepContext): void {
   if (replica.role === 'leader') {
     endCommitDeferral(replica, context);
     // Change the membership first, so that the rest of the step uses one set of voters.

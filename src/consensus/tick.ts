@@ -49,8 +49,8 @@ function deferElectionAfterPause(replica: Replica, step: StepContext): void {
   const lateMs = step.now - replica.heartbeatDeadline;
   if (lateMs < electionTimeoutMs / 4) return;
   const graceMs = Math.min(lateMs, 2 * heartbeatIntervalMs);
-  const earliest = addMs(step.now, graceMs);
-  if (replica.election.deadline < earliest) replica.election.deadline = earliest;
+  const earliestDeadline = addMs(step.now, graceMs);
+  if (replica.election.deadline < earliestDeadline) replica.election.deadline = earliestDeadline;
 }
 
 /** Sends heartbeats and does the other work that is due once per heartbeat interval. */
@@ -95,9 +95,9 @@ function onHeartbeatTimer(replica: Replica, step: StepContext): void {
  * stalled disk starts no heartbeat rounds, so that followers replace it.
  */
 function detectDiskStall(replica: Replica, step: StepContext): void {
-  const oldest = replica.disk.unpersisted[0];
+  const oldestWrite = replica.disk.unpersisted[0];
   const timeoutMs = replica.timings.electionTimeoutMs / 2;
-  const isStalled = oldest !== undefined && step.now - oldest.appendedAt > timeoutMs;
+  const isStalled = oldestWrite !== undefined && step.now - oldestWrite.appendedAt > timeoutMs;
   if (isStalled === replica.disk.isStalled) return;
   replica.disk.isStalled = isStalled;
   emit(step, { type: isStalled ? 'diskStalled' : 'diskRecovered' });

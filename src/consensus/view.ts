@@ -1,6 +1,6 @@
 import { describe, type ReplicaDescription } from './gossip/describe.ts';
 import { buildBareEnvelope } from './gossip/envelope.ts';
-import { isKnownOwner } from './gossip/gossip.ts';
+import { isKnownServer } from './gossip/gossip.ts';
 import { isInstalled } from './membership/reconfigure.ts';
 import { type ConfigRejection, checkConfig, type Sender } from './membership/validate-config.ts';
 import { getHorizon, getStalenessMs } from './reads/bounded-staleness.ts';
@@ -240,7 +240,7 @@ class ReplicaView implements View {
   }
 
   isKnown({ id, directoryId }: Pick<Identity, 'id' | 'directoryId'>): boolean {
-    return isKnownOwner(this.#replica, id, directoryId);
+    return isKnownServer(this.#replica, id, directoryId);
   }
 
   envelopeTo(server: NodeId): Envelope {

@@ -23,7 +23,7 @@ const retryMs = 100;
 /** Node.js timers overflow after about 24 days, so longer waits are split into days. */
 const sleepMaxMs = 24 * 60 * 60 * 1000;
 /** A due time that is always in the past, so the tick is proposed at once. */
-const immediately = Number.NEGATIVE_INFINITY;
+const alreadyDueMs = Number.NEGATIVE_INFINITY;
 
 /**
  * Advances the replicated clock (log time) when no client is writing. The leader sets one timer for
@@ -32,7 +32,7 @@ const immediately = Number.NEGATIVE_INFINITY;
  */
 export class ExpiryTicker {
   readonly #context: HostContext;
-  readonly #configured: LeaderSettings;
+  readonly #localSettings: LeaderSettings;
   #timer:
     | { readonly dueMs: number; readonly term: number; readonly cancel: () => void }
     | undefined;
@@ -41,13 +41,13 @@ export class ExpiryTicker {
 
   constructor(context: HostContext, settings: LeaderSettings) {
     this.#context = context;
-    this.#configured = settings;
+    this.#localSettings = settings;
   }
 
   /** The configured size limits, each capped at its share of the cluster's memory quota. */
   get #settings(): LeaderSettings {
     const { state } = this.#context.applyLoop;
-    const { history, idempotencyMaxBytes, jobsMaxBytes } = this.#configured;
+    const { history, idempotencyMaxBytes, jobsMaxBytes } = this.#localSettings;
     const bytesMax = Math.min(history.bytesMax, quotaShareBytes(state, 'history'));
     return {
       history: { ...history, bytesMax },
@@ -78,20 +78,20 @@ export class ExpiryTicker {
     this.#cancelTimer();
     if (dueMs === undefined) return;
     const delayMs = dueMs - logTimeNow(this.#context);
-    if (delayMs <= 0) this.#tick();
-    else this.#sleep(Math.min(delayMs, sleepMaxMs), { dueMs, term });
+    if (delayMs <= 0) this.#proposeTick();
+    else this.#setTimer(Math.min(delayMs, sleepMaxMs), { dueMs, term });
   }
 
   /** Returns the log time at which the next tick is due, or undefined if none is needed. */
   #nextTickMs(): number | undefined {
     const { idempotency, clock } = this.#context.applyLoop.state;
-    if (idempotency.maxBytes !== this.#settings.idempotencyMaxBytes) return immediately;
-    if (this.#pendingLimitUpdates().length > 0) return immediately;
+    if (idempotency.maxBytes !== this.#settings.idempotencyMaxBytes) return alreadyDueMs;
+    if (this.#pendingLimitUpdates().length > 0) return alreadyDueMs;
     const dueMs = nextDueMs(this.#context.applyLoop.state);
     const hasExpiringData = dueMs !== undefined || idempotency.uses.size > 0;
     // Log time does not advance until the first command of a term.
     const isClockPaused = clock.term !== this.#context.host.view().term;
-    return isClockPaused && hasExpiringData ? immediately : dueMs;
+    return isClockPaused && hasExpiringData ? alreadyDueMs : dueMs;
   }
 
   /** Returns the operations that bring the replicated limits in line with the configured ones. */
@@ -111,7 +111,7 @@ export class ExpiryTicker {
     return operations;
   }
 
-  #tick(): void {
+  #proposeTick(): void {
     const { requests } = this.#context;
     const { idempotencyMaxBytes } = this.#settings;
     const tick = {
@@ -125,11 +125,11 @@ export class ExpiryTicker {
         requests.appliedAt(result.position, () => {
           this.#isProposed = false;
         });
-      } else this.#sleep(retryMs, { dueMs: immediately, term: this.#context.host.view().term });
+      } else this.#setTimer(retryMs, { dueMs: alreadyDueMs, term: this.#context.host.view().term });
     });
   }
 
-  #sleep(delayMs: number, due: { readonly dueMs: number; readonly term: number }): void {
+  #setTimer(delayMs: number, due: { readonly dueMs: number; readonly term: number }): void {
     const cancel = this.#context.timers.after(delayMs, () => {
       this.#timer = undefined;
       this.#isProposed = false;

@@ -37,9 +37,9 @@ type Committed = Extract<ClusterEvent, { type: 'committed' }>;
 export class EventLog {
   readonly #options: EventLogOptions;
   readonly #logger: Logger;
-  #pulled: Pulled | undefined;
-  #committed: Committed | undefined;
-  #lines = new Map<string, number>();
+  #pullSummary: Pulled | undefined;
+  #commitSummary: Committed | undefined;
+  #lineCountsByKind = new Map<string, number>();
   #timer: NodeJS.Timeout | undefined;
 
   constructor(options: EventLogOptions) {
@@ -56,11 +56,11 @@ export class EventLog {
     // These can occur on every heartbeat, so they are logged only in debug mode.
     if (event.type === 'roundStarted' || event.type === 'pullRefused') return;
     if (event.type === 'pulled') {
-      const count = event.count + (this.#pulled?.count ?? 0);
-      this.#pulled = { ...event, count };
+      const count = event.count + (this.#pullSummary?.count ?? 0);
+      this.#pullSummary = { ...event, count };
       this.#summarizeSoon();
     } else if (event.type === 'committed') {
-      this.#committed = event;
+      this.#commitSummary = event;
       this.#summarizeSoon();
     } else {
       const { level, text } = toEventMessage(event);
@@ -103,8 +103,8 @@ export class EventLog {
   }
 
   #logRateLimited(kind: string, level: EventLevel, text: string): void {
-    const count = (this.#lines.get(kind) ?? 0) + 1;
-    this.#lines.set(kind, count);
+    const count = (this.#lineCountsByKind.get(kind) ?? 0) + 1;
+    this.#lineCountsByKind.set(kind, count);
     if (count <= linesPerKindMax) this.log(level, text);
     this.#timer ??= this.#startTimer();
   }
@@ -122,26 +122,29 @@ export class EventLog {
 
   #summarize(): void {
     const isQuiet =
-      this.#pulled === undefined && this.#committed === undefined && this.#lines.size === 0;
+      this.#pullSummary === undefined &&
+      this.#commitSummary === undefined &&
+      this.#lineCountsByKind.size === 0;
     this.#logProgress();
-    for (const [kind, count] of this.#lines) {
-      const suppressed = count - linesPerKindMax;
-      if (suppressed > 0) this.log('info', `suppressed ${suppressed} more "${kind}" lines`);
+    for (const [kind, count] of this.#lineCountsByKind) {
+      const suppressedCount = count - linesPerKindMax;
+      if (suppressedCount > 0)
+        this.log('info', `suppressed ${suppressedCount} more "${kind}" lines`);
     }
-    this.#lines = new Map();
+    this.#lineCountsByKind = new Map();
     if (!isQuiet) return;
     clearInterval(this.#timer);
     this.#timer = undefined;
   }
 
   #logProgress(): void {
-    for (const event of [this.#pulled, this.#committed]) {
+    for (const event of [this.#pullSummary, this.#commitSummary]) {
       if (event === undefined) continue;
       const { level, text } = toEventMessage(event);
       this.log(level, text);
     }
-    this.#pulled = undefined;
-    this.#committed = undefined;
+    this.#pullSummary = undefined;
+    this.#commitSummary = undefined;
   }
 }
 

@@ -17,8 +17,8 @@ type ServerReport = {
 };
 
 const textLine = /^(?<timestamp>\S+) +\w+ +(?<name>\S+) {2}(?<message>.*)$/;
-const listening = /^listens on (?:http:\/\/)?\S*:(\d+)(?:,|$)/;
-const elected = /^election won: leader of term (\d+)$/;
+const listeningPattern = /^listens on (?:http:\/\/)?\S*:(\d+)(?:,|$)/;
+const electionWonPattern = /^election won: leader of term (\d+)$/;
 const sent = /^has sent (.+)$/;
 
 type Line = { readonly name: string; readonly message: string };
@@ -45,15 +45,17 @@ export function buildLogReport(logs: string): string | undefined {
     if (line !== undefined) recordLine(servers, line);
   }
   if (servers.size === 0) return undefined;
-  const all = [...servers].sort(([a], [b]) => a.localeCompare(b, 'en'));
-  const names = all.map(([name]) => name);
-  const ports = all.map(([name, report]) => `${name} ${report.ports.join(' and ') || 'unknown'}`);
+  const sortedServers = [...servers].sort(([a], [b]) => a.localeCompare(b, 'en'));
+  const names = sortedServers.map(([name]) => name);
+  const ports = sortedServers.map(
+    ([name, report]) => `${name} ${report.ports.join(' and ') || 'unknown'}`,
+  );
   return [
     '========== Report ==========',
     `servers   ${names.length}: ${names.join(', ')}`,
     `ports     ${ports.join(', ')}`,
-    ...all.map(([name, { termsLed }]) => `led       ${name} ${formatTermsLed(termsLed)}`),
-    ...messageLines(all.map(([, { messages }]) => messages)),
+    ...sortedServers.map(([name, { termsLed }]) => `led       ${name} ${formatTermsLed(termsLed)}`),
+    ...messageLines(sortedServers.map(([, { messages }]) => messages)),
     '',
   ].join('\n');
 }
@@ -62,9 +64,9 @@ function recordLine(servers: Map<string, ServerReport>, { name, message }: Line)
   const emptyReport: ServerReport = { ports: [], termsLed: [], messages: new Map() };
   const report = servers.get(name) ?? emptyReport;
   servers.set(name, report);
-  const [, port] = listening.exec(message) ?? [];
+  const [, port] = listeningPattern.exec(message) ?? [];
   if (port !== undefined && !report.ports.includes(port)) report.ports.push(port);
-  const [, term] = elected.exec(message) ?? [];
+  const [, term] = electionWonPattern.exec(message) ?? [];
   if (term !== undefined) report.termsLed.push(Number(term));
   const [, counts = ''] = sent.exec(message) ?? [];
   for (const [, kind = '', count] of counts.matchAll(/(\w+) (\d+)/g)) {

@@ -129,7 +129,7 @@ export function connect(options: ConnectOptions = {}): ClusterClient {
   // Use GOSSIP_RAFT_TOKEN only for a secured cluster. With an unsecured one, the variable is
   // probably meant for another cluster.
   const isSecured = ca !== undefined || (configuration.security?.mode ?? 'off') !== 'off';
-  const inherited = (isSecured && process.env['GOSSIP_RAFT_TOKEN']) || undefined;
-  const token = (options.token ?? inherited)?.trim();
+  const envToken = (isSecured && process.env['GOSSIP_RAFT_TOKEN']) || undefined;
+  const token = (options.token ?? envToken)?.trim();
   return createCheckedClient(configuration, { connectsAtOnce: false, token, ca });
 }

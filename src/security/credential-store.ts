@@ -67,8 +67,8 @@ export class CredentialStore {
     const { mode, adminTokenHash } = this.#settings;
     let tls = previous.tls;
     try {
-      const loaded = mode === 'off' ? undefined : loadTlsMaterial(this.#settings, this.#options);
-      if (!isDeepStrictEqual(loaded, tls)) tls = loaded;
+      const loadedTls = mode === 'off' ? undefined : loadTlsMaterial(this.#settings, this.#options);
+      if (!isDeepStrictEqual(loadedTls, tls)) tls = loadedTls;
       this.#report(settingsError);
     } catch (error) {
       if (!(error instanceof StartupError)) throw error;
@@ -126,8 +126,9 @@ export class CredentialStore {
 
   #readFileVersions(): string {
     const { mode, tls, https } = this.#settings;
-    const own = this.#options.identity && identityFiles(tls, this.#options.identity);
-    const files = mode === 'off' ? [] : [caFile(tls), own?.cert, own?.key, https?.cert, https?.key];
+    const ownFiles = this.#options.identity && identityFiles(tls, this.#options.identity);
+    const files =
+      mode === 'off' ? [] : [caFile(tls), ownFiles?.cert, ownFiles?.key, https?.cert, https?.key];
     return [this.#path, ...files].map(file => file && readFileVersion(file)).join();
   }
 }

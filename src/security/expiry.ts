@@ -4,15 +4,19 @@ import type { CredentialStore } from './credential-store.ts';
 const dayMs = 86_400_000;
 const warningDays = 90;
 
-type Expiring = Pick<CertificateInfo, 'subject' | 'expiresAtMs'>;
+type CertificateExpiry = Pick<CertificateInfo, 'subject' | 'expiresAtMs'>;
 
 /** Returns a warning for each certificate that expires within 90 days. */
 export function listExpiryWarnings(
-  own: Expiring | undefined,
-  authorities: readonly Expiring[],
+  own: CertificateExpiry | undefined,
+  authorities: readonly CertificateExpiry[],
   nowMs = Date.now(),
 ): string[] {
-  const check = (kind: string, { subject, expiresAtMs }: Expiring, command: string): string[] => {
+  const check = (
+    kind: string,
+    { subject, expiresAtMs }: CertificateExpiry,
+    command: string,
+  ): string[] => {
     if (expiresAtMs - nowMs > warningDays * dayMs) return [];
     const verb = expiresAtMs < nowMs ? 'expired' : 'expires';
     const date = new Date(expiresAtMs).toISOString();

@@ -40,7 +40,7 @@ export function findIdentityError(
 ): string | undefined {
   const isNameAllowed = expected.name === undefined || actual?.name === expected.name;
   if (actual?.kind === expected.kind && isNameAllowed) return undefined;
-  const holder = actual === undefined ? 'no single identity' : formatIdentity(actual);
-  const wanted = `${formatIdentity(expected)} (URI ${identityUri(expected)})`;
-  return `the certificate names ${holder}, expected ${wanted}`;
+  const actualLabel = actual === undefined ? 'no single identity' : formatIdentity(actual);
+  const expectedLabel = `${formatIdentity(expected)} (URI ${identityUri(expected)})`;
+  return `the certificate names ${actualLabel}, expected ${expectedLabel}`;
 }

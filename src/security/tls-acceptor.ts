@@ -44,13 +44,13 @@ export type TlsAcceptorOptions = {
   readonly servesHttps?: boolean;
 };
 
-type Admitted = {
+type AdmittedConnection = {
   readonly connection: Connection;
   readonly chain: readonly X509Certificate[];
   /** The CA bundle against which `chain` was last verified. */
   verifiedCa: string | undefined;
 };
-type Pending = { readonly socket: Socket; readonly timer: NodeJS.Timeout };
+type PendingHandshake = { readonly socket: Socket; readonly timer: NodeJS.Timeout };
 
 /** The first byte of a TLS connection (RFC 8446, 5.1). */
 const handshakeRecordType = 0x16;
@@ -65,9 +65,9 @@ const plaintextReason = 'the client does not use TLS, which this listener requir
 export class TlsAcceptor {
   readonly #store: CredentialStore;
   readonly #options: TlsAcceptorOptions;
-  readonly #admitted = new Map<Socket, Admitted>();
+  readonly #admitted = new Map<Socket, AdmittedConnection>();
   /** By `endpointsKey`, which a TLS socket shares with the TCP socket that it wraps. */
-  readonly #pending = new Map<string, Pending>();
+  readonly #pending = new Map<string, PendingHandshake>();
   readonly #servers = new WeakMap<TlsMaterial, Server>();
   readonly #unsubscribe: () => void;
   readonly #timer = setInterval(() => this.recheck(), expiryCheckMs).unref();
@@ -89,14 +89,14 @@ export class TlsAcceptor {
       return;
     }
     this.#startDeadline(socket);
-    const sniff = (): void => {
+    const detectProtocol = (): void => {
       const bytes: Buffer | null = socket.read();
       if (bytes === null) return;
-      socket.off('readable', sniff).off('end', destroy).unshift(bytes);
+      socket.off('readable', detectProtocol).off('end', destroy).unshift(bytes);
       // The stream leaves paused mode one tick after its last `readable` listener is removed.
       process.nextTick(() => this.#route(socket, bytes[0] === handshakeRecordType));
     };
-    socket.on('readable', sniff).on('end', destroy);
+    socket.on('readable', detectProtocol).on('end', destroy);
   }
 
   connectionOf(socket: Socket): Connection | undefined {
@@ -194,7 +194,7 @@ export class TlsAcceptor {
     this.#admit({ connection, chain, verifiedCa });
   }
 
-  #admit(admitted: Admitted): void {
+  #admit(admitted: AdmittedConnection): void {
     const { socket } = admitted.connection;
     const reason = this.#findRejection(admitted);
     if (reason !== undefined) {
@@ -211,7 +211,7 @@ export class TlsAcceptor {
     this.#options.admit(admitted.connection);
   }
 
-  #findRejection(admitted: Admitted): string | undefined {
+  #findRejection(admitted: AdmittedConnection): string | undefined {
     const { socket, isTls, peer } = admitted.connection;
     if (!isTls) return this.#allowsPlaintext(socket) ? undefined : plaintextReason;
     const ca = this.#store.current.tls?.ca;

@@ -38,9 +38,9 @@ const causes: readonly (readonly [RegExp, string])[] = [
  */
 export function describeTlsError(error: unknown): string | undefined {
   const text = [error, error instanceof Error ? error.cause : ''].map(formatError).join(' ');
-  const misnamed = /the certificate names .*?\)/.exec(text)?.[0];
+  const nameMismatch = /the certificate names .*?\)/.exec(text)?.[0];
   const normalized = text.toLowerCase().replaceAll('_', ' ');
-  return misnamed ?? causes.find(([pattern]) => pattern.test(normalized))?.[1];
+  return nameMismatch ?? causes.find(([pattern]) => pattern.test(normalized))?.[1];
 }
 
 const formatError = (error: unknown): string =>

@@ -212,9 +212,9 @@ function findEndpoint({ configuration, nodeId, settings }: ServerOptions): PeerA
   const node = configuration.nodes[nodeId];
   if (node !== undefined)
     return { ...resolveListenAddress(node, settings.bind), id: nodeId as NodeId };
-  const known = Object.keys(configuration.nodes).join(', ');
+  const configuredNames = Object.keys(configuration.nodes).join(', ');
   throw new StartupError(
-    `there is no server "${nodeId}" in ${configuration.path}; it lists ${known}`,
+    `there is no server "${nodeId}" in ${configuration.path}; it lists ${configuredNames}`,
   );
 }
 

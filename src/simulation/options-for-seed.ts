@@ -19,14 +19,18 @@ export function optionsForSeed(seed: number): SimulationOptions {
   const extraRandom = new Random(mix(seed, 8));
   const options = baseOptions(seed, extraRandom);
   const base = extraRandom.chance(0.3) ? tuneForLeaderLeases(options, extraRandom) : options;
-  const changing = extraRandom.chance(0.35) ? withChangingMembers(base, extraRandom) : base;
+  const membershipOptions = extraRandom.chance(0.35)
+    ? withChangingMembers(base, extraRandom)
+    : base;
   const compactionKeeps = extraRandom.pick([undefined, 0, 0, 10] as const);
   const clocks = new Random(mix(seed, 17));
-  const kinds = [...changing.faultKinds, ...clockKinds.filter(() => clocks.chance(0.25))];
-  const chosen = { ...changing, faultKinds: kinds, compactionKeeps };
+  const kinds = [...membershipOptions.faultKinds, ...clockKinds.filter(() => clocks.chance(0.25))];
+  const chosenOptions = { ...membershipOptions, faultKinds: kinds, compactionKeeps };
   // Configure the servers with the actual bound on clock drift.
-  const timings = { ...chosen.timings, clockDriftMax: chosen.clockDrift };
-  const withDiskFaults = withDiskRollback(withForeignCluster(withLogLoss({ ...chosen, timings })));
+  const timings = { ...chosenOptions.timings, clockDriftMax: chosenOptions.clockDrift };
+  const withDiskFaults = withDiskRollback(
+    withForeignCluster(withLogLoss({ ...chosenOptions, timings })),
+  );
   return withServices(
     withJobs(withStore(withUpgrades(withSmallIdempotencyTable(withLostSnapshots(withDiskFaults))))),
   );
@@ -173,8 +177,13 @@ function withServices(options: SimulationOptions): SimulationOptions {
   if (isIncompatible || !isChosen) return options;
   const electionTimeoutMs = 1000;
   // Favour faults that make a server unreachable for long enough that its services are moved.
-  const others = options.faultKinds.filter(kind => !['wipe', 'olderDisk', 'sleep'].includes(kind));
-  const kinds = [...others.slice(0, 3), ...(['isolateLeader', 'partition', 'kill'] as const)];
+  const otherFaultKinds = options.faultKinds.filter(
+    kind => !['wipe', 'olderDisk', 'sleep'].includes(kind),
+  );
+  const kinds = [
+    ...otherFaultKinds.slice(0, 3),
+    ...(['isolateLeader', 'partition', 'kill'] as const),
+  ];
   const timings = { ...options.timings, electionTimeoutMs, heartbeatIntervalMs: 100 };
   return {
     ...options,
@@ -216,13 +225,13 @@ function withForeignCluster(options: SimulationOptions): SimulationOptions {
 function withChangingMembers(options: SimulationOptions, random: Random): SimulationOptions {
   const kinds = options.faultKinds.filter(kind => kind !== 'wipe');
   const extraChanges = kinds.slice(0, random.between(1, 4)).map(() => 'changeMembers' as const);
-  const changing: SimulationOptions = {
+  const membershipOptions: SimulationOptions = {
     ...options,
     serverCount: random.pick([1, 2, 3, 3, 3, 4, 5] as const),
     spareCount: random.pick([1, 2, 3] as const),
     faultKinds: [...kinds, 'changeMembers', ...extraChanges],
   };
-  return random.chance(0.6) ? tuneForMembership(changing, random) : changing;
+  return random.chance(0.6) ? tuneForMembership(membershipOptions, random) : membershipOptions;
 }
 
 /** Tunes the options to provoke conflicting membership changes by two leaders. */

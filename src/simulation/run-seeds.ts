@@ -26,20 +26,20 @@ export async function runSeeds(
   seeds: readonly number[],
   onOutcome: (seed: number, outcome: SeedOutcome) => boolean,
 ): Promise<void> {
-  let next = 0;
+  let nextSeedIndex = 0;
   let isStopped = false;
   const threads = Math.min(seeds.length, availableParallelism());
   const runThread = (): Promise<void> =>
     new Promise((resolve, reject) => {
       const worker = new Worker(new URL('./seed-worker.js', import.meta.url));
       const sendNextSeed = (): void => {
-        const seed = seeds[next];
+        const seed = seeds[nextSeedIndex];
         if (isStopped || seed === undefined) {
           worker.terminate().then(() => resolve(), reject);
           return;
         }
         worker.postMessage(seed);
-        next += 1;
+        nextSeedIndex += 1;
       };
       worker.on('message', (message: SeedMessage) => {
         if (!onOutcome(message.seed, toOutcome(message))) isStopped = true;

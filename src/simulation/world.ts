@@ -79,7 +79,7 @@ export class World {
     this.#random = new Random(mix(options.seed, 6));
     this.#checker = new InvariantChecker(() => this.#nowMs, options.clockDrift);
     const { serverCount, spareCount } = options;
-    const all = createServerIds(serverCount + spareCount);
+    const serverIds = createServerIds(serverCount + spareCount);
     const receive = (message: Message): void =>
       this.#servers.find(({ id }) => id === message.envelope.to)?.receive(message);
     this.#network = new Network(options, this.#queue, message => {
@@ -107,14 +107,15 @@ export class World {
       },
       trace: trace && (text => trace(`${this.#nowMs.toFixed(2).padStart(10)} ${text}`)),
     };
-    const initialMembers = all.slice(0, serverCount);
-    this.#servers = all.map((_, index) => {
+    const initialMembers = serverIds.slice(0, serverCount);
+    this.#servers = serverIds.map((_, index) => {
       // Spare servers list all servers in their configuration and must not bootstrap a second
       // cluster.
-      const listed = index < serverCount ? initialMembers : all;
+      const listed = index < serverCount ? initialMembers : serverIds;
       return new SimulatedServer(index, listed, env);
     });
-    if (options.neighbour !== 'none') this.#foreignCluster = new ForeignCluster(env, all, receive);
+    if (options.neighbour !== 'none')
+      this.#foreignCluster = new ForeignCluster(env, serverIds, receive);
     this.#operator = new SimulatedOperator(this.#servers, env);
     this.#faults = new FaultInjector(this.#servers, this.#operator, env);
     this.#checker.setServers(this.#servers);
@@ -267,13 +268,13 @@ export class World {
 
   #leavePermanentFault(): void {
     const majority = Math.floor(this.#servers.length / 2) + 1;
-    const wiped = this.#servers.filter(({ hasLostData }) => hasLostData);
+    const wipedServers = this.#servers.filter(({ hasLostData }) => hasLostData);
     const intact = this.#shuffled(this.#servers.filter(({ hasLostData }) => !hasLostData));
     const downCount = this.#random.below(intact.length - majority + 1);
-    const down = intact.slice(0, downCount);
+    const downServers = intact.slice(0, downCount);
     const connected = intact.slice(downCount);
-    if (wiped.length + downCount > 0) this.#coverage.increment('liveness with servers lost');
-    for (const server of down) server.crash(true);
+    if (wipedServers.length + downCount > 0) this.#coverage.increment('liveness with servers lost');
+    for (const server of downServers) server.crash(true);
     this.#sparsifyNetwork(connected);
   }
 
@@ -385,15 +386,15 @@ export class World {
   async #assertConvergence(): Promise<void> {
     const isConverged = (): boolean => {
       const leader = findLatestLeader(this.#servers);
-      const committed = this.#checker.committedCount;
+      const committedCount = this.#checker.committedCount;
       return (
         leader?.config !== undefined &&
         leader.commit.index === leader.log.lastIndex &&
-        leader.commit.index === committed &&
+        leader.commit.index === committedCount &&
         isMembershipStable(leader.config) &&
         this.#servers.every(server =>
           isMember(leader.config, server)
-            ? server.appliedIndex === committed
+            ? server.appliedIndex === committedCount
             : server.replica?.departure.state !== 'awaited',
         )
       );

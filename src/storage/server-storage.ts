@@ -49,11 +49,11 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
       () => space.freeSpaceForStartup(),
     );
     const open = async () => {
-      const loaded = await options.load(path);
+      const loadedSnapshot = await options.load(path);
       // The archive may not use the reserved disk space. On a full disk, entries stay in the log
       // until they can be archived.
       const archive = await JournalArchive.open(disk, path, directory.metadata);
-      const opened = await WriteAheadLog.open({
+      const openedLog = await WriteAheadLog.open({
         directory: path,
         directoryId: directory.metadata.directoryId,
         watermarkStore: directory.metadata,
@@ -62,13 +62,13 @@ export async function openServerStorage<Loaded extends LoadedSnapshot>(options: 
         listener: options.listener,
         segmentMaxBytes: options.segmentMaxBytes,
         tailMaxBytes: options.tailMaxBytes,
-        snapshot: loaded,
+        snapshot: loadedSnapshot,
       });
-      assertMetadataCurrent(directory.metadata, opened.recovered, path);
+      assertMetadataCurrent(directory.metadata, openedLog.recovered, path);
       // Quarantine corrupt snapshots, so that they are neither served nor preferred over a new one.
-      const corrupt = loaded.damaged.map(file => ({ path: file, isCopied: false }));
+      const corrupt = loadedSnapshot.damaged.map(file => ({ path: file, isCopied: false }));
       if (corrupt.length > 0) await quarantineFiles(fileSystem, path, corrupt);
-      return { loaded, archive, ...opened };
+      return { loaded: loadedSnapshot, archive, ...openedLog };
     };
     const { log, ...rest } = await open().catch((error: unknown) => {
       directory.lock.release();
@@ -103,8 +103,8 @@ function assertMetadataCurrent({ term }: Metadata, { runs }: RecoveredLog, path:
 /** Returns true if the other voters form a majority and can elect a leader without this server. */
 function hasQuorumWithoutSelf({ config, directoryId }: Metadata): boolean {
   const voters = config?.members.filter(({ isVoter }) => isVoter) ?? [];
-  const others = voters.filter(voter => voter.directoryId !== directoryId);
-  return others.length > voters.length / 2;
+  const otherVoters = voters.filter(voter => voter.directoryId !== directoryId);
+  return otherVoters.length > voters.length / 2;
 }
 
 function asStartupError(error: unknown, path: string): StartupError {

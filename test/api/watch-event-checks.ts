@@ -41,10 +41,11 @@ export function checkWatchEvents(): string | undefined {
     const expected = revisions.filter(revision => revision > seen);
     if (received.join() !== expected.join())
       return `after revision ${seen}: received ${received.join()}`;
-    const early = events.find(({ id }, index) =>
+    const prematureEvent = events.find(({ id }, index) =>
       received.slice(index + 1).some(later => later <= id),
     );
-    if (early !== undefined) return `ID ${early.id} was sent before its revision was complete`;
+    if (prematureEvent !== undefined)
+      return `ID ${prematureEvent.id} was sent before its revision was complete`;
     if (seen < through && events.at(-1)?.id !== through)
       return 'the last event ID is not the last revision';
   }

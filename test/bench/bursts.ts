@@ -190,18 +190,18 @@ async function runBurst(
 ): Promise<Metrics> {
   const { target, send } = participant;
   const members = await target.members();
-  const before = { counts: await target.readCounters(), used: readResourceUsage(members) };
+  const statsBefore = { counts: await target.readCounters(), used: readResourceUsage(members) };
   const { seconds, microseconds, command } = await send(load);
-  const after = { used: readResourceUsage(members), counts: await target.readCounters() };
+  const statsAfter = { used: readResourceUsage(members), counts: await target.readCounters() };
   participant.command = command;
 
-  const delta = (name: keyof typeof before.counts): number =>
-    after.counts[name] - before.counts[name];
+  const delta = (name: keyof typeof statsBefore.counts): number =>
+    statsAfter.counts[name] - statsBefore.counts[name];
   if (workload.type === 'put')
     assertObjectCount(delta('objects'), load.count * workload.objects, target.name);
   const servers = members.filter(({ role }) => role !== 'gateway');
   const cpuPerRequest = (role: Member['role']): number =>
-    (after.used.cpuUs[role] - before.used.cpuUs[role]) / load.count;
+    (statsAfter.used.cpuUs[role] - statsBefore.used.cpuUs[role]) / load.count;
   const gateway = members.find(({ role }) => role === 'gateway');
   return {
     ...{ rate: load.count / seconds, ...summarizeLatencies(microseconds) },
@@ -219,7 +219,7 @@ async function runBurst(
     entriesPerSync: delta('entries') / delta('syncs'),
     commandsPerMessage: delta('commands') / delta('commandMessages'),
     messages: delta('messages') / load.count,
-    leaderBytes: (after.used.bytes - before.used.bytes) / kibibyte / load.count,
+    leaderBytes: (statsAfter.used.bytes - statsBefore.used.bytes) / kibibyte / load.count,
   };
 }
 

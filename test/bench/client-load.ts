@@ -15,13 +15,13 @@ export async function sendWithSdk(
 ): Promise<LoadResult> {
   const send = type === 'write' ? () => keys.set(key, value) : () => keys.get(key);
   const latenciesUs = new Float64Array(count);
-  let next = 0;
+  let nextIndex = 0;
   const startedAt = performance.now();
   await Promise.all(
     Array.from({ length: clients }, async () => {
-      while (next < count) {
-        const index = next;
-        next += 1;
+      while (nextIndex < count) {
+        const index = nextIndex;
+        nextIndex += 1;
         const sentAt = performance.now();
         await send();
         latenciesUs[index] = 1000 * (performance.now() - sentAt);

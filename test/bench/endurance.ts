@@ -36,14 +36,17 @@ export async function runEndurance(
         performance.now() - startedAt < 1000 * seconds * bench.scale ||
         latencyBatches.length === 0
       ) {
-        const sent = await sendAll(puts, load);
-        latencyBatches.push(sent.microseconds);
-        command = sent.command;
+        const loadResult = await sendAll(puts, load);
+        latencyBatches.push(loadResult.microseconds);
+        command = loadResult.command;
       }
-      const sorted = Float64Array.from(latencyBatches.flatMap(batch => [...batch])).sort();
+      const sortedLatencies = Float64Array.from(latencyBatches.flatMap(batch => [...batch])).sort();
       const metrics = {
-        rate: (1000 * sorted.length) / (performance.now() - startedAt),
-        ...{ ...summarizeLatencies(sorted), elections: (await cluster.view()).term - term },
+        rate: (1000 * sortedLatencies.length) / (performance.now() - startedAt),
+        ...{
+          ...summarizeLatencies(sortedLatencies),
+          elections: (await cluster.view()).term - term,
+        },
         ...parseStalls(cluster.ids.map(id => cluster.output(id).slice(outputOffsets.get(id)))),
         memory: Math.max(...cluster.ids.map(id => processMemoryMiB(cluster, id))),
         clientServerMemory: processMemoryMiB(cluster, 'client'),

@@ -98,18 +98,18 @@ function createRound({ operations, callers, count }: Workload): () => Costs {
       })),
     );
     let payloads: Uint8Array[] = [];
-    let last: readonly Result[] = [];
+    let lastResults: readonly Result[] = [];
     const costs = {
       encode: measureCpuUs(() => {
         payloads = entries.map(buildEntry);
       }),
       decode: measureCpuUs(() => payloads.forEach(decodeCommand)),
       apply: measureCpuUs(() => {
-        for (const payload of payloads) last = applyPayload(payload);
+        for (const payload of payloads) lastResults = applyPayload(payload);
       }),
       answer: measureCpuUs(() => {
         for (let iteration = 0; iteration < count / callers; iteration += 1) {
-          for (const result of last) decodeResult(encodeResult(result));
+          for (const result of lastResults) decodeResult(encodeResult(result));
         }
       }),
     };

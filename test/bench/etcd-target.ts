@@ -34,8 +34,9 @@ export async function startEtcd(count = 3): Promise<Target> {
 }
 
 async function readCounters(urls: readonly string[]): Promise<Counters> {
-  const all = await Promise.all(urls.map(readMetrics));
-  const perServer = (metric: string): number[] => all.flatMap(read => read(`etcd_${metric}`));
+  const metricsPerServer = await Promise.all(urls.map(readMetrics));
+  const perServer = (metric: string): number[] =>
+    metricsPerServer.flatMap(read => read(`etcd_${metric}`));
   return {
     syncs: sumOrNaN(perServer('disk_wal_fsync_duration_seconds_count')),
     entries: sumOrNaN(perServer('server_proposals_committed_total')),

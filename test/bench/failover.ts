@@ -38,19 +38,19 @@ const settleMs = 500;
 async function startGossipRaft(timing: 'default' | 'fast'): Promise<FailoverTarget> {
   const scope = new TeardownScope();
   const cluster = await TestCluster.start(scope, { timing });
-  let deposed = '';
+  let oldLeader = '';
   return {
     name: `gossip-raft, ${timing}`,
     put: () => tryPost(`${cluster.url}/put_all`, [{ text: 'x' }]),
     depose: async fault => {
-      deposed = await cluster.leader();
-      if (fault === 'kill -9') await cluster.kill(deposed);
-      else if (fault === 'SIGSTOP') cluster.signal(deposed, fault);
+      oldLeader = await cluster.leader();
+      if (fault === 'kill -9') await cluster.kill(oldLeader);
+      else if (fault === 'SIGSTOP') cluster.signal(oldLeader, fault);
       else await transferLeadership(`${cluster.url}/v1/leader/transfer`, {});
     },
     heal: async fault => {
-      if (fault === 'kill -9') cluster.startServer(deposed);
-      else cluster.signal(deposed, 'SIGCONT');
+      if (fault === 'kill -9') cluster.startServer(oldLeader);
+      else cluster.signal(oldLeader, 'SIGCONT');
       await cluster.waitForHealth('GREEN');
     },
     stop: () => scope.end(),
@@ -59,31 +59,33 @@ async function startGossipRaft(timing: 'default' | 'fast'): Promise<FailoverTarg
 
 async function startEtcd(): Promise<FailoverTarget> {
   const servers = await EtcdServers.start();
-  let [deposed, requestCount] = [-1, 0];
+  let [oldLeader, requestCount] = [-1, 0];
   return {
     name: 'etcd',
     put: () => {
       // This favours etcd: its clients avoid the failed server immediately.
-      const available = [0, 1, 2].filter(index => index !== deposed);
+      const available = [0, 1, 2].filter(index => index !== oldLeader);
       requestCount += 1;
       const url = servers.clientUrl(available[requestCount % available.length] ?? 0);
       return tryPost(`${url}/v3/kv/put`, { key: 'eA==', value: 'eA==' });
     },
     depose: async fault => {
-      deposed = await servers.leader();
-      if (fault === 'kill -9') await servers.kill(deposed);
-      else if (fault === 'SIGSTOP') servers.processes[deposed]?.kill(fault);
+      oldLeader = await servers.leader();
+      if (fault === 'kill -9') await servers.kill(oldLeader);
+      else if (fault === 'SIGSTOP') servers.processes[oldLeader]?.kill(fault);
       else {
-        const next = await etcdStatus(servers.clientUrl((deposed + 1) % servers.indexes.length));
-        const url = `${servers.clientUrl(deposed)}/v3/maintenance/transfer-leadership`;
-        await transferLeadership(url, { targetID: next?.header.member_id });
+        const survivorStatus = await etcdStatus(
+          servers.clientUrl((oldLeader + 1) % servers.indexes.length),
+        );
+        const url = `${servers.clientUrl(oldLeader)}/v3/maintenance/transfer-leadership`;
+        await transferLeadership(url, { targetID: survivorStatus?.header.member_id });
       }
     },
     heal: async fault => {
-      if (fault === 'kill -9') servers.startServer(deposed);
-      else servers.processes[deposed]?.kill('SIGCONT');
+      if (fault === 'kill -9') servers.startServer(oldLeader);
+      else servers.processes[oldLeader]?.kill('SIGCONT');
       await servers.waitUntilHealthy();
-      deposed = -1;
+      oldLeader = -1;
     },
     stop: () => servers.stop(),
   };

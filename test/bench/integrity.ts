@@ -68,10 +68,10 @@ async function sendEach(
 ): Promise<SendResults> {
   const outcomes = new Map<string, Outcome>();
   const microseconds: number[] = [];
-  let next = 0;
+  let nextIndex = 0;
   const send = async (): Promise<void> => {
-    for (let message = messages[next]; message !== undefined; message = messages[next]) {
-      next += 1;
+    for (let message = messages[nextIndex]; message !== undefined; message = messages[nextIndex]) {
+      nextIndex += 1;
       const sentAt = performance.now();
       outcomes.set(message.id, await put(cluster, message.text));
       microseconds.push(1000 * (performance.now() - sentAt));
@@ -99,15 +99,15 @@ async function put(cluster: TestCluster, text: string): Promise<Outcome> {
 }
 
 async function readEntriesFrom(cluster: TestCluster, first: number): Promise<readonly EntryBody[]> {
-  const all: EntryBody[] = [];
+  const allEntries: EntryBody[] = [];
   for (let from: number | null = first; from !== null; ) {
     const { status, body }: HttpResponse<{ entries: EntryBody[]; next: number | null }> =
       await cluster.get(`/v1/entries?from=${from}&limit=5000`);
     if (status !== 200) throw new Error(`reading the journal failed: ${JSON.stringify(body)}`);
-    all.push(...body.entries);
+    allEntries.push(...body.entries);
     from = body.next;
   }
-  return all;
+  return allEntries;
 }
 
 /** Counts the outcomes. An object that was altered counts both as lost and as a phantom. */
@@ -123,14 +123,14 @@ function countOutcomes(
   }
   const withOutcome = (outcome: Outcome): readonly Message[] =>
     messages.filter(({ id }) => outcomes.get(id) === outcome);
-  const refused = new Set(withOutcome('refused').map(({ text }) => text));
+  const refusedTexts = new Set(withOutcome('refused').map(({ text }) => text));
   const sent = new Set(messages.map(({ text }) => text));
   return {
-    ...{ acknowledged: withOutcome('acknowledged').length, refused: refused.size },
+    ...{ acknowledged: withOutcome('acknowledged').length, refused: refusedTexts.size },
     unknown: withOutcome('unknown').length,
     lost: withOutcome('acknowledged').filter(({ text }) => !found.has(text)).length,
     doubled: [...found.values()].filter(times => times > 1).length,
-    phantoms: [...found.keys()].filter(text => refused.has(text) || !sent.has(text)).length,
+    phantoms: [...found.keys()].filter(text => refusedTexts.has(text) || !sent.has(text)).length,
   };
 }
 

@@ -61,12 +61,12 @@ const processWorkload = (concurrency: number): Workload => ({
   label: `process a backlog, concurrency ${concurrency}`,
   run: async target => {
     for (let added = 0; added < 20_000; added += 1000) await target.add(1000);
-    let done = 0;
+    let completedCount = 0;
     const close = target.work(concurrency, () => {
-      done += 1;
+      completedCount += 1;
     });
     await wait(workerStartMs);
-    const measured = await measureRate(target, () => done);
+    const measured = await measureRate(target, () => completedCount);
     await close();
     return measured;
   },
@@ -75,13 +75,13 @@ const processWorkload = (concurrency: number): Workload => ({
 const combinedWorkload: Workload = {
   label: 'add and process together, 32 clients, concurrency 50',
   run: async target => {
-    let done = 0;
+    let completedCount = 0;
     const close = target.work(50, () => {
-      done += 1;
+      completedCount += 1;
     });
     const load = startProducers(target, 32, 1);
     await wait(workerStartMs);
-    const measured = await measureRate(target, () => done);
+    const measured = await measureRate(target, () => completedCount);
     await load.stop();
     await close();
     return measured;

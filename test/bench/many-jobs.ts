@@ -67,14 +67,14 @@ async function measureSnapshotStall(cluster: TestCluster): Promise<void> {
     existsSync(join(cluster.folder, 'data', id, 'snapshot.new'));
   const [first = ''] = cluster.ids;
   // The next snapshot starts once the log has grown by the size of the previous snapshot.
-  const large = [{ text: 'x'.repeat(4_000_000) }];
+  const largeBatch = [{ text: 'x'.repeat(4_000_000) }];
   let hasSnapshotStarted = false;
-  const putting = (async () => {
-    while (!hasSnapshotStarted) await cluster.put(large);
+  const putLoop = (async () => {
+    while (!hasSnapshotStarted) await cluster.put(largeBatch);
   })();
   while (!isWriting(first)) await wait(1);
   hasSnapshotStarted = true;
-  await putting;
+  await putLoop;
   // Exclude stalls caused by the last put.
   await wait(500);
   const before = cluster.output(first).length;

@@ -10,9 +10,9 @@ const defaultRounds = { warmUp: 3, rounds: 9 };
 
 /** Returns the CPU time that `run` uses, in microseconds. */
 export function measureCpuUs(run: () => void): number {
-  const before = process.cpuUsage();
+  const cpuBefore = process.cpuUsage();
   run();
-  const { user, system } = process.cpuUsage(before);
+  const { user, system } = process.cpuUsage(cpuBefore);
   return user + system;
 }
 

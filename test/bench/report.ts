@@ -24,17 +24,20 @@ export async function benchReport(...args: string[]): Promise<void> {
   const { values, positionals } = parseOptions(args);
   const [first = defaultDirectory] = positionals;
   const folder = resolve(isSuite(first) ? defaultDirectory : first);
-  const requested = positionals.slice(isSuite(first) ? 0 : 1);
-  const unknown = requested.find(arg => !isSuite(arg));
-  if (unknown !== undefined) {
-    throw new StartupError(`unknown suite ${unknown}: expected one of ${suiteNames.join(', ')}`);
+  const requestedSuites = positionals.slice(isSuite(first) ? 0 : 1);
+  const unknownSuite = requestedSuites.find(arg => !isSuite(arg));
+  if (unknownSuite !== undefined) {
+    throw new StartupError(
+      `unknown suite ${unknownSuite}: expected one of ${suiteNames.join(', ')}`,
+    );
   }
-  const selected = requested.length > 0 ? requested.filter(isSuite) : defaultSuites;
+  const selectedSuites =
+    requestedSuites.length > 0 ? requestedSuites.filter(isSuite) : defaultSuites;
   const [scale, runs] = [
     parsePositiveNumber('scale', values.scale),
     parsePositiveNumber('runs', values.runs),
   ];
-  const results = await runSuites(selected, {
+  const results = await runSuites(selectedSuites, {
     scale,
     runs,
     startBaseline: selectBaseline(values.beside),

@@ -38,11 +38,11 @@ export async function runRestarts(
 }
 
 async function fill(cluster: TestCluster, kind: RestartRow['holds'], count: number): Promise<void> {
-  let next = 0;
+  let nextIndex = 0;
   const send = async (): Promise<void> => {
-    while (next < count) {
-      const first = next;
-      next += perRequest;
+    while (nextIndex < count) {
+      const first = nextIndex;
+      nextIndex += perRequest;
       const indexes = Array.from(
         { length: Math.min(perRequest, count - first) },
         (_, index) => first + index,
@@ -75,11 +75,12 @@ async function restartAll(
   await cluster.kill(...cluster.ids);
   const startedAt = performance.now();
   for (const id of cluster.ids) cluster.startServer(id);
-  const newest = holds === 'objects' ? `/v1/entries?from=${count}` : `/v1/kv/${keyName(count - 1)}`;
+  const newestItemPath =
+    holds === 'objects' ? `/v1/entries?from=${count}` : `/v1/kv/${keyName(count - 1)}`;
   await until(
     'the last item to be readable',
     async () => {
-      const response = await fetch(`${cluster.url}${newest}`).catch(() => undefined);
+      const response = await fetch(`${cluster.url}${newestItemPath}`).catch(() => undefined);
       return response?.status === 200 && (await response.text()).includes(value);
     },
     timeoutMs,

@@ -108,16 +108,16 @@ async function measureIdle(fleet: ServiceCluster): Promise<void> {
     index: (await cluster.view()).commit_index ?? 0,
   });
   await wait(5000);
-  const before = await sample();
+  const sampleBefore = await sample();
   await wait(seconds * 1000);
-  const after = await sample();
+  const sampleAfter = await sample();
   const shares = (group: 'servers' | 'agents'): string =>
-    after[group]
-      .map((us, index) => ((us - (before[group][index] ?? 0)) / seconds / 1e4).toFixed(1))
+    sampleAfter[group]
+      .map((us, index) => ((us - (sampleBefore[group][index] ?? 0)) / seconds / 1e4).toFixed(1))
       .join(', ');
   print('20 idle instances, % of a core: servers', shares('servers'));
   print('20 idle instances, % of a core: agents', shares('agents'));
-  print('log entries per second', ((after.index - before.index) / seconds).toFixed(2));
+  print('log entries per second', ((sampleAfter.index - sampleBefore.index) / seconds).toFixed(2));
   await removeAll(fleet, ['idle']);
 }
 

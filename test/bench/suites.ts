@@ -59,15 +59,15 @@ export type Suite = {
 );
 
 const latencies = ['p50', 'p90', 'p99', 'p999', 'max'] as const;
-const speed = ['rate', ...latencies] as const;
+const speedMetrics = ['rate', ...latencies] as const;
 const cost = ['cpu', 'leaderCpu', 'followerCpu', 'clientServerCpu'] as const;
 const memory = ['memory', 'clientServerMemory'] as const;
-const batching = ['syncs', 'entriesPerSync', 'commandsPerMessage', 'messages'] as const;
+const batchingMetrics = ['syncs', 'entriesPerSync', 'commandsPerMessage', 'messages'] as const;
 const generator = ['ceiling', 'floor'] as const;
 const loadTables = [
-  speed,
+  speedMetrics,
   [...cost, ...memory, 'leaderBytes'],
-  [...batching, ...generator],
+  [...batchingMetrics, ...generator],
 ] as const;
 
 const comparisonPlots: readonly Plot[] = [
@@ -137,7 +137,7 @@ export const suites = {
     title: 'Fixed request rate',
     about:
       'Puts of one 256 B object arrive at a fixed fraction of the throughput of the slower system (open loop). Latency is measured from the scheduled send time, which corrects for coordinated omission.',
-    tables: [speed, [...cost, ...memory, ...generator]],
+    tables: [speedMetrics, [...cost, ...memory, ...generator]],
     plots: [
       { type: 'percentiles', title: 'Latency from the scheduled send time', metrics: latencies },
     ],
@@ -151,7 +151,7 @@ export const suites = {
     title: 'Data integrity: lost, duplicate and phantom writes',
     about:
       '32 clients send objects with unique IDs, once each, and the journal is checked afterwards. A lost object was acknowledged but is missing. A phantom is present although it was refused or never sent. The sender checks every response and uses much of the CPU, so these rates are below the limit of the servers.',
-    tables: [['acknowledged', 'refused', 'unknown', 'lost', 'doubled', 'phantoms'], speed],
+    tables: [['acknowledged', 'refused', 'unknown', 'lost', 'doubled', 'phantoms'], speedMetrics],
     plots: [{ type: 'percentiles', title: 'Latency', metrics: latencies }],
     rows: [
       { name: 'few: 200 of 256 B', objects: 200, bytes: 256 },
@@ -213,7 +213,7 @@ export const suites = {
     about: '64 clients put single 256 B objects. All servers share the cores of one machine.',
     tables: [
       ['rate', 'leaderCpu', 'followerCpu', 'cpu'],
-      ['leaderBytes', ...batching],
+      ['leaderBytes', ...batchingMetrics],
     ],
     plots: [
       { type: 'points', title: 'Leader CPU per put, µs', metrics: ['leaderCpu'] },

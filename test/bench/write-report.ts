@@ -84,15 +84,15 @@ async function buildSuiteSection(
 
 function ratioTable(results: readonly Result[]): readonly (readonly string[])[] {
   const baseline = results.map(({ side }) => side).find(side => side !== results[0]?.side);
-  const compared = ['rate', 'p50', 'p99', 'cpu'] as const;
+  const comparedMetrics = ['rate', 'p50', 'p99', 'cpu'] as const;
   return [
     [
       `ratio to ${baseline}`,
-      ...compared.map(name => metricFormats[name].title.replace(/, [mµ]s$/, '')),
+      ...comparedMetrics.map(name => metricFormats[name].title.replace(/, [mµ]s$/, '')),
     ],
     ...listRows(results).map(row => [
       row,
-      ...compared.map(name => {
+      ...comparedMetrics.map(name => {
         const ratios = computeRatios(results, row, name);
         return ratios.length === 0 ? '–' : formatMedian(ratios);
       }),

@@ -17,13 +17,13 @@ export const cliAccessCases: readonly Case[] = [
   {
     title: 'restoring data that contains users requires a security section in the configuration',
     run: () => {
-      const empty = authSlot.create();
+      const emptyAuthState = authSlot.create();
       const user = { name: 'ann', roles: [], createdAtMs: 0, number: 1 };
-      const states = { auth: { ...empty, users: empty.users.with('ann', user) } };
+      const states = { auth: { ...emptyAuthState, users: emptyAuthState.users.with('ann', user) } };
       const path = 'cluster.json';
       const check = (mode: 'off' | 'require') =>
         checkRestoredSecurity(states, { path, security: { mode, tls: 'tls' } }).join();
-      assert.deepEqual(checkRestoredSecurity({ auth: empty }, { path }), []);
+      assert.deepEqual(checkRestoredSecurity({ auth: emptyAuthState }, { path }), []);
       assert.throws(() => checkRestoredSecurity(states, { path }), /no "security" section/);
       assert.match(check('off'), /need no token/);
       assert.equal(check('require'), '');

@@ -46,9 +46,9 @@ test('every command that calls a cluster accepts --token-file and --ca', t => {
 });
 
 test('a token file may have CRLF, blank lines, a byte order mark or UTF-16 encoding', t => {
-  const marked = `\ufeff${token}\r\n`;
-  const utf16 = () => Buffer.from(marked, 'utf16le');
-  for (const content of [token, `\n ${token} \n\n`, marked, utf16(), utf16().swap16()]) {
+  const tokenWithBom = `\ufeff${token}\r\n`;
+  const utf16 = () => Buffer.from(tokenWithBom, 'utf16le');
+  for (const content of [token, `\n ${token} \n\n`, tokenWithBom, utf16(), utf16().swap16()]) {
     t.deepEqual(readAccess({ tokenFile: save(content) }), { token });
   }
 });
@@ -65,10 +65,10 @@ test('an invalid token or CA file is reported by name, without its content', t =
 });
 
 test('--token-file overrides GOSSIP_RAFT_TOKEN', t => {
-  const other = createToken().token;
-  process.env['GOSSIP_RAFT_TOKEN'] = `${other}\r`;
+  const otherToken = createToken().token;
+  process.env['GOSSIP_RAFT_TOKEN'] = `${otherToken}\r`;
   t.deepEqual(readAccess({ tokenFile: save(token) }), { token });
-  t.deepEqual(readAccess({}), { token: other });
+  t.deepEqual(readAccess({}), { token: otherToken });
 });
 
 for (const { title, run } of cliAccessCases) {

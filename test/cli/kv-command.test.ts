@@ -72,10 +72,10 @@ test('kv DEL deletes a range only when it is fully specified', async t => {
 
 test.serial('kv GET fails for a compacted revision', async t => {
   await run('SET past 1');
-  const old = await getRevision('past');
+  const oldRevision = await getRevision('past');
   await run('SET past 2');
-  t.is(await run(`COMPACT ${old + 1}`), String(old + 1));
-  await t.throwsAsync(run(`GET past --revision ${old}`), { message: /the oldest is/ });
+  t.is(await run(`COMPACT ${oldRevision + 1}`), String(oldRevision + 1));
+  await t.throwsAsync(run(`GET past --revision ${oldRevision}`), { message: /the oldest is/ });
   await t.throwsAsync(run('COMPACT 999999'), {
     message: 'the revision is newer than the current revision',
   });

@@ -24,17 +24,17 @@ test.after.always(() => client.close());
 
 const options = { timeoutMs: 100 };
 const keys = new sdk.TextKeys(client, options);
-const lease = { consistency: 'lease' };
+const leaseRead = { consistency: 'lease' };
 const put = { op: 'keys.put', key: 'k', value: 'v', type: 'text/plain' };
-const only = (operation: unknown) => ({ compare: [], success: [operation], failure: [] });
+const toTransaction = (operation: unknown) => ({ compare: [], success: [operation], failure: [] });
 const watch = { machine: 'jobs', filter: {}, after: 0, onChanges: String, onEnd: String };
-const invalid = { instanceOf: sdk.InvalidArgumentError, code: 'invalidArgument' };
+const invalidArgumentError = { instanceOf: sdk.InvalidArgumentError, code: 'invalidArgument' };
 
 /** Calls a method as JavaScript would, without type checks. */
 const call = async (target: object, method: string, values: readonly unknown[]) =>
   await Reflect.apply(Reflect.get(target, method), target, values);
 
-const mistakes: readonly (readonly [object, string, readonly unknown[], string])[] = [
+const invalidCalls: readonly (readonly [object, string, readonly unknown[], string])[] = [
   [keys, 'deleteRange', ['cache/'], 'range is "cache/", expected an object { prefix'],
   [keys, 'deleteRange', [{ prefx: 'a' }], 'did you mean "prefix"?'],
   [keys, 'set', ['k', 'v', { ttl: 5 }], 'did you mean "ttlMs"?'],
@@ -46,19 +46,39 @@ const mistakes: readonly (readonly [object, string, readonly unknown[], string])
   [keys, 'list', [], 'prefix is missing'],
   [keys, 'read', [{ prefix: undefined }], '"prefix" is undefined'],
   [keys, 'read', [{ limit: 0 }], 'options.limit is 0'],
-  [client, 'transact', [only(put), { timeout: 5 }], 'did you mean "timeoutMs"?'],
-  [client, 'transact', [{ ...only(put), compares: [] }, options], 'did you mean "compare"?'],
-  [client, 'transact', [only({ ...put, ttl: 5 }), options], 'success.0 has an unknown option'],
-  [client, 'transact', [only({ ...put, op: 'put' }), options], 'did you mean "keys.put"?'],
-  [client, 'transact', [only({ ...put, value: '日本' }), options], 'encodeUtf8'],
-  [client, 'transact', [only({ ...put, wantsPrevious: 'no' }), options], 'true or false'],
-  [client, 'transact', [only({ op: 'keys.delete', start: 'a' }), options], 'end is missing'],
-  [client, 'transact', [only({ op: 'keys.delete', start: [], end: [] }), options], 'an array'],
-  [client, 'transact', [only(null), options], 'success.0 is null'],
-  [client, 'query', ['keys.rnage', {}, lease, 100], 'did you mean "keys.range"?'],
-  [client, 'query', ['jobs.queues', { qeue: 'a' }, lease, 100], 'did you mean "queue"?'],
+  [client, 'transact', [toTransaction(put), { timeout: 5 }], 'did you mean "timeoutMs"?'],
+  [
+    client,
+    'transact',
+    [{ ...toTransaction(put), compares: [] }, options],
+    'did you mean "compare"?',
+  ],
+  [
+    client,
+    'transact',
+    [toTransaction({ ...put, ttl: 5 }), options],
+    'success.0 has an unknown option',
+  ],
+  [client, 'transact', [toTransaction({ ...put, op: 'put' }), options], 'did you mean "keys.put"?'],
+  [client, 'transact', [toTransaction({ ...put, value: '日本' }), options], 'encodeUtf8'],
+  [client, 'transact', [toTransaction({ ...put, wantsPrevious: 'no' }), options], 'true or false'],
+  [
+    client,
+    'transact',
+    [toTransaction({ op: 'keys.delete', start: 'a' }), options],
+    'end is missing',
+  ],
+  [
+    client,
+    'transact',
+    [toTransaction({ op: 'keys.delete', start: [], end: [] }), options],
+    'an array',
+  ],
+  [client, 'transact', [toTransaction(null), options], 'success.0 is null'],
+  [client, 'query', ['keys.rnage', {}, leaseRead, 100], 'did you mean "keys.range"?'],
+  [client, 'query', ['jobs.queues', { qeue: 'a' }, leaseRead, 100], 'did you mean "queue"?'],
   [client, 'query', ['jobs.queues', {}, { consistency: 'strong' }, 100], 'lease, quorum'],
-  [client, 'query', ['jobs.queues', {}, lease], 'timeoutMs is missing'],
+  [client, 'query', ['jobs.queues', {}, leaseRead], 'timeoutMs is missing'],
   [client, 'watch', [{ ...watch, filter: { queues: 'a' } }], 'did you mean "queue"?'],
   [client, 'changeMembers', [[{ type: 'add', id: 'n1' }], 100], 'changes.0.type is "add"'],
   [sdk, 'connect', [{ confg: 'a.json' }], 'did you mean "config"?'],
@@ -69,9 +89,9 @@ const mistakes: readonly (readonly [object, string, readonly unknown[], string])
   [embedded, 'runGateway', [{ configuration: { nodes } }], 'loadConfiguration(file)'],
 ];
 
-for (const [target, method, values, expected] of mistakes) {
+for (const [target, method, values, expected] of invalidCalls) {
   test(`${method} rejects invalid arguments with: ${expected}`, async t => {
-    const error = await t.throwsAsync(call(target, method, values), invalid);
+    const error = await t.throwsAsync(call(target, method, values), invalidArgumentError);
     t.true(error.message.includes(expected), error.message);
   });
 }
@@ -84,8 +104,8 @@ test('every public client method that takes arguments validates them', async t =
     const members = Object.getOwnPropertyDescriptors(Object.getPrototypeOf(target));
     for (const [name, { value }] of Object.entries(members)) {
       if (typeof value !== 'function' || value.length === 0) continue;
-      if (name === 'constructor') t.throws(() => new value(null), invalid);
-      else await t.throwsAsync(call(target, name, [null]), invalid, name);
+      if (name === 'constructor') t.throws(() => new value(null), invalidArgumentError);
+      else await t.throwsAsync(call(target, name, [null]), invalidArgumentError, name);
     }
   }
 });
@@ -98,5 +118,7 @@ test('every query and watch filter has a schema that rejects unknown fields', t 
 });
 
 test('transact accepts an operation that omits flags and optional fields', async t => {
-  await t.throwsAsync(call(client, 'transact', [only(put), options]), { code: 'noLeader' });
+  await t.throwsAsync(call(client, 'transact', [toTransaction(put), options]), {
+    code: 'noLeader',
+  });
 });

@@ -18,7 +18,7 @@ type Callback = (error: null, reply: object) => void;
 
 /** Starts a fake leader that opens sessions but never acknowledges a write. */
 async function startSilentLeader(
-  subscribed: () => void,
+  onSubscribed: () => void,
 ): Promise<{ port: number; sessions: () => number; close: () => Promise<void> }> {
   const [port = 0] = await freePorts(1);
   let sessionCount = 0;
@@ -29,7 +29,7 @@ async function startSilentLeader(
     },
     ackEntries: (call: ServerWritableStream<unknown, object>) => {
       call.write({ acks: [] });
-      subscribed();
+      onSubscribed();
     },
     putEntries: (call: ServerDuplexStream<unknown, unknown>) => call.resume(),
     query: (_: unknown, callback: Callback) => callback(null, { answer: emptyPage }),
@@ -49,13 +49,13 @@ const createClient = (port: number, connectsAtOnce: boolean): ClusterClient =>
   });
 
 test('closing the client does not throw at any stage of connecting', async t => {
-  let subscribed = (): void => undefined;
-  const leader = await startSilentLeader(() => subscribed());
+  let onSubscribed = (): void => undefined;
+  const leader = await startSilentLeader(() => onSubscribed());
   t.teardown(leader.close);
   const ticksMax = 60;
   for (let ticks = 0; ticks < ticksMax; ticks += 1) {
     const isSubscribed = new Promise<void>(resolve => {
-      subscribed = resolve;
+      onSubscribed = resolve;
     });
     const client = createClient(leader.port, true);
     await isSubscribed;

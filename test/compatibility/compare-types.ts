@@ -5,7 +5,7 @@ import type { ObjectNode, Signature, TypeGraph, TypeReference } from './type-gra
  * type counts as `either`; its direction is checked in each signature that uses it.
  */
 type Direction = 'input' | 'output' | 'either';
-const reversed = { input: 'output', output: 'input', either: 'either' } as const;
+const oppositeDirection = { input: 'output', output: 'input', either: 'either' } as const;
 
 /**
  * Lists the changes that can break a program written against `released`. New exports, members,
@@ -48,18 +48,18 @@ function widen(type: TypeReference): string {
 }
 
 class Comparison {
-  readonly #released: TypeGraph;
+  readonly #releasedGraph: TypeGraph;
   readonly #current: TypeGraph;
   readonly #results = new Map<string, string[]>();
 
   constructor(released: TypeGraph, current: TypeGraph) {
-    this.#released = released;
+    this.#releasedGraph = released;
     this.#current = current;
   }
 
   compare(before: TypeReference, after: TypeReference, direction: Direction): string[] {
     if (before === 'void' || (after === 'unknown' && direction === 'input')) return [];
-    const oldVariants = listVariants(this.#released, before);
+    const oldVariants = listVariants(this.#releasedGraph, before);
     const newVariants = listVariants(this.#current, after);
     const breaks = oldVariants.flatMap(old => this.#findVariant(old, newVariants, direction));
     if (direction !== 'output' || breaks.length > 0) return breaks;
@@ -74,7 +74,7 @@ class Comparison {
       return all.includes(old) || isWidened ? [] : [`: no longer includes ${old}`];
     }
     const objects = all.filter(one => typeof one === 'number');
-    const tags = Object.entries(listMembers(this.#released, old)).filter(
+    const tags = Object.entries(listMembers(this.#releasedGraph, old)).filter(
       ([, type]) => typeof type === 'string' && type.startsWith('"'),
     );
     const tagged = objects.filter(one =>
@@ -88,8 +88,8 @@ class Comparison {
 
   #compareOnce(before: number, after: number, direction: Direction): string[] {
     const key = `${before} ${after} ${direction}`;
-    const known = this.#results.get(key);
-    if (known !== undefined) return known;
+    const cachedResult = this.#results.get(key);
+    if (cachedResult !== undefined) return cachedResult;
     // Assume that this pair of types is compatible while comparing it, so that the comparison of
     // recursive types terminates.
     this.#results.set(key, []);
@@ -99,7 +99,7 @@ class Comparison {
   }
 
   #compareNodes(before: number, after: number, direction: Direction): string[] {
-    const [old, now] = [this.#released.nodes[before], this.#current.nodes[after]];
+    const [old, now] = [this.#releasedGraph.nodes[before], this.#current.nodes[after]];
     if (old && now && 'members' in old && 'members' in now) {
       // User code never implements our classes, so adding a member to a class is not a breaking
       // change.
@@ -116,8 +116,8 @@ class Comparison {
   #compareObjects(old: ObjectNode, now: ObjectNode, direction: Direction): string[] {
     const breaks = Object.entries(old.members).flatMap(([key, before]) => {
       const name = key.replace(/\?$/, '');
-      const found = [name, `${name}?`].find(one => Object.hasOwn(now.members, one));
-      const after = now.members[found ?? ''];
+      const memberName = [name, `${name}?`].find(one => Object.hasOwn(now.members, one));
+      const after = now.members[memberName ?? ''];
       if (after === undefined) return [`.${name}: removed`];
       // A configuration comes from `loadConfiguration`, which fills in the defaults of new keys.
       const inner = name === 'configuration' && direction === 'input' ? 'either' : direction;
@@ -142,7 +142,10 @@ class Comparison {
         ? [': requires more arguments']
         : []),
       ...old.parameters.flatMap((type, i) =>
-        prefix(`(${i})`, this.compare(type, now.parameters[i] ?? 'never', reversed[direction])),
+        prefix(
+          `(${i})`,
+          this.compare(type, now.parameters[i] ?? 'never', oppositeDirection[direction]),
+        ),
       ),
       ...prefix('()', this.compare(old.returns, now.returns, direction)),
     ]);

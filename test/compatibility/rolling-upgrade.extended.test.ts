@@ -23,7 +23,7 @@ function startCounter(
   const keys = new sdk.TextKeys(client, { timeoutMs: 10_000 });
   let count = 0;
   let isStopped = false;
-  const running = t.notThrowsAsync(async () => {
+  const workload = t.notThrowsAsync(async () => {
     while (!isStopped && cluster.isRunning) {
       await keys.add(key, 1);
       count += 1;
@@ -33,7 +33,7 @@ function startCounter(
   });
   const stop = async (): Promise<void> => {
     isStopped = true;
-    await running;
+    await workload;
   };
   t.teardown(() => client.close());
   return { count: () => count, stop };
@@ -61,9 +61,9 @@ testUnless(missingRelease('0.3.0'))(
     // end an outage and hide it.
     const expectProgress = async (state: string): Promise<void> => {
       const counts = () => [writers.ackedCount, ...counters.map(({ count }) => count())];
-      const before = counts();
+      const countsBefore = counts();
       await until(`progress of all clients while ${state}`, () =>
-        counts().every((count, index) => count >= (before[index] ?? 0) + 5),
+        counts().every((count, index) => count >= (countsBefore[index] ?? 0) + 5),
       );
     };
     const stop = async (id: string): Promise<void> => {

@@ -111,8 +111,8 @@ async function writeLeasesAndLocks(http: RecordingClient, name: string): Promise
     ],
     else: [{ op: 'guard', lock: name, token }],
   });
-  const released = await acquire(`${name}-released`, { holder: 'eve', lease });
-  await http.send(`POST /v1/locks/${name}-released/release`, { token: released });
+  const releasedLock = await acquire(`${name}-released`, { holder: 'eve', lease });
+  await http.send(`POST /v1/locks/${name}-released/release`, { token: releasedLock });
 }
 
 async function writeJobs(http: RecordingClient, queue: string): Promise<void> {
@@ -135,9 +135,9 @@ async function writeJobs(http: RecordingClient, queue: string): Promise<void> {
     claimed: { action: 'heartbeat', progress: 40 },
     released: { action: 'release' },
   };
-  const claimed = [...Object.keys(settlements), 'finished'].map(name => job(name));
-  await http.send('POST /v1/jobs', claimed);
-  const claim = { worker: id('worker'), queues: [queue], max: claimed.length };
+  const jobsToClaim = [...Object.keys(settlements), 'finished'].map(name => job(name));
+  await http.send('POST /v1/jobs', jobsToClaim);
+  const claim = { worker: id('worker'), queues: [queue], max: jobsToClaim.length };
   const { jobs } = await http.send<{ jobs: { token: number }[] }>('POST /v1/jobs/claim', claim);
   await http.send('POST /v1/jobs/settle', {
     jobs: Object.entries(settlements).map(([name, settlement], index) => ({
@@ -146,10 +146,10 @@ async function writeJobs(http: RecordingClient, queue: string): Promise<void> {
       ...settlement,
     })),
   });
-  const held = { job: id('finished'), token: jobs.at(-1)?.token };
+  const heldClaim = { job: id('finished'), token: jobs.at(-1)?.token };
   await http.send('POST /v1/txn', {
-    compare: [held, { key: queue, exists: true }],
-    else: [{ op: 'complete_job', ...held, result: 1 }],
+    compare: [heldClaim, { key: queue, exists: true }],
+    else: [{ op: 'complete_job', ...heldClaim, result: 1 }],
   });
   await http.send('POST /v1/jobs', [job('promoted', { delayMs: dayMs })]);
   await http.send('POST /v1/jobs/bulk', { action: 'promote', queue, state: 'scheduled' });

@@ -122,8 +122,8 @@ class GraphBuilder {
     const primitives = ts.TypeFlags.StringLike | ts.TypeFlags.NumberLike;
     const branded = type.isIntersection() && type.types.find(({ flags }) => flags & primitives);
     if (branded) return this.#add(branded);
-    const known = this.#indexes.get(type);
-    if (known !== undefined) return known;
+    const cachedIndex = this.#indexes.get(type);
+    if (cachedIndex !== undefined) return cachedIndex;
     const index = this.#indexes.size;
     this.#indexes.set(type, index);
     this.nodes[index] = this.#describe(type);

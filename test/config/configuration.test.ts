@@ -9,9 +9,9 @@ import { checkFlawedFile, flawedFiles } from './flawed-files.ts';
 const node = { host: 'localhost', port: 50_051 };
 
 test('the bundled configuration is valid, and only `nodes` is required', t => {
-  const shipped = loadConfiguration('cluster-configuration.json');
-  t.deepEqual(Object.keys(shipped.nodes), ['n0', 'n1', 'n2']);
-  t.deepEqual(shipped.warnings, []);
+  const bundledConfig = loadConfiguration('cluster-configuration.json');
+  t.deepEqual(Object.keys(bundledConfig.nodes), ['n0', 'n1', 'n2']);
+  t.deepEqual(bundledConfig.warnings, []);
   const parsed = parseConfiguration({ nodes: { n0: node } });
   t.like(parsed, {
     type: 'valid',

@@ -25,12 +25,12 @@ function buildXml({ Peers = peersXml(peer(2), peer(3)), ...changes }: Fields = {
   return `<?xml version="1.0"?>\n<ClusterConfig>${texts.join('')}${Peers}</ClusterConfig>`;
 }
 
-const read = (text: string, file = 'config1.xml') => readXmlConfiguration(file, text);
-const joined = (...texts: readonly string[]) =>
-  joinXmlConfigurations(texts.map((text, index) => read(text, `config${index + 1}.xml`)));
+const readXml = (text: string, file = 'config1.xml') => readXmlConfiguration(file, text);
+const mergeXmlFiles = (...texts: readonly string[]) =>
+  joinXmlConfigurations(texts.map((text, index) => readXml(text, `config${index + 1}.xml`)));
 
 test('one XML configuration file provides the full server list and the timing settings', t => {
-  t.deepEqual(joined(buildXml()), {
+  t.deepEqual(mergeXmlFiles(buildXml()), {
     nodes: {
       n1: { host: 'localhost', port: 8081 },
       n2: { host: 'localhost', port: 8082 },
@@ -42,17 +42,26 @@ test('one XML configuration file provides the full server list and the timing se
 
 test('XML peers may be nested or repeated elements, and the list may be empty', t => {
   const each = `<Peers>${peer(2)}</Peers><Peers>${peer(3)}</Peers>`;
-  t.deepEqual(joined(buildXml({ Peers: each })), joined(buildXml()));
-  t.deepEqual(Object.keys(joined(buildXml({ Peers: peersXml(peer(2)) })).nodes), ['n1', 'n2']);
-  t.deepEqual(Object.keys(joined(buildXml({ Peers: '<Peers/>' })).nodes), ['n1']);
+  t.deepEqual(mergeXmlFiles(buildXml({ Peers: each })), mergeXmlFiles(buildXml()));
+  t.deepEqual(Object.keys(mergeXmlFiles(buildXml({ Peers: peersXml(peer(2)) })).nodes), [
+    'n1',
+    'n2',
+  ]);
+  t.deepEqual(Object.keys(mergeXmlFiles(buildXml({ Peers: '<Peers/>' })).nodes), ['n1']);
   // A server may list itself as a peer.
-  t.deepEqual(joined(buildXml({ Peers: peersXml(peer(1), peer(2), peer(3)) })), joined(buildXml()));
+  t.deepEqual(
+    mergeXmlFiles(buildXml({ Peers: peersXml(peer(1), peer(2), peer(3)) })),
+    mergeXmlFiles(buildXml()),
+  );
 });
 
 test('the XML files of all servers merge into one configuration', t => {
-  const second = { MyID: '2', ListenerAddress: ':8082', Peers: peersXml(peer(1), peer(3)) };
+  const secondServer = { MyID: '2', ListenerAddress: ':8082', Peers: peersXml(peer(1), peer(3)) };
   const third = { MyID: '3', ListenerAddress: ':8083', Peers: peersXml(peer(1), peer(2)) };
-  t.deepEqual(joined(buildXml(), buildXml(second), buildXml(third)), joined(buildXml()));
+  t.deepEqual(
+    mergeXmlFiles(buildXml(), buildXml(secondServer), buildXml(third)),
+    mergeXmlFiles(buildXml()),
+  );
 });
 
 const invalidCases: readonly (readonly [text: string, message: RegExp])[] = [
@@ -75,11 +84,11 @@ const invalidCases: readonly (readonly [text: string, message: RegExp])[] = [
 
 test('errors in an XML configuration name the file and the element', t => {
   for (const [text, message] of invalidCases)
-    t.throws(() => read(text), { instanceOf: StartupError, message });
+    t.throws(() => readXml(text), { instanceOf: StartupError, message });
 });
 
 test('conflicting XML files are rejected', t => {
-  const second = (changes: Fields = {}): string =>
+  const secondServer = (changes: Fields = {}): string =>
     buildXml({ MyID: '2', ListenerAddress: ':8082', Peers: peersXml(peer(1)), ...changes });
   const conflicts: readonly (readonly [first: Fields, second: Fields, message: RegExp])[] = [
     [
@@ -96,19 +105,24 @@ test('conflicting XML files are rejected', t => {
     ],
   ];
   for (const [first, other, message] of conflicts) {
-    t.throws(() => joined(buildXml(first), second(other)), { instanceOf: StartupError, message });
+    t.throws(() => mergeXmlFiles(buildXml(first), secondServer(other)), {
+      instanceOf: StartupError,
+      message,
+    });
   }
 });
 
 test('an XML peer may use the PeerID and PeerAddress elements, inside or outside the Peers element', t => {
-  const second = '<PeerID>2</PeerID><PeerAddress>localhost:8082</PeerAddress>';
+  const secondServer = '<PeerID>2</PeerID><PeerAddress>localhost:8082</PeerAddress>';
   for (const Peers of [
-    peersXml(second, peer(3)),
-    `<Peer>${second}</Peer><Peer>${peer(3)}</Peer>`,
+    peersXml(secondServer, peer(3)),
+    `<Peer>${secondServer}</Peer><Peer>${peer(3)}</Peer>`,
   ]) {
-    t.deepEqual(joined(buildXml({ Peers })), joined(buildXml()));
+    t.deepEqual(mergeXmlFiles(buildXml({ Peers })), mergeXmlFiles(buildXml()));
   }
-  t.throws(() => read(buildXml({ Peers: peersXml(second + peer(3)) })), { message: /not both/ });
+  t.throws(() => readXml(buildXml({ Peers: peersXml(secondServer + peer(3)) })), {
+    message: /not both/,
+  });
 });
 
 test('a misspelled peer list is refused instead of shrinking the cluster', t => {
@@ -117,10 +131,13 @@ test('a misspelled peer list is refused instead of shrinking the cluster', t => 
     `<Peers><Peer>${peer(2)}</Peer><peer>${peer(3)}</peer></Peers>`,
     '<Peers>localhost:8082</Peers>',
   ]) {
-    t.throws(() => read(buildXml({ Peers })), {
+    t.throws(() => readXml(buildXml({ Peers })), {
       instanceOf: StartupError,
       message: /expected Peer/,
     });
   }
-  t.regex(read(buildXml({ Colour: 'blue' })).warnings.join(), /unknown element Colour is ignored/);
+  t.regex(
+    readXml(buildXml({ Colour: 'blue' })).warnings.join(),
+    /unknown element Colour is ignored/,
+  );
 });

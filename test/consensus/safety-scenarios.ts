@@ -78,18 +78,22 @@ const leases: readonly Scenario[] = [
     title: 'a restarted voter reports the persisted lease duration, not its own setting',
     holds: () => {
       const longerMs = 5 * timings.leaseMs;
-      const before = replica({ term: 1, remembered: { leaseOwedMs: 0 } });
+      const originalServer = replica({ term: 1, remembered: { leaseOwedMs: 0 } });
       const seen = { term: 1 as Term, round: 1 };
       const leader = { term: 1, role: 'leader', leader: nodeId('n1'), seen } as const;
       const effects = receiveFacts(
-        before,
+        originalServer,
         100,
         nextFact('n1', { ...leader, seenLeaseMs: longerMs }),
       );
-      const restarted = replica({ term: 1, remembered: persistedMetadata(effects) });
-      receiveFacts(restarted, 200, nextFact('n2', { term: 2, role: 'candidate', last: at(9, 9) }));
-      const reportedLeaseMs = restarted.facts.get(nodeId('n0'))?.fact.olderLeaseMs;
-      return restarted.vote === 'n2' && reportedLeaseMs === longerMs - 200;
+      const restartedServer = replica({ term: 1, remembered: persistedMetadata(effects) });
+      receiveFacts(
+        restartedServer,
+        200,
+        nextFact('n2', { term: 2, role: 'candidate', last: at(9, 9) }),
+      );
+      const reportedLeaseMs = restartedServer.facts.get(nodeId('n0'))?.fact.olderLeaseMs;
+      return restartedServer.vote === 'n2' && reportedLeaseMs === longerMs - 200;
     },
   },
 ];
@@ -152,7 +156,7 @@ const acknowledgements: readonly Scenario[] = [
  * Returns n0 with three entries, recovering from log loss, after it has received a heartbeat reply
  * with the given `commit` and `upTo` positions.
  */
-function recovering({
+function recoveringServer({
   commit,
   from = 'n1',
   upTo = commit,
@@ -174,22 +178,31 @@ const recovery: readonly Scenario[] = [
   {
     title: 'a server that lost log entries is still recovering after a restart',
     holds: () => {
-      const before = replica({ terms: [1, 1] });
+      const originalServer = replica({ terms: [1, 1] });
       const own = { incarnation: 0, term: 1, durable: at(1, 3) };
-      const effects = receiveFacts(before, 10, nextFact('n1', { term: 1 }), nextFact('n0', own));
-      const restarted = replica({ terms: [1, 1], remembered: persistedMetadata(effects) });
-      receiveFacts(restarted, 10, nextFact('n1', { term: 2, role: 'candidate', last: at(9, 9) }));
+      const effects = receiveFacts(
+        originalServer,
+        10,
+        nextFact('n1', { term: 1 }),
+        nextFact('n0', own),
+      );
+      const restartedServer = replica({ terms: [1, 1], remembered: persistedMetadata(effects) });
+      receiveFacts(
+        restartedServer,
+        10,
+        nextFact('n1', { term: 2, role: 'candidate', last: at(9, 9) }),
+      );
       return (
-        before.recovery.isRecovering &&
-        restarted.recovery.isRecovering &&
-        restarted.vote === undefined
+        originalServer.recovery.isRecovering &&
+        restartedServer.recovery.isRecovering &&
+        restartedServer.vote === undefined
       );
     },
   },
   {
     title: 'log-loss recovery ends once the leader’s commit position is durable locally',
     holds: () => {
-      const server = recovering({ commit: at(2, 4) });
+      const server = recoveringServer({ commit: at(2, 4) });
       const isEarly = !server.recovery.isRecovering;
       deliver(server, 70, at(2, 3), [2]);
       const isVolatile = server.log.lastIndex === 4 && server.recovery.isRecovering;
@@ -199,20 +212,20 @@ const recovery: readonly Scenario[] = [
   },
   {
     title: 'log-loss recovery ends immediately if the log already has the leader’s commit position',
-    holds: () => !recovering({ commit: at(2, 3) }).recovery.isRecovering,
+    holds: () => !recoveringServer({ commit: at(2, 3) }).recovery.isRecovering,
   },
   {
     title: 'log-loss recovery ignores a leader that has not committed an entry of its term',
-    holds: () => recovering({ commit: at(1, 2) }).recovery.isRecovering,
+    holds: () => recoveringServer({ commit: at(1, 2) }).recovery.isRecovering,
   },
   {
     title:
       'log-loss recovery waits for the leader’s commit position, even if a heartbeat reply reports a lower position',
-    holds: () => recovering({ commit: at(2, 4), upTo: at(2, 3) }).recovery.isRecovering,
+    holds: () => recoveringServer({ commit: at(2, 4), upTo: at(2, 3) }).recovery.isRecovering,
   },
   {
     title: 'log-loss recovery ignores a commit position reported by a follower',
-    holds: () => recovering({ commit: at(2, 3), from: 'n2' }).recovery.isRecovering,
+    holds: () => recoveringServer({ commit: at(2, 3), from: 'n2' }).recovery.isRecovering,
   },
 ];
 
@@ -241,8 +254,8 @@ const rollbacks: readonly Scenario[] = [
     title: 'a server that detected a rollback of its data directory halts again after a restart',
     holds: () => {
       const effects = receiveOwnFact(replica({ term: 5 }), { incarnation: 2, term: 5 });
-      const restarted = replica({ term: 5, remembered: persistedMetadata(effects) });
-      return hasStopped(effects) && hasStopped(stepAt(restarted, 10, { type: 'tick' }));
+      const restartedServer = replica({ term: 5, remembered: persistedMetadata(effects) });
+      return hasStopped(effects) && hasStopped(stepAt(restartedServer, 10, { type: 'tick' }));
     },
   },
   {
@@ -259,28 +272,28 @@ const rollbacks: readonly Scenario[] = [
     title:
       'a restarted server remembers its peers’ boot counts and does not vote for a peer with a rolled-back disk',
     holds: () => {
-      const newest = nextIncarnation(4000, 0.5);
-      const effects = receiveFacts(replica(), 10, nextFact('n1', { incarnation: newest }));
-      const restarted = replica({ remembered: persistedMetadata(effects) });
-      const connectEffects = stepAt(restarted, 10, { type: 'connected', peer: nodeId('n1') });
+      const latestBootId = nextIncarnation(4000, 0.5);
+      const effects = receiveFacts(replica(), 10, nextFact('n1', { incarnation: latestBootId }));
+      const restartedServer = replica({ remembered: persistedMetadata(effects) });
+      const connectEffects = stepAt(restartedServer, 10, { type: 'connected', peer: nodeId('n1') });
       const copy = { role: 'candidate', term: 3, last: at(2, 9) } as const;
       for (const random of [0.4, 0.6]) {
         receiveFacts(
-          restarted,
+          restartedServer,
           20,
           nextFact('n1', { ...copy, incarnation: nextIncarnation(4000, random) }),
         );
       }
-      const hasVoted = restarted.vote !== undefined;
+      const hasVoted = restartedServer.vote !== undefined;
       receiveFacts(
-        restarted,
+        restartedServer,
         30,
-        nextFact('n1', { ...copy, incarnation: nextIncarnation(newest, 0) }),
+        nextFact('n1', { ...copy, incarnation: nextIncarnation(latestBootId, 0) }),
       );
       return (
-        findEchoedFact('n1', connectEffects)?.incarnation === newest &&
+        findEchoedFact('n1', connectEffects)?.incarnation === latestBootId &&
         !hasVoted &&
-        restarted.vote === 'n1'
+        restartedServer.vote === 'n1'
       );
     },
   },
@@ -290,12 +303,12 @@ const rollbacks: readonly Scenario[] = [
     holds: () =>
       [0.4, 0.6].every(random => {
         const server = replica();
-        const newest = nextIncarnation(4000, 0.5);
-        receiveFacts(server, 10, nextFact('n1', { incarnation: newest }));
+        const latestBootId = nextIncarnation(4000, 0.5);
+        receiveFacts(server, 10, nextFact('n1', { incarnation: latestBootId }));
         stepAt(server, 20, { type: 'connected', peer: nodeId('n1') });
         const copy = nextFact('n1', { incarnation: nextIncarnation(4000, random) });
         const answer = receive(server, 30, { type: 'heartbeat', probeMs: 1 }, copy);
-        return findEchoedFact('n1', answer)?.incarnation === newest;
+        return findEchoedFact('n1', answer)?.incarnation === latestBootId;
       }),
   },
   {
@@ -304,8 +317,10 @@ const rollbacks: readonly Scenario[] = [
     holds: () => {
       const [own, other] = [nextIncarnation(4000, 0.9), nextIncarnation(4000, 0.1)];
       const server = replica({ incarnation: own });
-      const same = receiveOwnFact(replica({ incarnation: own }), { incarnation: own });
-      return hasStopped(receiveOwnFact(server, { incarnation: other })) && !hasStopped(same);
+      const sameBootEffects = receiveOwnFact(replica({ incarnation: own }), { incarnation: own });
+      return (
+        hasStopped(receiveOwnFact(server, { incarnation: other })) && !hasStopped(sameBootEffects)
+      );
     },
   },
   {

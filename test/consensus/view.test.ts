@@ -16,7 +16,7 @@ test('reading a replica’s state through view() does not modify the replica', t
   makeLeader(server, 1000);
   receiveFacts(server, 1001, fact('n1', { term: 2, sequence: 200 }));
   stepAt(server, 1002, { type: 'applied', index: 0 as never, commandLevel: 1 });
-  const before = structuredClone(server);
+  const stateBefore = structuredClone(server);
   const replicaView = view(server);
   for (const key of Object.keys(replicaView)) t.notThrows(() => Reflect.get(replicaView, key), key);
   replicaView.leaseRemainingMs(monotonicMs(1003));
@@ -24,7 +24,7 @@ test('reading a replica’s state through view() does not modify the replica', t
   replicaView.stamp(monotonicMs(1003));
   replicaView.envelopeTo(nodeId('n1'));
   const { facts } = replicaView.describe(monotonicMs(1003));
-  t.deepEqual(server, before);
+  t.deepEqual(server, stateBefore);
   t.deepEqual(
     facts.map(({ fact: { owner, term } }) => [owner, term]),
     [

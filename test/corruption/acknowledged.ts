@@ -64,20 +64,20 @@ export class AcknowledgedWrites {
 
   async #areEntriesReadable(server: string | undefined): Promise<boolean> {
     const serverParam = server === undefined ? '' : `&server=${server}`;
-    let next = 1;
-    while (next <= this.#objects.length) {
-      const path = `/v1/entries?from=${next}&limit=${pageLimit}${serverParam}`;
+    let nextSeq = 1;
+    while (nextSeq <= this.#objects.length) {
+      const path = `/v1/entries?from=${nextSeq}&limit=${pageLimit}${serverParam}`;
       const { status, text } = await this.#cluster.send('GET', path);
       if (status !== 200) return this.#recordProblem(`${path}: ${text}`);
       const { entries } = JSON.parse(text) as EntriesPage;
       for (const [index, { seq, data }] of entries.entries()) {
-        const expected = this.#objects[next + index - 1];
-        if (seq === next + index && JSON.stringify(data) === expected) continue;
+        const expected = this.#objects[nextSeq + index - 1];
+        if (seq === nextSeq + index && JSON.stringify(data) === expected) continue;
         throw new WrongAnswer(
-          `${path}: expected entry ${next + index}, got ${JSON.stringify({ seq, data })}`,
+          `${path}: expected entry ${nextSeq + index}, got ${JSON.stringify({ seq, data })}`,
         );
       }
-      next += entries.length;
+      nextSeq += entries.length;
       if (entries.length > 0) continue;
       const problem = `${path}: acknowledged entries are missing`;
       // A single server may lag, but a read through the leader must be complete.
@@ -93,10 +93,10 @@ export class AcknowledgedWrites {
     const { status, text } = await this.#cluster.send('GET', path);
     if (status !== 200) return this.#recordProblem(`${path}: ${text}`);
     const { keys } = JSON.parse(text) as KeysPage;
-    const found = new Map(keys.map(({ key, value }) => [key, String(value)]));
-    const mismatch = [...this.#keys].find(([key, value]) => found.get(key) !== value);
+    const storedValues = new Map(keys.map(({ key, value }) => [key, String(value)]));
+    const mismatch = [...this.#keys].find(([key, value]) => storedValues.get(key) !== value);
     if (mismatch === undefined) return true;
-    const problem = `${path}: ${mismatch[0]} is ${found.get(mismatch[0])}, not ${mismatch[1]}`;
+    const problem = `${path}: ${mismatch[0]} is ${storedValues.get(mismatch[0])}, not ${mismatch[1]}`;
     if (server === undefined) throw new WrongAnswer(problem);
     return this.#recordProblem(problem);
   }

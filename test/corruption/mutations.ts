@@ -268,7 +268,7 @@ const neverArchived: Mutation = {
   },
 };
 
-const everything = /^(?!lock$|damaged-)/;
+const allDataFiles = /^(?!lock$|damaged-)/;
 const directoryMutations: readonly Mutation[] = [
   neverArchived,
   deleteFiles('all log files are deleted', /\.wal$/),
@@ -277,8 +277,18 @@ const directoryMutations: readonly Mutation[] = [
   deleteFiles('log and archive are deleted', /\.(wal|jrn)$/),
   deleteFiles('snapshot and archive are deleted', /\.(snap|jrn)$/),
   deleteFiles('everything but the metadata is deleted', /\.(wal|snap|jrn)$/),
-  replaceFiles('the directory is rolled back by one boot', 'refuses', everything, s => s.older[0]),
-  replaceFiles('the directory is rolled back by two boots', 'refuses', everything, s => s.older[1]),
+  replaceFiles(
+    'the directory is rolled back by one boot',
+    'refuses',
+    allDataFiles,
+    s => s.older[0],
+  ),
+  replaceFiles(
+    'the directory is rolled back by two boots',
+    'refuses',
+    allDataFiles,
+    s => s.older[1],
+  ),
   replaceFiles(
     'data files are rolled back by one boot',
     'heals',
@@ -294,7 +304,7 @@ const directoryMutations: readonly Mutation[] = [
   replaceFiles('the log is rolled back by one boot', 'heals', /\.wal$/, s => s.older[0]),
   replaceFiles('the archive is rolled back by two boots', 'heals', /\.jrn$/, s => s.older[1]),
   replaceFiles('the snapshot is rolled back by two boots', 'heals', /\.snap$/, s => s.older[1]),
-  replaceFiles('the directory comes from another server', 'refuses', everything, s => s.other),
+  replaceFiles('the directory comes from another server', 'refuses', allDataFiles, s => s.other),
   replaceFiles('the log comes from another server', 'refuses', /\.wal$/, s => s.other),
   replaceFiles('the archive comes from another server', 'either', /\.jrn$/, s => s.other),
 ];

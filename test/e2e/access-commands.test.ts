@@ -38,7 +38,7 @@ async function expectExit(
   if (code !== expected) throw new Error(`"${line}" exited with ${code}: ${output}`);
   return output;
 }
-const succeed = (line: string, ...args: string[]) => expectExit(0, line, args);
+const expectSuccess = (line: string, ...args: string[]) => expectExit(0, line, args);
 const refuse = (line: string, ...args: string[]) => expectExit(1, line, args);
 
 /** Returns a Compose file for a service that responds with its version and its environment. */
@@ -75,35 +75,39 @@ test('a service and its node agent keep running while the cluster switches secur
   await until('a deployment', async () =>
     /^accepted/.test(await sendPlain(composeFile('one')).catch(() => '')),
   );
-  const before = await waitForService('one');
-  t.notRegex(before, /grt_/);
+  const serviceBefore = await waitForService('one');
+  t.notRegex(serviceBefore, /grt_/);
   await cluster.setSecurityMode('accept');
-  await succeed('token recover n0 --out', file('spare.token'));
+  await expectSuccess('token recover n0 --out', file('spare.token'));
   await cluster.setSecurityMode('connect');
-  t.regex(await succeed('service logs shop'), /served \/one/);
+  t.regex(await expectSuccess('service logs shop'), /served \/one/);
   await cluster.setSecurityMode('require');
   await until('mode require', async () =>
     /user's token/.test(await sendPlain('x').catch(() => '')),
   );
   t.regex(await refuse('service logs shop'), /token/);
-  t.is(await waitForService('one'), before);
+  t.is(await waitForService('one'), serviceBefore);
   cluster.startGateway();
 });
 
 test('users and roles limit what a token can do', async t => {
-  await succeed('role put app keys:write:app/ journal:read', ...as('admin'));
-  await succeed('role grant app services:read', ...as('admin'));
-  await succeed('role revoke app journal:read', ...as('admin'));
-  await succeed('user add ann app', ...as('admin'));
-  await succeed('token create ann --ttl 1d --label laptop -o', file('ann.token'), ...as('admin'));
+  await expectSuccess('role put app keys:write:app/ journal:read', ...as('admin'));
+  await expectSuccess('role grant app services:read', ...as('admin'));
+  await expectSuccess('role revoke app journal:read', ...as('admin'));
+  await expectSuccess('user add ann app', ...as('admin'));
+  await expectSuccess(
+    'token create ann --ttl 1d --label laptop -o',
+    file('ann.token'),
+    ...as('admin'),
+  );
   t.is(statSync(file('ann.token')).mode & 0o777, 0o600);
   t.regex(
-    await succeed('whoami', ...as('ann')),
+    await expectSuccess('whoami', ...as('ann')),
     /ann.*valid until.*grants\tkeys:write:app\/ services:read\n/s,
   );
   const { nodes } = JSON.parse(readFileSync(file('client.json'), 'utf8'));
   writeFileSync(file('plain.json'), JSON.stringify({ nodes }));
-  await succeed(
+  await expectSuccess(
     'kv SET app/a 1 -c',
     file('plain.json'),
     '--ca',
@@ -149,22 +153,28 @@ test("a compose file sent to the deployment port over TLS is deployed with the p
 
 test('child processes of the lock and worker commands do not inherit the access token', async t => {
   process.env['GOSSIP_RAFT_TOKEN'] = readToken('spare');
-  const locked = succeed('lock l -- env');
+  const lockOutput = expectSuccess('lock l -- env');
   const worker = start('worker', '-q', 'q', '-x', 'env');
   t.teardown(() => worker.child.kill());
   delete process.env['GOSSIP_RAFT_TOKEN'];
-  for (const output of [await locked, await succeed('job add q 1 --wait', ...as('admin'))]) {
+  for (const output of [
+    await lockOutput,
+    await expectSuccess('job add q 1 --wait', ...as('admin')),
+  ]) {
     t.regex(output, /GOSSIP_RAFT_CONFIG/);
     t.notRegex(output, /grt_/);
   }
-  await succeed('token revoke', readTokenId('spare'), ...as('admin'));
+  await expectSuccess('token revoke', readTokenId('spare'), ...as('admin'));
   await worker.waitForOutput(/revoked/);
   t.like(await worker.ended(), { code: 1 });
 });
 
 test('the bench command sends its access token only over HTTPS', async t => {
   const flags = ['--ca', cluster.security.caFile, ...as('admin')];
-  t.regex(await succeed('bench --seconds 1 --warmup 0 --url', cluster.url, ...flags), /puts\/s/);
+  t.regex(
+    await expectSuccess('bench --seconds 1 --warmup 0 --url', cluster.url, ...flags),
+    /puts\/s/,
+  );
   t.regex(
     await refuse('bench --url', cluster.url.replace('https', 'http'), ...flags),
     /needs HTTPS/,
@@ -172,13 +182,13 @@ test('the bench command sends its access token only over HTTPS', async t => {
 });
 
 test('following service logs ends with an explanation when the token is revoked', async t => {
-  await succeed('backup', file('backup'), ...as('admin'));
+  await expectSuccess('backup', file('backup'), ...as('admin'));
   const follower = start('service', 'logs', 'shop', '-f', ...as('ann'));
   t.teardown(() => follower.child.kill());
   const headers = { authorization: `Bearer ${readToken('ann')}`, accept: 'text/event-stream' };
   const events = await cluster.fetch('/v1/deployments/shop/logs?follow=true', { headers });
   await follower.waitForOutput(/served \/two/);
-  await succeed('user remove ann', ...as('admin'));
+  await expectSuccess('user remove ann', ...as('admin'));
   await follower.waitForOutput(/revoked/);
   t.like(await follower.ended(), { code: 1 });
   t.regex(await events.text(), /served \/two.*unauthenticated/s);
@@ -186,11 +196,11 @@ test('following service logs ends with an explanation when the token is revoked'
 
 test("a lost admin token can be replaced using a server's TLS key, and the audit trail names each author", async t => {
   t.regex(await refuse('token recover n7'), /n7\.pem/);
-  await succeed('token recover n0 --out', file('new.token'));
-  await succeed('token revoke', readTokenId('admin'), ...as('new'));
+  await expectSuccess('token recover n0 --out', file('new.token'));
+  await expectSuccess('token revoke', readTokenId('admin'), ...as('new'));
   t.regex(await refuse('user list', ...as('admin')), /revoked/);
-  t.regex(await succeed('token list', ...as('new')), /\tann\t.*revoked.*laptop/);
-  const audit = await succeed('audit', ...as('new'));
+  t.regex(await expectSuccess('token list', ...as('new')), /\tann\t.*revoked.*laptop/);
+  const audit = await expectSuccess('audit', ...as('new'));
   t.regex(audit, /server n0\tAUTH RECOVER/);
   t.regex(audit, /admin.*\t.*DEPLOY/);
   t.notRegex(audit + cluster.output('n0') + cluster.output('client'), /grt_/);
@@ -207,17 +217,17 @@ test('recover and restore keep authentication on, and warn that revoked tokens m
     await refuse('restore', file('backup'), '-c', file('plain.json')),
     /no "security" section/,
   );
-  t.regex(await succeed('restore', file('backup')), /valid again/);
+  t.regex(await expectSuccess('restore', file('backup')), /valid again/);
   cluster.startServer('n0');
   await waitForService('two');
-  t.regex(await succeed('whoami', ...as('ann')), /user\tann/);
+  t.regex(await expectSuccess('whoami', ...as('ann')), /user\tann/);
   t.regex(await refuse('kv GET app/a'), /token/);
 });
 
 test('a secured server uses its own certificate to apply membership edits from the configuration file', async t => {
-  t.is(await succeed('reconcile-local'), '1\n');
+  t.is(await expectSuccess('reconcile-local'), '1\n');
   await cluster.planMembers(['n0', 'n1']);
   cluster.writeConfigFiles('n0');
   await until('the proposal', () => cluster.output('n0').includes('accepted a membership change'));
-  t.regex(await succeed('member list', ...as('admin')), /^n1/m);
+  t.regex(await expectSuccess('member list', ...as('admin')), /^n1/m);
 });

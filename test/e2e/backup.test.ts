@@ -41,23 +41,23 @@ test.serial('a backup restores keys and journal entries into a new cluster', asy
   t.regex((await cli(cluster, 'backup', file)).output, /already exists; choose another file/);
   const entries = await cluster.entries();
 
-  const other = await TestCluster.create(t, { limits });
-  const restored = await cli(other, 'restore', file);
-  t.is(restored.code, 0, restored.output);
-  t.regex(restored.output, /restored n0, n1, n2 in .*: 1 keys and \d+ entries/);
-  for (const id of other.ids) other.startServer(id);
-  other.startGateway();
-  await other.waitForHealth('GREEN');
-  for (const id of other.ids) t.deepEqual(await other.entries(id), entries, id);
-  const greeting = await other.send('GET', '/v1/kv/greeting');
+  const newCluster = await TestCluster.create(t, { limits });
+  const restoreResult = await cli(newCluster, 'restore', file);
+  t.is(restoreResult.code, 0, restoreResult.output);
+  t.regex(restoreResult.output, /restored n0, n1, n2 in .*: 1 keys and \d+ entries/);
+  for (const id of newCluster.ids) newCluster.startServer(id);
+  newCluster.startGateway();
+  await newCluster.waitForHealth('GREEN');
+  for (const id of newCluster.ids) t.deepEqual(await newCluster.entries(id), entries, id);
+  const greeting = await newCluster.send('GET', '/v1/kv/greeting');
   t.is(greeting.body, 'hello');
   t.is(greeting.headers.get('content-type'), 'text/x-mine');
-  const next = await other.put([{ after: 'the restore' }]);
-  t.is(next.body['first'], entries.length + 1);
+  const nextPut = await newCluster.put([{ after: 'the restore' }]);
+  t.is(nextPut.body['first'], entries.length + 1);
 
-  const again = await cli(other, 'restore', file);
-  t.is(again.code, 1);
-  t.regex(again.output, /already contains server data .* may be in use/);
+  const retryResult = await cli(newCluster, 'restore', file);
+  t.is(retryResult.code, 1);
+  t.regex(retryResult.output, /already contains server data .* may be in use/);
 });
 
 test.serial('a restored cluster never reuses revisions, fencing tokens or session IDs', async t => {
@@ -73,27 +73,27 @@ test.serial('a restored cluster never reuses revisions, fencing tokens or sessio
   await cluster.send('PUT', '/v1/kv/a', '2');
   const before = await cluster.view();
 
-  const other = await TestCluster.create(t);
-  t.is((await cli(other, 'restore', file)).code, 0);
-  for (const id of other.ids) other.startServer(id);
-  other.startGateway();
-  const view = await other.waitForHealth('GREEN');
+  const newCluster = await TestCluster.create(t);
+  t.is((await cli(newCluster, 'restore', file)).code, 0);
+  for (const id of newCluster.ids) newCluster.startServer(id);
+  newCluster.startGateway();
+  const view = await newCluster.waitForHealth('GREEN');
   t.truthy(view.cluster_id);
   t.not(view.cluster_id, before.cluster_id);
 
-  const token = await lock(other, 'gate');
+  const token = await lock(newCluster, 'gate');
   t.true(token > 1e12 && token > laterToken, `${first}, ${laterToken}, ${token}`);
-  t.is((await other.send('GET', '/v1/kv/a')).body, '1');
-  t.is((await other.get(`/v1/kv/a?revision=${laterToken}`)).status, 410);
+  t.is((await newCluster.send('GET', '/v1/kv/a')).body, '1');
+  t.is((await newCluster.get(`/v1/kv/a?revision=${laterToken}`)).status, 410);
   for (const from of [writtenRevision, laterToken + 1]) {
-    const watch = await other.send('GET', `/v1/watch?prefix=a&from=${from}`);
+    const watch = await newCluster.send('GET', `/v1/watch?prefix=a&from=${from}`);
     t.regex(watch.body, /event:end[\s\S]*"code":"forgotten"/);
   }
-  t.is(await putResultType(other, session), 'sessionExpired');
-  t.true((await openSession(other)) > 1e12);
+  t.is(await putResultType(newCluster, session), 'sessionExpired');
+  t.true((await openSession(newCluster)) > 1e12);
   // A restored lock is held until its TTL expires, and its fencing token stays valid.
   const lockHeaders = { 'x-lock': 'door', 'x-fencing-token': String(first) };
-  t.is((await other.send('PUT', '/v1/kv/guarded', 'x', lockHeaders)).status, 201);
+  t.is((await newCluster.send('PUT', '/v1/kv/guarded', 'x', lockHeaders)).status, 201);
 });
 
 async function lock(cluster: TestCluster, name: string): Promise<number> {
@@ -142,37 +142,37 @@ const putResultType = (cluster: TestCluster, session: number): Promise<string | 
   });
 
 test.serial('restore accepts a format 1 backup and rejects an empty backup', async t => {
-  const other = await TestCluster.create(t);
-  const restored = await cli(other, 'restore', 'test/fixtures/format-1.backup');
-  t.is(restored.code, 0, restored.output);
-  for (const id of other.ids) other.startServer(id);
-  other.startGateway();
-  await other.waitForHealth('GREEN');
+  const newCluster = await TestCluster.create(t);
+  const restoreResult = await cli(newCluster, 'restore', 'test/fixtures/format-1.backup');
+  t.is(restoreResult.code, 0, restoreResult.output);
+  for (const id of newCluster.ids) newCluster.startServer(id);
+  newCluster.startGateway();
+  await newCluster.waitForHealth('GREEN');
   const objects = [{ a: 1 }, { a: 2 }, { a: 3 }, { a: 4 }, { a: 5 }, { a: 'ä€😀' }];
-  for (const id of other.ids) {
+  for (const id of newCluster.ids) {
     t.deepEqual(
-      (await other.entries(id)).map(({ data }) => data),
+      (await newCluster.entries(id)).map(({ data }) => data),
       objects,
     );
   }
-  const { body, headers } = await other.send('GET', '/v1/kv/greeting');
+  const { body, headers } = await newCluster.send('GET', '/v1/kv/greeting');
   t.deepEqual([body, headers.get('content-type')], ['hello again', 'text/x-mine']);
-  t.is((await other.send('GET', '/v1/kv?keys_only=true')).body.match(/"key"/g)?.length, 4);
-  const again = await other.put([{ a: 1 }, { a: 2 }], { 'idempotency-key': 'one' });
-  t.deepEqual([again.body['first'], again.body['last']], [1, 2]);
+  t.is((await newCluster.send('GET', '/v1/kv?keys_only=true')).body.match(/"key"/g)?.length, 4);
+  const retryResult = await newCluster.put([{ a: 1 }, { a: 2 }], { 'idempotency-key': 'one' });
+  t.deepEqual([retryResult.body['first'], retryResult.body['last']], [1, 2]);
 
-  const empty = await TestCluster.start(t, { count: 1 });
-  const file = join(empty.folder, 'empty.backup');
-  t.is((await cli(empty, 'backup', file)).code, 0);
+  const emptyCluster = await TestCluster.start(t, { count: 1 });
+  const file = join(emptyCluster.folder, 'empty.backup');
+  t.is((await cli(emptyCluster, 'backup', file)).code, 0);
   const target = await TestCluster.create(t);
   const { code, output } = await cli(target, 'restore', file);
   t.is(code, 1);
   t.regex(output, /contains no keys, jobs or journal entries: there is nothing to restore/);
   const job = JSON.stringify({ queue: 'mail', type: 'welcome', payload: 1 });
-  const added = await empty.send('POST', '/v1/jobs', job);
+  const added = await emptyCluster.send('POST', '/v1/jobs', job);
   t.is(added.status, 201, added.body);
-  const withJob = join(empty.folder, 'job.backup');
-  t.is((await cli(empty, 'backup', withJob)).code, 0);
+  const withJob = join(emptyCluster.folder, 'job.backup');
+  t.is((await cli(emptyCluster, 'backup', withJob)).code, 0);
   const restoredJob = await cli(target, 'restore', withJob);
   t.is(restoredJob.code, 0, restoredJob.output);
 });
@@ -227,19 +227,19 @@ test.serial('restore rejects a corrupt backup and creates no data directory', as
   const file = join(cluster.folder, 'cluster.backup');
   t.is((await cli(cluster, 'backup', file)).code, 0);
   const intact = readFileSync(file);
-  const other = await TestCluster.create(t);
-  const broken = join(other.folder, 'broken.backup');
+  const newCluster = await TestCluster.create(t);
+  const broken = join(newCluster.folder, 'broken.backup');
   for (const [change, text] of [
     [(bytes: Buffer) => bytes.subarray(0, bytes.length - 20), /is (truncated|corrupt)/],
     [(bytes: Buffer) => bytes.fill((bytes[400] ?? 0) ^ 1, 400, 401), /is (truncated|corrupt)/],
     [() => Buffer.from('something else'), /is not a backup/],
   ] as const) {
     writeFileSync(broken, change(Buffer.from(intact)));
-    const { code, output } = await cli(other, 'restore', broken);
+    const { code, output } = await cli(newCluster, 'restore', broken);
     t.is(code, 1);
     t.regex(output, text);
-    const data = join(other.folder, 'data');
+    const data = join(newCluster.folder, 'data');
     t.deepEqual(existsSync(data) ? readdirSync(data) : [], []);
   }
-  t.regex((await cli(other, 'restore', 'nowhere')).output, /backup file .* does not exist/);
+  t.regex((await cli(newCluster, 'restore', 'nowhere')).output, /backup file .* does not exist/);
 });

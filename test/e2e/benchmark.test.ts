@@ -24,6 +24,6 @@ test('the benchmark suites run without lost, duplicate, phantom or rejected writ
     t.true((first?.runs[0]?.[name] ?? 0) >= 1, name);
   }
   await writeReport(folder, results, { command: 'npm test', scale });
-  const written = readdirSync(folder).filter(name => !name.endsWith('.svg'));
-  t.deepEqual(written.sort(), ['report.html', 'report.md', 'results.csv', 'results.json']);
+  const outputFiles = readdirSync(folder).filter(name => !name.endsWith('.svg'));
+  t.deepEqual(outputFiles.sort(), ['report.html', 'report.md', 'results.csv', 'results.json']);
 });

@@ -29,9 +29,9 @@ const run = (
 
 /** Asserts that each command exits with code 1 or 2 and a one-line error without a stack trace. */
 async function assertAllFail(t: ExecutionContext, cases: readonly Case[]): Promise<void> {
-  const remaining = [...cases];
+  const remainingCases = [...cases];
   const work = async (): Promise<void> => {
-    for (let next = remaining.shift(); next !== undefined; next = remaining.shift()) {
+    for (let next = remainingCases.shift(); next !== undefined; next = remainingCases.shift()) {
       const [expected, ...flags] = next;
       const { code, stderr } = await run(flags);
       const commandLine = flags.join(' ');
@@ -46,16 +46,16 @@ async function assertAllFail(t: ExecutionContext, cases: readonly Case[]): Promi
 
 test.serial('invalid arguments give a one-line error and a non-zero exit code', async t => {
   const cluster = await TestCluster.create(t, { count: 1 });
-  const good = join(cluster.folder, 'n0.json');
+  const validConfigPath = join(cluster.folder, 'n0.json');
   const write = (name: string, text: string): string => {
     const path = join(cluster.folder, name);
     writeFileSync(path, text);
     return path;
   };
-  const port = JSON.parse(readFileSync(good, 'utf8')).nodes.n0.port as number;
+  const port = JSON.parse(readFileSync(validConfigPath, 'utf8')).nodes.n0.port as number;
   const blocker = createServer().listen(port, '127.0.0.1');
   t.teardown(() => blocker.close());
-  const flags = ['--config', good];
+  const flags = ['--config', validConfigPath];
   await assertAllFail(t, [
     [/unknown command 'nope'/, 'nope'],
     [/unknown command 'sever' \(Did you mean server\?\)/, 'sever', 'n0'],
@@ -85,7 +85,7 @@ test.serial('invalid arguments give a one-line error and a non-zero exit code', 
     [/the document: expected an object/, 'dev', '--config', write('d.json', '[]')],
     [/\/proc\/x.* cannot be used/, 'server', 'n0', '--data-dir', '/proc/x', ...flags],
     [/cannot be used/, 'server', 'n0', '--data-dir', '/dev/null/x', ...flags],
-    [/cannot be used/, 'server', 'n0', '--data-dir', good, ...flags],
+    [/cannot be used/, 'server', 'n0', '--data-dir', validConfigPath, ...flags],
     [/Expected a path/, 'server', 'n0', '--data-dir', '', ...flags],
     [/the port is in use/, 'server', 'n0', ...flags],
     [/the port is in use/, 'client', String(port), ...flags],
@@ -108,23 +108,23 @@ test.serial('invalid arguments give a one-line error and a non-zero exit code', 
     [
       /cannot be read|is corrupt|is not a backup/,
       'restore',
-      good,
+      validConfigPath,
       '--data-dir',
       '/proc/x',
       ...flags,
     ],
-    [/no server "n9"/, 'restore', good, '--server', 'n9', ...flags],
+    [/no server "n9"/, 'restore', validConfigPath, '--server', 'n9', ...flags],
     [/cannot be read \(ENOENT\)/, 'restore', '--from-text', '/nowhere', ...flags],
-    [/not both/, 'restore', good, '--from-text', good, ...flags],
-    [/line 1 of .* cannot be read/, 'restore', '--from-text', good, ...flags],
-    [/already exists/, 'backup', good, ...flags],
+    [/not both/, 'restore', validConfigPath, '--from-text', validConfigPath, ...flags],
+    [/line 1 of .* cannot be read/, 'restore', '--from-text', validConfigPath, ...flags],
+    [/already exists/, 'backup', validConfigPath, ...flags],
     [/missing required argument/, 'recover', ...flags],
     [/directory .* does not exist/, 'recover', '/nowhere', '--dry-run', ...flags],
-    [/is not a directory; pass/, 'recover', good, '--yes', ...flags],
+    [/is not a directory; pass/, 'recover', validConfigPath, '--yes', ...flags],
     [/contains no server data; pass/, 'recover', cluster.folder, '--yes', ...flags],
     [/missing required argument/, 'export', '/nowhere'],
     [/directory .* does not exist/, 'export', '/nowhere', join(cluster.folder, 'x.jsonl')],
-    [/is not a directory; pass/, 'export', good, join(cluster.folder, 'x.jsonl')],
+    [/is not a directory; pass/, 'export', validConfigPath, join(cluster.folder, 'x.jsonl')],
     [/contains no server data/, 'export', cluster.folder, join(cluster.folder, 'x.jsonl')],
     [/lists no server "n3"; pass its address/, 'member', 'add', 'n3', ...flags],
     [/expected an address/, 'member', 'add', 'n3', 'nope', ...flags],

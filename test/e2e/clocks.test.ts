@@ -49,9 +49,9 @@ test.serial(
       );
       return status === 200;
     });
-    const again = await cluster.put([{ order: 66 }], idempotencyHeaders);
-    t.is(again.headers.get('idempotent-replayed'), 'true');
-    t.is(again.body['first'], first.body['first']);
+    const retriedPut = await cluster.put([{ order: 66 }], idempotencyHeaders);
+    t.is(retriedPut.headers.get('idempotent-replayed'), 'true');
+    t.is(retriedPut.body['first'], first.body['first']);
   },
 );
 
@@ -69,11 +69,11 @@ test.serial(
       return client.transact(txn(append(randomUUID(), 1, '[{}]')), { timeoutMs, idempotency });
     };
     const codes = new Map<string, number>();
-    let next = 0;
+    let nextIndex = 0;
     const writer = async (): Promise<void> => {
-      while (next < attemptCount) {
-        next += 1;
-        const code = await post(`key ${next}`).then(
+      while (nextIndex < attemptCount) {
+        nextIndex += 1;
+        const code = await post(`key ${nextIndex}`).then(
           () => 'done',
           (error: ClusterError) => error.code,
         );
@@ -83,11 +83,14 @@ test.serial(
     await Promise.all(Array.from({ length: 500 }, writer));
     const capacity = codes.get('done') ?? 0;
     t.true(capacity > mebibyte / 80 && capacity < mebibyte / 70, `${capacity}`);
-    t.deepEqual(Object.fromEntries(codes), { done: capacity, idempotencyFull: next - capacity });
+    t.deepEqual(Object.fromEntries(codes), {
+      done: capacity,
+      idempotencyFull: nextIndex - capacity,
+    });
 
-    const refused = await cluster.put([{ the: 'next' }], { 'idempotency-key': 'the next' });
-    t.is(refused.status, 429);
-    t.like(refused.body, { code: 'idempotencyFull', outcome: 'rejected' });
+    const rejectedPut = await cluster.put([{ the: 'next' }], { 'idempotency-key': 'the next' });
+    t.is(rejectedPut.status, 429);
+    t.like(rejectedPut.body, { code: 'idempotencyFull', outcome: 'rejected' });
     t.is((await cluster.put([{ without: 'a key' }])).body['first'], capacity + 1);
     const { result, isReplay } = await post('key 1');
     t.true(isReplay);

@@ -71,8 +71,8 @@ test.serial('entries appended after an installed snapshot survive a restart', as
   for (let number = 0; number < 10; number += 1) await cluster.put([{ number }]);
   const entries = await cluster.entries();
   for (let iteration = 0; iteration < 2; iteration += 1) {
-    const all = await cluster.entriesPerServer();
-    for (const serverEntries of all) t.deepEqual(serverEntries, entries);
+    const entriesPerServer = await cluster.entriesPerServer();
+    for (const serverEntries of entriesPerServer) t.deepEqual(serverEntries, entries);
     await cluster.kill(offline);
     const { index } = (await cluster.put([{ time: iteration }])).body as { index: number };
     entries.push(...(await cluster.entries()).slice(entries.length));
@@ -102,15 +102,18 @@ test.serial('a new member installs a snapshot when the log is compacted', async 
   await writers.check(t);
 });
 
-test.serial('retention drops the oldest journal entries, and reads report the oldest retained one as first_kept', async t => {
-  const cluster = await TestCluster.start(t, { limits, retention: { entriesMaxBytes: 30_000 } });
-  const writers = new Writers(cluster);
-  type Page = { entries: { seq: number }[]; first_kept: number; last: number };
-  const page = await until('the first entries are dropped', async () => {
-    const { body } = await cluster.get<Page>('/v1/entries?from=1&limit=10');
-    return body.first_kept > 1 ? body : undefined;
-  });
-  await writers.stop();
-  t.is(page.entries[0]?.seq, page.first_kept);
-  t.true(page.last > page.first_kept);
-});
+test.serial(
+  'retention drops the oldest journal entries, and reads report the oldest retained one as first_kept',
+  async t => {
+    const cluster = await TestCluster.start(t, { limits, retention: { entriesMaxBytes: 30_000 } });
+    const writers = new Writers(cluster);
+    type Page = { entries: { seq: number }[]; first_kept: number; last: number };
+    const page = await until('the first entries are dropped', async () => {
+      const { body } = await cluster.get<Page>('/v1/entries?from=1&limit=10');
+      return body.first_kept > 1 ? body : undefined;
+    });
+    await writers.stop();
+    t.is(page.entries[0]?.seq, page.first_kept);
+    t.true(page.last > page.first_kept);
+  },
+);

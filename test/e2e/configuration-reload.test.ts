@@ -46,9 +46,9 @@ test.serial(
     const cluster = await TestCluster.start(t, { timing: 'default' });
     const leader = await cluster.leader();
     const paths = [...cluster.ids, 'client'].map(id => join(cluster.folder, `${id}.json`));
-    const before = paths.map(path => readFileSync(path, 'utf8'));
+    const originalFiles = paths.map(path => readFileSync(path, 'utf8'));
     for (const [index, path] of paths.entries()) {
-      const document = JSON.parse(before[index] ?? '');
+      const document = JSON.parse(originalFiles[index] ?? '');
       // The gateway already uses this port.
       document.nodes[leader].port = cluster.gatewayPort;
       writeFileSync(path, JSON.stringify(document));
@@ -56,7 +56,7 @@ test.serial(
     await until('the rejection', () =>
       cluster.output(leader).includes(`the leader ${leader} cannot listen on`),
     );
-    for (const [index, path] of paths.entries()) writeFileSync(path, before[index] ?? '');
+    for (const [index, path] of paths.entries()) writeFileSync(path, originalFiles[index] ?? '');
     const isWriteAccepted = async (): Promise<boolean> => {
       return (await cluster.put([{ text: 'x' }])).status === 200;
     };

@@ -82,7 +82,8 @@ export const containerCases: readonly ContainerCase[] = [
     },
   },
   {
-    title: 'a container runs without Linux capabilities, receives its environment variables and must use an allow-listed image',
+    title:
+      'a container runs without Linux capabilities, receives its environment variables and must use an allow-listed image',
     run: async (t, podman) => {
       const { start, folder } = createDriver(t, podman);
       const { image } = podman;
@@ -100,8 +101,8 @@ export const containerCases: readonly ContainerCase[] = [
       await t.throwsAsync(start('three', { services: [{ name: 'web', image: 'nginx' }] }), {
         message: 'the image nginx is not allowed on this server',
       });
-      const missing = { name: 'web', image: 'localhost/busybox:9' };
-      await t.throwsAsync(start('three', { services: [missing] }), {
+      const missingImageService = { name: 'web', image: 'localhost/busybox:9' };
+      await t.throwsAsync(start('three', { services: [missingImageService] }), {
         message: /^the image localhost\/busybox:9 is not on this server/,
       });
       t.true(await podman.waitUntilEmpty());
@@ -149,10 +150,10 @@ export const containerCases: readonly ContainerCase[] = [
       const controller = new AbortController();
       const dependent = { ...web, after: [{ service: 'make', is: 'completed' }] };
       const initService = { name: 'make', image, command: ['sleep', '1000'] };
-      const starting = start('six', { services: [dependent, initService] }, controller.signal);
+      const startPromise = start('six', { services: [dependent, initService] }, controller.signal);
       await until('the first container', async () => (await podman.run('ps', '-q')) !== '');
       controller.abort(new Error('start cancelled'));
-      await t.throwsAsync(starting, { message: 'start cancelled' });
+      await t.throwsAsync(startPromise, { message: 'start cancelled' });
       t.true(await podman.waitUntilEmpty());
     },
   },
@@ -168,8 +169,10 @@ export const containerCases: readonly ContainerCase[] = [
         running.kill();
         await running.ended;
       }
-      const sorted = times.toSorted((a, b) => a - b).map(Math.round);
-      t.log(`create and start: median ${sorted[cycles / 2]} ms, at most ${sorted.at(-1)} ms`);
+      const sortedTimes = times.toSorted((a, b) => a - b).map(Math.round);
+      t.log(
+        `create and start: median ${sortedTimes[cycles / 2]} ms, at most ${sortedTimes.at(-1)} ms`,
+      );
       t.true(await podman.waitUntilEmpty());
     },
   },

@@ -51,7 +51,8 @@ services:
 
 export const containerFleetCases: readonly ContainerCase[] = [
   {
-    title: 'containers deployed over TCP move without downtime, are adopted after a restart and are rescheduled after a failure',
+    title:
+      'containers deployed over TCP move without downtime, are adopted after a restart and are rescheduled after a failure',
     run: async (t, podman) => {
       const fleet = await startFleet(t, podman);
       const { cluster } = fleet;
@@ -84,11 +85,15 @@ export const containerFleetCases: readonly ContainerCase[] = [
       await until('the agent to restart', () => ![0, agent].includes(fleet.agentPid(node)));
       await cluster.kill(node);
       const findRescheduled = async (): Promise<Instance | false | undefined> => {
-        const [last] = await fleet.waitForHealthy(1);
-        return last?.node !== node && last;
+        const [finalInstance] = await fleet.waitForHealthy(1);
+        return finalInstance?.node !== node && finalInstance;
       };
-      const last = await until('the instance to run on another server', findRescheduled, timeoutMs);
-      t.deepEqual(await runningEpochs(podman), [last.epoch]);
+      const finalInstance = await until(
+        'the instance to run on another server',
+        findRescheduled,
+        timeoutMs,
+      );
+      t.deepEqual(await runningEpochs(podman), [finalInstance.epoch]);
       await fleet.transact({ op: 'services.remove', name: 'shop', by: 'somebody' });
       t.true(await podman.waitUntilEmpty());
     },

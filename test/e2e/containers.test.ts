@@ -15,8 +15,8 @@ if (isIsolated) {
     test.serial(title, t => run(t, podman));
   }
 } else {
-  const missing = await checkIsolation(['podman', 'runc', 'iptables', 'busybox']);
-  testUnless(missing)('services run in Podman containers', async t => {
+  const skipReason = await checkIsolation(['podman', 'runc', 'iptables', 'busybox']);
+  testUnless(skipReason)('services run in Podman containers', async t => {
     const output = await testIsolated('test/e2e/containers.test.ts');
     t.log(output);
     t.true(output.includes(`${containerCases.length + containerFleetCases.length} tests passed`));

@@ -38,7 +38,7 @@ test('a server repairs each kind of corrupt file and never returns wrong data', 
   t.timeout(300_000);
   const limits = { snapshotIntervalBytes: 60_000 };
   const cluster = await TestCluster.start(t, { limits });
-  const appended: unknown[] = [];
+  const appendedEntries: unknown[] = [];
   for (let batch = 0; batch < batchCount; batch += 1) {
     const objects = Array.from({ length: batchSize }, (_, index) => ({
       batch,
@@ -46,9 +46,9 @@ test('a server repairs each kind of corrupt file and never returns wrong data', 
       text: 'x'.repeat(40),
     }));
     t.is((await cluster.put(objects)).status, 200);
-    appended.push(...objects);
+    appendedEntries.push(...objects);
   }
-  const expected = JSON.stringify(appended);
+  const expected = JSON.stringify(appendedEntries);
   t.is(await readAll(cluster), expected);
   const folder = join(cluster.folder, 'data', 'n1');
   for (const [label, pattern, corrupt] of corruptions) {
@@ -78,14 +78,14 @@ test('journal entries that are corrupt on all servers appear in the health repor
     text: 'x'.repeat(40),
   }));
   for (let batch = 0; batch < batchCount; batch += 1) await cluster.put(objects);
-  const oldest = (id: string): { path: string; lastSeq: number; name: string } => {
+  const findOldestArchive = (id: string): { path: string; lastSeq: number; name: string } => {
     const folder = join(cluster.folder, 'data', id);
     const names = readdirSync(folder).filter(name => name.endsWith('.jrn'));
     const name = names.find(file => /^entries-\d+-1-/.test(file)) ?? '';
     return { name, path: join(folder, name), lastSeq: Number(name.split('-')[3]) };
   };
   const files = await until('archives', () => {
-    const found = cluster.ids.map(oldest);
+    const found = cluster.ids.map(findOldestArchive);
     return found.every(({ name }) => name !== '') ? found : undefined;
   });
   await cluster.kill(...cluster.ids);
@@ -100,8 +100,8 @@ test('journal entries that are corrupt on all servers appear in the health repor
     return isNamed && view.leader !== null ? view : undefined;
   });
   t.is(health, 'YELLOW', reason);
-  const lost = await cluster.get<{ code: string }>('/v1/entries?from=1');
-  t.deepEqual([lost.status, lost.body.code], [503, 'unreadable']);
+  const corruptRead = await cluster.get<{ code: string }>('/v1/entries?from=1');
+  t.deepEqual([corruptRead.status, corruptRead.body.code], [503, 'unreadable']);
   const { status, body } = await cluster.get<Page>(`/v1/entries?from=${lastSeq + 1}&limit=1000`);
   t.is(status, 200);
   t.is(body.entries[0]?.seq, lastSeq + 1);

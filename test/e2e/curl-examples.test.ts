@@ -59,7 +59,7 @@ test('every curl example in the documentation succeeds and returns the documente
 
 test('the curl command suggested in an error hint succeeds', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
-  const refused = [
+  const rejectedCommands = [
     `curl -s -X POST ${base}/v1/kv/visits/incr`,
     `curl -s -X POST '${base}/v1/kv/it%27s/incr?by=2'`,
     `curl -s -X PUT ${base}/v1/members/n3 -d '{"address":"localhost:50054"}'`,
@@ -68,7 +68,7 @@ test('the curl command suggested in an error hint succeeds', async t => {
     `curl -s -X POST ${base}/put_all -d '[{"hello":"world"}]'`,
     `curl -s -X POST ${base}/put_key -d '{"hello":"world"}'`,
   ];
-  for (const line of refused) {
+  for (const line of rejectedCommands) {
     const { status, text } = await runCurl(`${line} -H 'Origin: ${base}'`, cluster.url);
     t.true(status === 403 || status === 415, `${line}: ${text}`);
     const { hint } = JSON.parse(text) as { hint: string };

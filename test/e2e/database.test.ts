@@ -32,7 +32,7 @@ const addJobs = async (cluster: TestCluster, count: number): Promise<void> => {
 test('raft.db is readable during writes, catches up with the log and survives kill -9', async t => {
   const cluster = await TestCluster.start(t, { hasDatabase: true });
   let isStopped = false;
-  const writing = (async () => {
+  const writeLoop = (async () => {
     let count = 0;
     for (; !isStopped; count += 500) await addJobs(cluster, 500);
     return count;
@@ -55,12 +55,12 @@ test('raft.db is readable during writes, catches up with the log and survives ki
     jobCounts.toSorted((a, b) => a - b),
   );
   isStopped = true;
-  const count = await writing;
+  const count = await writeLoop;
   for (const id of cluster.ids) {
-    const ready = `SELECT ready FROM queues WHERE name = 'mail'`;
+    const readyCountSql = `SELECT ready FROM queues WHERE name = 'mail'`;
     await until(
       `all jobs in the database of ${id}`,
-      () => String(query(cluster, id, ready)) === String(count),
+      () => String(query(cluster, id, readyCountSql)) === String(count),
     );
     t.is(String(query(cluster, id, countJobsSql)), String(count));
   }

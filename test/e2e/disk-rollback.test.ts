@@ -16,7 +16,7 @@ test('a server whose data directory was reverted to an older copy exits on every
     await cluster.waitForHealth('GREEN');
     t.is((await cluster.put([{ boot }])).status, 200);
   }
-  const before = await cluster.entries();
+  const entriesBefore = await cluster.entries();
   for (const boot of [2, 1]) {
     if (boot === 2) await cluster.kill('n1');
     cluster.wipe('n1');
@@ -32,11 +32,11 @@ test('a server whose data directory was reverted to an older copy exits on every
   cluster.wipe('n1');
   cluster.startServer('n1');
   await cluster.waitForHealth('GREEN');
-  const after = await until('n1 to catch up', async () => {
-    const found = await cluster.entries('n1').catch(() => undefined);
-    return found?.length === before.length ? found : undefined;
+  const entriesAfter = await until('n1 to catch up', async () => {
+    const entries = await cluster.entries('n1').catch(() => undefined);
+    return entries?.length === entriesBefore.length ? entries : undefined;
   });
-  t.deepEqual(after, before);
+  t.deepEqual(entriesAfter, entriesBefore);
 });
 
 test('a rolled-back server and a lagging server cannot form a majority that loses writes', async t => {
@@ -67,6 +67,6 @@ test('a rolled-back server and a lagging server cannot form a majority that lose
   t.regex(cluster.output('n1'), /restored from an older copy/);
   cluster.startServer('n2');
   await cluster.leader();
-  const found = (await cluster.entries()).map(({ data }) => data);
-  t.deepEqual(found, numbers);
+  const entries = (await cluster.entries()).map(({ data }) => data);
+  t.deepEqual(entries, numbers);
 });

@@ -67,11 +67,11 @@ test.serial(
 
     await cluster.kill('n1');
     await cluster.waitForHealth('RED');
-    const refused = await until('a rejected put', async () => {
+    const rejectedPut = await until('a rejected put', async () => {
       const response = await cluster.put([{ number: 3 }], { 'x-deadline-ms': '300' });
       return response.status === 503 ? response : undefined;
     });
-    t.like(refused.body, { code: 'noLeader', outcome: 'rejected', status: 503 });
+    t.like(rejectedPut.body, { code: 'noLeader', outcome: 'rejected', status: 503 });
     t.is((await fetch(`${cluster.url}/readyz`)).status, 503);
     t.is((await fetch(`${cluster.url}/livez`)).status, 200);
 
@@ -93,11 +93,11 @@ test.serial('a server with a wiped data directory does not count towards an elec
   const cluster = await TestCluster.start(t);
   t.is((await cluster.put([{ precious: true }])).status, 200);
   const leader = await cluster.leader();
-  const [wiped = '', other = ''] = cluster.ids.filter(id => id !== leader);
+  const [wiped = '', conflictingPut = ''] = cluster.ids.filter(id => id !== leader);
   await cluster.kill(...cluster.ids);
   cluster.wipe(wiped);
   cluster.startServer(wiped);
-  cluster.startServer(other);
+  cluster.startServer(conflictingPut);
   await until('the server to detect its changed data directory', () =>
     cluster.output(wiped).includes('another data directory'),
   );
@@ -117,26 +117,29 @@ test.serial('a server with a wiped data directory does not count towards an elec
   t.pass();
 });
 
-test.serial('an Idempotency-Key deduplicates a write across a gateway restart and a failover', async t => {
-  const cluster = await TestCluster.start(t);
-  const headers = { 'idempotency-key': 'order-17' };
-  const first = await cluster.put([{ order: 17 }], headers);
-  t.is(first.status, 200);
-  t.is(first.headers.get('idempotent-replayed'), null);
-  await cluster.kill('client', await cluster.leader());
-  cluster.startGateway();
-  await cluster.leader();
-  const again = await cluster.put([{ order: 17 }], headers);
-  t.is(again.status, 200);
-  t.is(again.headers.get('idempotent-replayed'), 'true');
-  t.is(again.body['first'], first.body['first']);
-  const other = await cluster.put([{ order: 18 }], headers);
-  t.is(other.status, 422);
-  t.like(other.body, { code: 'keyConflict', outcome: 'rejected' });
-  t.is((await cluster.entries()).length, 1);
-  const batch = await cluster.get(`/v1/batches/${first.body['batch']}`);
-  t.like(batch.body, { state: 'committed', first: 1, last: 1 });
-});
+test.serial(
+  'an Idempotency-Key deduplicates a write across a gateway restart and a failover',
+  async t => {
+    const cluster = await TestCluster.start(t);
+    const headers = { 'idempotency-key': 'order-17' };
+    const first = await cluster.put([{ order: 17 }], headers);
+    t.is(first.status, 200);
+    t.is(first.headers.get('idempotent-replayed'), null);
+    await cluster.kill('client', await cluster.leader());
+    cluster.startGateway();
+    await cluster.leader();
+    const retriedPut = await cluster.put([{ order: 17 }], headers);
+    t.is(retriedPut.status, 200);
+    t.is(retriedPut.headers.get('idempotent-replayed'), 'true');
+    t.is(retriedPut.body['first'], first.body['first']);
+    const conflictingPut = await cluster.put([{ order: 18 }], headers);
+    t.is(conflictingPut.status, 422);
+    t.like(conflictingPut.body, { code: 'keyConflict', outcome: 'rejected' });
+    t.is((await cluster.entries()).length, 1);
+    const batch = await cluster.get(`/v1/batches/${first.body['batch']}`);
+    t.like(batch.body, { state: 'committed', first: 1, last: 1 });
+  },
+);
 
 test.serial(
   'a batch with an unknown outcome returns 504 with an ID for checking its status',
@@ -181,8 +184,8 @@ test('puts succeed when the leader is killed shortly after startup', async t => 
     t.is((await cluster.put([{ time: iteration }])).status, 200);
     const inFlight = cluster.put([{ time: iteration }], { 'x-deadline-ms': '20000' });
     await cluster.kill(leader);
-    const next = cluster.put([{ time: iteration }], { 'x-deadline-ms': '20000' });
-    for (const { status, body } of await Promise.all([inFlight, next])) {
+    const nextPut = cluster.put([{ time: iteration }], { 'x-deadline-ms': '20000' });
+    for (const { status, body } of await Promise.all([inFlight, nextPut])) {
       t.is(status, 200, JSON.stringify(body));
     }
     cluster.startServer(leader);

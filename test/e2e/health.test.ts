@@ -42,9 +42,9 @@ test.serial(
       const response = await cluster.send('POST', `/v1/members/${follower}/replace`, text);
       return { status: response.status, ...JSON.parse(response.body) };
     };
-    const refused = await replace();
-    t.like(refused, { status: 409, code: 'stillThere', outcome: 'rejected' });
-    t.regex(refused.hint, new RegExp(`Stop ${follower} first`));
+    const rejectedReplace = await replace();
+    t.like(rejectedReplace, { status: 409, code: 'stillThere', outcome: 'rejected' });
+    t.regex(rejectedReplace.hint, new RegExp(`Stop ${follower} first`));
     t.like(await replace({ address: 'localhost:1' }), { status: 422, code: 'wrongShape' });
     t.like(await replace({ with: follower, address: 'localhost:1' }), { status: 422 });
     t.like(await replace({ with: 'n9' }), { status: 422 });
@@ -70,29 +70,32 @@ test.serial(
   },
 );
 
-test.serial('member removal, member replacement and leadership transfer return 404 for an unknown server', async t => {
-  const cluster = await TestCluster.start(t);
-  const requests: readonly (readonly [string, string, string?])[] = [
-    ['DELETE', '/v1/members/n9'],
-    ['POST', '/v1/members/n9/replace'],
-    ['POST', '/v1/leader/transfer', '{"to":"n9"}'],
-  ];
-  for (const [method, path, body] of requests) {
-    const response = await cluster.send(method, path, body);
-    const problem = JSON.parse(response.body);
-    t.is(response.status, 404, response.body);
-    t.like(problem, { code: 'unknownServer', outcome: 'rejected' });
-    t.regex(problem.detail, /there is no n9, only n0, n1, n2/);
-    t.regex(problem.hint, /\/v1\/cluster/);
-  }
-  const leader = await cluster.leader();
-  const selfTransfer = await cluster.send('POST', '/v1/leader/transfer', `{"to":"${leader}"}`);
-  t.is(selfTransfer.status, 409);
-  t.like(JSON.parse(selfTransfer.body), {
-    code: 'cannotTransfer',
-    detail: `${leader} is already the leader`,
-  });
-});
+test.serial(
+  'member removal, member replacement and leadership transfer return 404 for an unknown server',
+  async t => {
+    const cluster = await TestCluster.start(t);
+    const requests: readonly (readonly [string, string, string?])[] = [
+      ['DELETE', '/v1/members/n9'],
+      ['POST', '/v1/members/n9/replace'],
+      ['POST', '/v1/leader/transfer', '{"to":"n9"}'],
+    ];
+    for (const [method, path, body] of requests) {
+      const response = await cluster.send(method, path, body);
+      const problem = JSON.parse(response.body);
+      t.is(response.status, 404, response.body);
+      t.like(problem, { code: 'unknownServer', outcome: 'rejected' });
+      t.regex(problem.detail, /there is no n9, only n0, n1, n2/);
+      t.regex(problem.hint, /\/v1\/cluster/);
+    }
+    const leader = await cluster.leader();
+    const selfTransfer = await cluster.send('POST', '/v1/leader/transfer', `{"to":"${leader}"}`);
+    t.is(selfTransfer.status, 409);
+    t.like(JSON.parse(selfTransfer.body), {
+      code: 'cannotTransfer',
+      detail: `${leader} is already the leader`,
+    });
+  },
+);
 
 test.serial('/readyz returns 503 with the reason when there is no majority', async t => {
   const cluster = await TestCluster.start(t);

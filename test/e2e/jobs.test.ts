@@ -127,11 +127,11 @@ test.serial('job state changes are streamed as events and resume from Last-Event
     ['ready', 'claimed', 'done'],
   );
   const resumeHeaders = { 'last-event-id': String(stateEvents[0]?.id) };
-  const resumed = new EventReader(`${cluster.url}/v1/jobs/events?queue=told`, resumeHeaders);
-  await until('the done event after resuming', () => resumed.ofType('done').length > 0);
-  resumed.close();
-  t.deepEqual(resumed.ofType('ready'), []);
-  t.deepEqual(resumed.ofType('claimed'), stateEvents.slice(1, 2));
+  const resumedReader = new EventReader(`${cluster.url}/v1/jobs/events?queue=told`, resumeHeaders);
+  await until('the done event after resuming', () => resumedReader.ofType('done').length > 0);
+  resumedReader.close();
+  t.deepEqual(resumedReader.ofType('ready'), []);
+  t.deepEqual(resumedReader.ofType('claimed'), stateEvents.slice(1, 2));
 });
 
 test.serial('concurrent claims with waitMs 0 each receive a different job', async t => {
@@ -158,57 +158,60 @@ test.serial('a job is not lost when a worker disconnects during its claim', asyn
   }
 });
 
-test.serial('when the leader is killed, no job is lost and no job result is accepted twice', async t => {
-  await api.request(
-    'POST',
-    '/v1/jobs',
-    Array.from({ length: 5 }, () => ({ queue: 'held', payload: 1 })),
-  );
-  const held = await Promise.all(Array.from({ length: 5 }, () => api.claim('held')));
-  const jobs = 300;
-  const accepted = new Map<string, number>();
-  /** Processes jobs until all are done, retrying completions that fail with a 5xx status. */
-  const work = async (): Promise<void> => {
-    while (accepted.size < jobs) {
-      const job = await api.claim('killed').catch(() => undefined);
-      if (job === undefined) continue;
-      const { status } = await until('a definite response to the completion', async () => {
-        const response = await api.sendAction(job, 'complete', { result: job.token });
-        return response.status < 500 ? response : undefined;
-      });
-      if (status === 200) accepted.set(job.id, (accepted.get(job.id) ?? 0) + 1);
-    }
-  };
-  const workers = Array.from({ length: 20 }, work);
-  await api.waitForWorkers(20);
-  const add = async (index: number): Promise<void> => {
-    const job = { queue: 'killed', id: `killed-${index}`, payload: index, leaseMs: 600_000 };
-    await until('a job is added', async () => {
-      return (await api.request('POST', '/v1/jobs', job)).status < 300;
-    });
-  };
-  for (let index = 0; index < jobs; index += 10) {
-    await Promise.all(Array.from({ length: 10 }, (_, next) => add(index + next)));
-    if (index === jobs / 2) await cluster.kill(await cluster.leader());
-  }
-  await until('all jobs are done', () => accepted.size === jobs);
-  // Claims made before the failover are still valid.
-  for (const job of held) t.is((await api.sendAction(job as Job, 'complete')).status, 200);
-  t.deepEqual(
-    [...accepted].filter(([, count]) => count !== 1),
-    [],
-  );
-  for (const id of accepted.keys()) {
-    const { state, attempts } = await api.job(id);
-    t.is(state, 'done', id);
-    t.deepEqual(
-      attempts.map(({ end }) => end),
-      ['done'],
-      id,
+test.serial(
+  'when the leader is killed, no job is lost and no job result is accepted twice',
+  async t => {
+    await api.request(
+      'POST',
+      '/v1/jobs',
+      Array.from({ length: 5 }, () => ({ queue: 'held', payload: 1 })),
     );
-  }
-  // Add one job per worker to end the remaining long polls.
-  for (let added = 0; added < workers.length; added += 1)
-    await api.add({ queue: 'killed', payload: 0 });
-  await Promise.all(workers);
-});
+    const heldClaims = await Promise.all(Array.from({ length: 5 }, () => api.claim('held')));
+    const jobs = 300;
+    const accepted = new Map<string, number>();
+    /** Processes jobs until all are done, retrying completions that fail with a 5xx status. */
+    const work = async (): Promise<void> => {
+      while (accepted.size < jobs) {
+        const job = await api.claim('killed').catch(() => undefined);
+        if (job === undefined) continue;
+        const { status } = await until('a definite response to the completion', async () => {
+          const response = await api.sendAction(job, 'complete', { result: job.token });
+          return response.status < 500 ? response : undefined;
+        });
+        if (status === 200) accepted.set(job.id, (accepted.get(job.id) ?? 0) + 1);
+      }
+    };
+    const workers = Array.from({ length: 20 }, work);
+    await api.waitForWorkers(20);
+    const add = async (index: number): Promise<void> => {
+      const job = { queue: 'killed', id: `killed-${index}`, payload: index, leaseMs: 600_000 };
+      await until('a job is added', async () => {
+        return (await api.request('POST', '/v1/jobs', job)).status < 300;
+      });
+    };
+    for (let index = 0; index < jobs; index += 10) {
+      await Promise.all(Array.from({ length: 10 }, (_, next) => add(index + next)));
+      if (index === jobs / 2) await cluster.kill(await cluster.leader());
+    }
+    await until('all jobs are done', () => accepted.size === jobs);
+    // Claims made before the failover are still valid.
+    for (const job of heldClaims) t.is((await api.sendAction(job as Job, 'complete')).status, 200);
+    t.deepEqual(
+      [...accepted].filter(([, count]) => count !== 1),
+      [],
+    );
+    for (const id of accepted.keys()) {
+      const { state, attempts } = await api.job(id);
+      t.is(state, 'done', id);
+      t.deepEqual(
+        attempts.map(({ end }) => end),
+        ['done'],
+        id,
+      );
+    }
+    // Add one job per worker to end the remaining long polls.
+    for (let added = 0; added < workers.length; added += 1)
+      await api.add({ queue: 'killed', payload: 0 });
+    await Promise.all(workers);
+  },
+);

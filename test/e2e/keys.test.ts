@@ -92,9 +92,9 @@ test.serial(
     const shortDeadline = { 'x-deadline-ms': '1000' };
     t.is((await cluster.send('GET', '/v1/kv/a', undefined, shortDeadline)).status, 503);
     t.true([503, 504].includes((await cluster.send('PUT', '/v1/kv/a', 'c', shortDeadline)).status));
-    const after = await cluster.view();
-    t.is(after.leader, null);
-    t.is(after.term, before.term, 'pre-vote keeps a minority from increasing the term');
+    const viewAfter = await cluster.view();
+    t.is(viewAfter.leader, null);
+    t.is(viewAfter.term, before.term, 'pre-vote keeps a minority from increasing the term');
   },
 );
 
@@ -134,15 +134,15 @@ test.serial('a leader suspended beyond its lease never serves a stale read', asy
   );
   await cluster.send('PUT', '/v1/kv/a', 'round 0');
   for (let round = 1; round <= 12; round += 1) {
-    const suspended = await cluster.leader();
-    cluster.signal(suspended, 'SIGSTOP');
+    const suspendedLeader = await cluster.leader();
+    cluster.signal(suspendedLeader, 'SIGSTOP');
     await until('the new leader to accept the write', async () => {
       const response = await cluster.send('PUT', '/v1/kv/a', `round ${round}`);
       return response.status < 300;
     });
-    const connection = connections.get(suspended);
+    const connection = connections.get(suspendedLeader);
     const pendingRead = connection && readKeyFrom(connection, 'a', 'CONSISTENCY_LEASE', 2000);
-    cluster.signal(suspended, 'SIGCONT');
+    cluster.signal(suspendedLeader, 'SIGCONT');
     const value = (await pendingRead)?.value;
     t.true(value === undefined || value === `round ${round}`, `round ${round}: ${value}`);
   }
@@ -152,19 +152,23 @@ test.serial('a leader suspended beyond its lease never serves a stale read', asy
 test.serial('no request fails during leadership transfers under load', async t => {
   const cluster = await TestCluster.start(t);
   const failures: string[] = [];
-  let done = 0;
+  let completedCount = 0;
   let isStopped = false;
   const client = async (number: number): Promise<void> => {
     while (!isStopped) {
-      const { status, body } = await cluster.send('PUT', `/v1/kv/k${number}`, String(done));
+      const { status, body } = await cluster.send(
+        'PUT',
+        `/v1/kv/k${number}`,
+        String(completedCount),
+      );
       if (status >= 300) failures.push(body);
-      done += 1;
+      completedCount += 1;
     }
   };
   const clients = Promise.all([0, 1, 2, 3].map(client));
   for (let iteration = 0; iteration < 5; iteration += 1) {
-    const target = done + 100;
-    await until('more completed requests', () => done >= target);
+    const target = completedCount + 100;
+    await until('more completed requests', () => completedCount >= target);
     const before = await cluster.leader();
     const to = cluster.ids.find(id => id !== before) ?? '';
     const response = await cluster.send('POST', '/v1/leader/transfer', JSON.stringify({ to }));
@@ -174,8 +178,8 @@ test.serial('no request fails during leadership transfers under load', async t =
   // On SIGTERM the leader transfers leadership before it exits.
   const leader = await cluster.leader();
   cluster.signal(leader, 'SIGTERM');
-  const target = done + 200;
-  await until('more completed requests', () => done >= target);
+  const target = completedCount + 200;
+  await until('more completed requests', () => completedCount >= target);
   isStopped = true;
   await clients;
   t.deepEqual(failures, []);
@@ -183,12 +187,12 @@ test.serial('no request fails during leadership transfers under load', async t =
 
 test.serial('a watch delivers every change exactly once across leader kills', async t => {
   const cluster = await TestCluster.start(t);
-  const aborted = new AbortController();
+  const abortController = new AbortController();
   const response = await fetch(`${cluster.url}/v1/watch?prefix=w&from=1`, {
-    signal: aborted.signal,
+    signal: abortController.signal,
   });
   const received: string[] = [];
-  const reading = (async () => {
+  const readLoop = (async () => {
     let text = '';
     const decoder = new TextDecoder();
     for await (const chunk of response.body ?? []) {
@@ -215,8 +219,8 @@ test.serial('a watch delivers every change exactly once across leader kills', as
   }
   await until('all watch events', () => received.length >= expected.length);
   t.deepEqual(received, expected);
-  aborted.abort();
-  await reading;
+  abortController.abort();
+  await readLoop;
 });
 
 for (const fault of ['kill -9', 'SIGSTOP', 'cut links'] as const satisfies LeaderFault[]) {

@@ -19,12 +19,12 @@ test.serial(
     const cluster = await LocalCluster.start(t, '--port', String(port), '--workloads');
     const [, leader = ''] = await cluster.waitForOutput(/leader (n\d), ready in/);
     await cluster.waitForOutput(/health GREEN: all 3 servers are healthy; 1 may fail/);
-    const killed = cluster.serverPid(leader);
-    process.kill(killed, 'SIGKILL');
+    const killedPid = cluster.serverPid(leader);
+    process.kill(killedPid, 'SIGKILL');
     await cluster.waitForOutput(
       new RegExp(`${leader} was killed \\(SIGKILL\\): 2 of 3 servers running; restarting`),
     );
-    await cluster.waitForRestart(leader, killed);
+    await cluster.waitForRestart(leader, killedPid);
     await cluster.waitForOutput(new RegExp(`${leader} {2}listens on`), 2);
     const put = await fetch(`http://127.0.0.1:${port}/v1/kv/greeting`, {
       method: 'PUT',
@@ -39,9 +39,9 @@ test.serial(
     });
 
     const pids = ['n0', 'n1', 'n2'].map(name => cluster.serverPid(name));
-    const before = cluster.output.length;
+    const outputOffset = cluster.output.length;
     t.is(await cluster.stop('SIGINT'), 0);
-    const shutdownOutput = cluster.output.slice(before);
+    const shutdownOutput = cluster.output.slice(outputOffset);
     t.notRegex(shutdownOutput, /transferring|warn|error|lost|killed/, shutdownOutput);
     t.is(shutdownOutput.match(/n\d {2}stopped/g)?.length, 3, shutdownOutput);
     t.deepEqual(pids.filter(isAlive), []);
@@ -58,20 +58,23 @@ test.serial('all servers exit when the dev process is killed', async t => {
   t.notRegex(cluster.output, /transferring/);
 });
 
-test.serial('the dev command stops restarting a server that crashes five times in a minute', async t => {
-  const [port = 0] = await freePorts(1);
-  const cluster = await LocalCluster.start(t, '--port', String(port));
-  await cluster.waitForOutput(/ready in/);
-  let pid = cluster.serverPid('n1');
-  process.kill(pid, 'SIGKILL');
-  for (let count = 2; count <= 5; count += 1) {
-    pid = await cluster.waitForRestart('n1', pid);
+test.serial(
+  'the dev command stops restarting a server that crashes five times in a minute',
+  async t => {
+    const [port = 0] = await freePorts(1);
+    const cluster = await LocalCluster.start(t, '--port', String(port));
+    await cluster.waitForOutput(/ready in/);
+    let pid = cluster.serverPid('n1');
     process.kill(pid, 'SIGKILL');
-    await cluster.waitForOutput(/n1 was killed/, count);
-  }
-  const [line] = await cluster.waitForOutput(/n1 was killed.*will not be restarted.*/);
-  t.regex(line, /2 of 3 servers running; it failed 5 times within a minute/);
-});
+    for (let count = 2; count <= 5; count += 1) {
+      pid = await cluster.waitForRestart('n1', pid);
+      process.kill(pid, 'SIGKILL');
+      await cluster.waitForOutput(/n1 was killed/, count);
+    }
+    const [line] = await cluster.waitForOutput(/n1 was killed.*will not be restarted.*/);
+    t.regex(line, /2 of 3 servers running; it failed 5 times within a minute/);
+  },
+);
 
 test.serial('the dev command picks the next free HTTP port unless --port was given', async t => {
   const blocker = createServer().on('error', () => undefined);

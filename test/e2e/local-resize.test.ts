@@ -65,13 +65,16 @@ test.serial(
   },
 );
 
-test.serial('resizing a local cluster does not change another cluster that uses the same ports', async t => {
-  const cluster = await TestCluster.start(t, { count: 1 });
-  const config = join(cluster.folder, 'other.json');
-  const nodes = { n0: `:${cluster.addressOf('n0').port}`, n1: `:${(await freePorts(1))[0]}` };
-  writeFileSync(config, JSON.stringify({ nodes, dataDirectory: 'other' }));
-  await t.throwsAsync(run(process.execPath, ['dist/main.js', 'reconcile-local', '-c', config]), {
-    message: /another data directory/,
-  });
-  t.is((await cluster.view()).members.length, 1);
-});
+test.serial(
+  'resizing a local cluster does not change another cluster that uses the same ports',
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1 });
+    const config = join(cluster.folder, 'other.json');
+    const nodes = { n0: `:${cluster.addressOf('n0').port}`, n1: `:${(await freePorts(1))[0]}` };
+    writeFileSync(config, JSON.stringify({ nodes, dataDirectory: 'other' }));
+    await t.throwsAsync(run(process.execPath, ['dist/main.js', 'reconcile-local', '-c', config]), {
+      message: /another data directory/,
+    });
+    t.is((await cluster.view()).members.length, 1);
+  },
+);

@@ -91,11 +91,13 @@ test.serial('a server survives empty and undecodable requests on every RPC', asy
   const random = new Random(1);
   for (const { service } of [ClientToServer, ServerToServer, Raft]) {
     for (const { path, requestSerialize } of Object.values(service)) {
-      const empty = Buffer.from(
+      const emptyRequest = Buffer.from(
         requestSerialize({ ...identityWithoutId, envelope: { ...identityWithoutId, to: 'n0' } }),
       );
-      const mutated = Array.from({ length: 10 }, () => mutateBytes(empty, random));
-      await Promise.all([empty, Buffer.of(0x0a, 0xff), ...mutated].map(bytes => send(path, bytes)));
+      const mutatedRequests = Array.from({ length: 10 }, () => mutateBytes(emptyRequest, random));
+      await Promise.all(
+        [emptyRequest, Buffer.of(0x0a, 0xff), ...mutatedRequests].map(bytes => send(path, bytes)),
+      );
     }
   }
   t.is((await cluster.put([{}])).status, 200);

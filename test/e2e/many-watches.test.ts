@@ -59,34 +59,37 @@ testWithManyFiles('one server serves 10,000 distinct watches, also after a resta
   cluster.startServer('n0');
   t.is((await cluster.send('DELETE', '/v1/kv?prefix=w', undefined, deadline)).status, 200);
   await waitForAll(watches, 'event:delete');
-  const wrong = watches.find(
+  const mismatchedWatch = watches.find(
     ({ text }, index) => text.match(/(?<="key":")\w+/g)?.join() !== `w${index},w${index}`,
   );
-  t.is(wrong?.text, undefined);
+  t.is(mismatchedWatch?.text, undefined);
 });
 
-test.serial('watches of locks, jobs and past revisions work with more than 1,000 open streams', async t => {
-  const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
-  await cluster.send('PUT', '/v1/kv/old', '1');
-  const paths = sequence(1100, index => `/v1/watch?start=old&end=old${index}&from=1`);
-  await waitForAll(await openStreams(t, cluster, paths), 'event:put');
-  const jobPaths = ['', '?queue=mail', '?id=mine', '?queue=mail&id=mine'];
-  const jobs = await openStreams(
-    t,
-    cluster,
-    jobPaths.map(query => `/v1/jobs/events${query}`),
-  );
-  const locks = await openStreams(t, cluster, ['/v1/locks/l/watch']);
-  await cluster.send('POST', '/v1/jobs', '{"queue":"mail2","id":"mine2","payload":1}');
-  await cluster.send('POST', '/v1/jobs', '{"queue":"mail","id":"mine","payload":1}');
-  await cluster.send('POST', '/v1/locks/l/acquire', '{"holder":"me","ttl":60}');
-  await waitForAll(jobs, '"id":"mine"');
-  await waitForAll(locks, 'event:held');
-  t.deepEqual(
-    jobs.map(({ text }) => text.match(/"id":/g)?.length),
-    [2, 1, 1, 1],
-  );
-});
+test.serial(
+  'watches of locks, jobs and past revisions work with more than 1,000 open streams',
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
+    await cluster.send('PUT', '/v1/kv/old', '1');
+    const paths = sequence(1100, index => `/v1/watch?start=old&end=old${index}&from=1`);
+    await waitForAll(await openStreams(t, cluster, paths), 'event:put');
+    const jobPaths = ['', '?queue=mail', '?id=mine', '?queue=mail&id=mine'];
+    const jobs = await openStreams(
+      t,
+      cluster,
+      jobPaths.map(query => `/v1/jobs/events${query}`),
+    );
+    const locks = await openStreams(t, cluster, ['/v1/locks/l/watch']);
+    await cluster.send('POST', '/v1/jobs', '{"queue":"mail2","id":"mine2","payload":1}');
+    await cluster.send('POST', '/v1/jobs', '{"queue":"mail","id":"mine","payload":1}');
+    await cluster.send('POST', '/v1/locks/l/acquire', '{"holder":"me","ttl":60}');
+    await waitForAll(jobs, '"id":"mine"');
+    await waitForAll(locks, 'event:held');
+    t.deepEqual(
+      jobs.map(({ text }) => text.match(/"id":/g)?.length),
+      [2, 1, 1, 1],
+    );
+  },
+);
 
 test.serial(
   'every kind of event stream is rejected at the stream limit until another stream closes',
@@ -107,16 +110,19 @@ test.serial(
   },
 );
 
-test.serial('a revision whose changes exceed the message size limit ends only the watches on the changed keys', async t => {
-  const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
-  for (let index = 0; index < 35; index += 1) {
-    await cluster.send('PUT', `/v1/kv/large${index}`, 'x'.repeat(1_000_000), deadline);
-  }
-  const paths = sequence(100, index => `/v1/watch?start=s&end=s${index}&prev=1`);
-  const others = await openStreams(t, cluster, paths);
-  const affected = await openStreams(t, cluster, ['/v1/watch?prefix=large&prev=1']);
-  t.is((await cluster.send('DELETE', '/v1/kv?prefix=large')).status, 200);
-  await waitForAll(affected, '"code":"tooMuch"');
-  await cluster.send('PUT', '/v1/kv/s', '1');
-  await waitForAll(others, 'event:put');
-});
+test.serial(
+  'a revision whose changes exceed the message size limit ends only the watches on the changed keys',
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
+    for (let index = 0; index < 35; index += 1) {
+      await cluster.send('PUT', `/v1/kv/large${index}`, 'x'.repeat(1_000_000), deadline);
+    }
+    const paths = sequence(100, index => `/v1/watch?start=s&end=s${index}&prev=1`);
+    const others = await openStreams(t, cluster, paths);
+    const affectedStreams = await openStreams(t, cluster, ['/v1/watch?prefix=large&prev=1']);
+    t.is((await cluster.send('DELETE', '/v1/kv?prefix=large')).status, 200);
+    await waitForAll(affectedStreams, '"code":"tooMuch"');
+    await cluster.send('PUT', '/v1/kv/s', '1');
+    await waitForAll(others, 'event:put');
+  },
+);

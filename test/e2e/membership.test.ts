@@ -75,12 +75,12 @@ test.serial('all server addresses can be changed under load', async t => {
   const cluster = await TestCluster.start(t);
   const writers = new Writers(cluster);
   await waitForMoreAcks(writers, 40);
-  const before = cluster.ids.map(id => cluster.addressOf(id).port);
+  const oldPorts = cluster.ids.map(id => cluster.addressOf(id).port);
   for (const id of cluster.ids) await cluster.planNewPort(id);
   cluster.writeConfigFiles(...cluster.ids);
   for (const id of cluster.ids) {
     const { port } = cluster.addressOf(id);
-    t.false(before.includes(port));
+    t.false(oldPorts.includes(port));
     await waitForLog(cluster, id, `listens on localhost:${port} now`);
   }
   await waitForMoreAcks(writers, 40);
@@ -102,19 +102,19 @@ test.serial(
   async t => {
     const cluster = await TestCluster.start(t);
     const writers = new Writers(cluster);
-    const fresh = ['n3', 'n4', 'n5', 'n6'];
-    await cluster.planMembers([...cluster.ids, ...fresh]);
-    cluster.writeConfigFiles(...fresh);
-    for (const id of fresh) cluster.startServer(id);
-    for (const id of fresh) await waitForLog(cluster, id, 'waiting to be added');
+    const newServerIds = ['n3', 'n4', 'n5', 'n6'];
+    await cluster.planMembers([...cluster.ids, ...newServerIds]);
+    cluster.writeConfigFiles(...newServerIds);
+    for (const id of newServerIds) cluster.startServer(id);
+    for (const id of newServerIds) await waitForLog(cluster, id, 'waiting to be added');
     await waitForMoreAcks(writers, 100);
     const view = await cluster.view();
     t.deepEqual(
       view.members.map(({ id }) => id),
       ['n0', 'n1', 'n2'],
     );
-    for (const id of fresh) t.false(cluster.output(id).includes('joined the cluster'), id);
-    for (const id of fresh) {
+    for (const id of newServerIds) t.false(cluster.output(id).includes('joined the cluster'), id);
+    for (const id of newServerIds) {
       const { host, port } = cluster.addressOf(id);
       const body = JSON.stringify({ address: `${host}:${port}` });
       const response = await cluster.send('PUT', `/v1/members/${id}`, body);
@@ -179,10 +179,10 @@ test.serial(
     cluster.startServer(third);
     await waitForLog(cluster, third, 'this server was removed from the cluster before this start');
     t.is(cluster.process(third).exitCode, null);
-    const added = await send('PUT', `/v1/members/${third}`, {
+    const addResponse = await send('PUT', `/v1/members/${third}`, {
       address: `${address.host}:${address.port}`,
     });
-    t.is(added.status, 202, added.detail);
+    t.is(addResponse.status, 202, addResponse.detail);
     await cluster.planMembers(allIds);
     await cluster.waitForMembership();
   },

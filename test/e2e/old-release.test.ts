@@ -24,8 +24,8 @@ function run(cluster: TestCluster, program: string, ...args: string[]) {
 async function startServer(cluster: TestCluster, program: string, message = 'listens on') {
   const count = (): number => cluster.output('n0').split(message).length;
   cluster.startServer('n0', [], program);
-  const before = count();
-  await until(`the server logs "${message}"`, () => count() > before);
+  const baseline = count();
+  await until(`the server logs "${message}"`, () => count() > baseline);
 }
 
 testWith010('a 0.1.0 gateway and command line report the version mismatch', async t => {
@@ -65,11 +65,11 @@ testWith010('0.1.0 refuses an upgraded data directory and leaves it unchanged', 
     readdirSync(directory)
       .filter(name => name !== 'lock' && !name.startsWith('reserve'))
       .map(name => [name, readFileSync(join(directory, name), 'base64')]);
-  const before = readFiles();
+  const baseline = readFiles();
   const { status, output } = run(cluster, main, 'server', 'n0');
   t.is(status, 1);
   t.regex(output, /metadata\.json has format version \d+, this program reads up to 1/);
-  t.deepEqual(readFiles(), before);
+  t.deepEqual(readFiles(), baseline);
 });
 
 testWith030('0.3.0 and this release respect each other’s data directory lock', async t => {

@@ -49,13 +49,13 @@ test.serial(
     }
     const writers = new Writers(cluster, 2);
     await until('writes over the chain', () => writers.ackedCount > 100, 60_000);
-    const settled = await cluster.view();
+    const stableView = await cluster.view();
     const ackedBefore = writers.ackedCount;
     const endAt = Date.now() + 10_000;
     await until('ten seconds over the chain', async () => {
       const view = await cluster.view();
-      t.is(view.term, settled.term, 'the term is unchanged');
-      t.is(view.leader, settled.leader);
+      t.is(view.term, stableView.term, 'the term is unchanged');
+      t.is(view.leader, stableView.leader);
       return Date.now() > endAt;
     });
     t.true(writers.ackedCount > ackedBefore + 20);

@@ -26,8 +26,8 @@ test('a lagging server answers a minIndex read only after it has applied the wri
   );
 
   for (const id of [leader, other]) cluster.partition(lagging, id);
-  const written = await cluster.send('PUT', '/v1/kv/own', 'after');
-  const index = written.headers.get('x-raft-index');
+  const putResponse = await cluster.send('PUT', '/v1/kv/own', 'after');
+  const index = putResponse.headers.get('x-raft-index');
   t.is((await read(`server=${lagging}`)).body, 'before', 'the partitioned follower is stale');
   let isAnswered = false;
   const pendingRead = read(`server=${lagging}&minIndex=${index}`).finally(() => {

@@ -36,7 +36,7 @@ test.serial(
     const directory = join(cluster.folder, 'data', 'n2');
     const inUse = await cli('recover', directory, '--config', config, '--yes');
     t.regex(inUse.output, /is in use by process \d+; stop that process/);
-    const before = await cluster.view();
+    const viewBefore = await cluster.view();
     await cluster.kill('n0', 'n1', 'n2');
     cluster.wipe('n0');
     cluster.wipe('n1');
@@ -60,19 +60,19 @@ test.serial(
     t.is(unconfirmed.code, 1);
     t.regex(unconfirmed.output, /stdin is not a terminal\. Nothing was changed\. Pass --yes/);
 
-    const exported = join(cluster.folder, 'n2.lines');
-    const exportResult = await cli('export', directory, exported);
+    const exportPath = join(cluster.folder, 'n2.lines');
+    const exportResult = await cli('export', directory, exportPath);
     t.is(exportResult.code, 0, exportResult.output);
-    const lines = readFileSync(exported, 'utf8').trim().split('\n');
+    const lines = readFileSync(exportPath, 'utf8').trim().split('\n');
     const objects = lines.map(line => JSON.parse(line)).filter(({ type }) => type === 'object');
     t.deepEqual(
       objects.map(({ seq, data }) => ({ seq, data })),
       entries.map(({ seq, data }) => ({ seq, data })),
     );
 
-    const recovered = await cli('recover', directory, '--config', config, '--yes');
-    t.is(recovered.code, 0, recovered.output);
-    t.regex(recovered.output, /is now the only server of a new cluster \(.+\)/);
+    const recoverResult = await cli('recover', directory, '--config', config, '--yes');
+    t.is(recoverResult.code, 0, recoverResult.output);
+    t.regex(recoverResult.output, /is now the only server of a new cluster \(.+\)/);
     // Restart the gateway, which is bound to the old cluster ID.
     await cluster.kill('client');
     cluster.startServer('n2');
@@ -90,15 +90,15 @@ test.serial(
     const addresses = ['n0', 'n1'].map(id => cluster.addressOf(id));
     for (const { id, host, port } of addresses) {
       cluster.startServer(id);
-      const added = await cli('member', 'add', id, `${host}:${port}`, '--config', config);
-      t.is(added.code, 0, added.output);
+      const addResult = await cli('member', 'add', id, `${host}:${port}`, '--config', config);
+      t.is(addResult.code, 0, addResult.output);
     }
     await cluster.waitForMembership();
     const view = await cluster.waitForHealth('GREEN');
-    t.not(view.cluster_id, before.cluster_id);
+    t.not(view.cluster_id, viewBefore.cluster_id);
     t.is(view.members.filter(({ voter }) => voter).length, 3);
-    const next = await cluster.put([{ after: 'the recovery' }]);
-    t.is(next.body['first'], entries.length + 1);
+    const nextPut = await cluster.put([{ after: 'the recovery' }]);
+    t.is(nextPut.body['first'], entries.length + 1);
     await writers.check(t);
   },
 );
@@ -113,8 +113,8 @@ test.serial(
     await writers.stop();
     const entries = await cluster.entries();
     const directory = join(cluster.folder, 'data', 'n0');
-    const busy = await cli('export', directory, join(cluster.folder, 'busy'));
-    t.regex(busy.output, /is in use by process \d+/);
+    const exportWhileRunning = await cli('export', directory, join(cluster.folder, 'busy'));
+    t.regex(exportWhileRunning.output, /is in use by process \d+/);
     await cluster.kill('n0');
     const archived = readdirSync(directory)
       .filter(name => name.endsWith('.jrn'))
@@ -140,10 +140,10 @@ test.serial(
       .map(line => JSON.parse(line));
     const found = new Map<number, unknown>();
     for (const { type, seq, data } of lines) if (type === 'object') found.set(seq, data);
-    const missing = lines.filter(({ type }) => type === 'missing');
+    const gapRecords = lines.filter(({ type }) => type === 'missing');
     const isMissing = (seq: number): boolean =>
-      missing.some(gap => seq >= gap.from && seq <= gap.to);
-    t.true(missing.length > 0);
+      gapRecords.some(gap => seq >= gap.from && seq <= gap.to);
+    t.true(gapRecords.length > 0);
     for (const { seq, data } of entries) {
       if (isMissing(seq)) t.true(seq >= (first ?? 0) && seq <= (last ?? 0) && !found.has(seq));
       else t.deepEqual(found.get(seq), data, `object ${seq}`);
@@ -158,8 +158,8 @@ test.serial(
     t.regex(withoutMetadata.output, /journal entries before \d+ are missing/);
 
     const config = join(cluster.folder, 'n0.json');
-    const refused = await cli('recover', corrupt, '--config', config, '--yes');
-    t.is(refused.code, 1, refused.output);
+    const rejectedRecovery = await cli('recover', corrupt, '--config', config, '--yes');
+    t.is(rejectedRecovery.code, 1, rejectedRecovery.output);
     t.deepEqual(
       readdirSync(corrupt),
       namesBefore.filter(name => name !== 'metadata.json'),

@@ -67,8 +67,8 @@ test('restore --from-text rebuilds the store from the text log kept after a disk
   cluster.startServer('n0');
   await cluster.leader();
   t.is((await cluster.put([{ after: 'a restart' }])).status, 200);
-  const before = await readContent(cluster);
-  t.deepEqual([before.keys.length, before.entries.length], [7, 7]);
+  const contentBefore = await readContent(cluster);
+  t.deepEqual([contentBefore.keys.length, contentBefore.entries.length], [7, 7]);
   await new Promise(resolve => setTimeout(resolve, 200));
   await cluster.kill('n0', 'client');
   cluster.wipe('n0');
@@ -84,5 +84,5 @@ test('restore --from-text rebuilds the store from the text log kept after a disk
   const args = ['dist/main.js', 'restore', '--from-text', oldTextLog, '--config', config];
   const { stdout } = await run(process.execPath, args);
   t.regex(stdout, /restored from \d+ lines of/);
-  t.deepEqual(await readContent(cluster), before);
+  t.deepEqual(await readContent(cluster), contentBefore);
 });

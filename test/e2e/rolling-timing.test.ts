@@ -37,14 +37,14 @@ test('a partitioned leader serves no stale lease read while followers have short
   await until('a lease read from the leader', async () => (await read()) === 'old');
   for (const id of cluster.ids) if (id !== leader) cluster.partition(leader, id);
   let isWritten = false;
-  const writing = until('the majority to accept a write', async () => {
+  const majorityWrite = until('the majority to accept a write', async () => {
     const { status } = await cluster.send('PUT', '/v1/kv/a', 'new');
     isWritten = status < 300;
     return isWritten;
   });
   let leaseReadCount = 0;
   while (!isWritten) if ((await read()) !== undefined) leaseReadCount += 1;
-  await writing;
+  await majorityWrite;
   for (let attempt = 0; attempt < 50; attempt += 1) {
     const value = await read();
     t.true(value === undefined || value === 'new', `read ${attempt} after the write: ${value}`);

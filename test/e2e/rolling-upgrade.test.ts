@@ -56,17 +56,22 @@ test.serial(
      */
     const waitForLevels = (expected: readonly string[]): Promise<unknown> =>
       until(`/v1/cluster shows ${expected.join(', ')}`, async () => {
-        const found = (await cluster.view()).members.map(
+        const memberVersions = (await cluster.view()).members.map(
           ({ id, version, command_level: level, knows_command_level: supported }) =>
             `${id} ${version}: ${level} of ${supported}`,
         );
-        return found.join() === expected.join();
+        return memberVersions.join() === expected.join();
       });
 
     await restart('n0', nextProgram);
     await restart('n1', nextProgram);
-    const mixed = ['n0', 'n1'].map(id => `${id} ${nextVersion}: ${supportedLevel} of ${nextLevel}`);
-    await waitForLevels([...mixed, `n2 ${version}: ${supportedLevel} of ${supportedLevel}`]);
+    const upgradedStatuses = ['n0', 'n1'].map(
+      id => `${id} ${nextVersion}: ${supportedLevel} of ${nextLevel}`,
+    );
+    await waitForLevels([
+      ...upgradedStatuses,
+      `n2 ${version}: ${supportedLevel} of ${supportedLevel}`,
+    ]);
     // An old leader cannot decode the operation. A new leader names the server that lacks it.
     t.regex(await tryNewOperation(), /n2|cannot be read/);
     // A downgrade is possible until all servers are upgraded, because the new level is not in use.
@@ -100,9 +105,9 @@ test.serial(
     await run(process.execPath, [nextProgram, 'backup', file, '--config', config]);
     const flags = ['--config', config, '--data-dir', join(cluster.folder, 'restored')];
     const restore = ['dist/main.js', 'restore', file, ...flags];
-    const refused = await t.throwsAsync(run(process.execPath, restore));
+    const restoreError = await t.throwsAsync(run(process.execPath, restore));
     t.regex(
-      String(refused?.message),
+      String(restoreError?.message),
       new RegExp(
         `written at feature level ${nextLevel}, .* up to level ${supportedLevel}: use a version`,
       ),

@@ -60,26 +60,29 @@ test.serial(
   'a join invitation requires an admin token and an unused server name, and can expire or be cancelled',
   async t => {
     const invite = `member invite n3=${address(3)}`;
-    const expired = await asAdmin(`member invite n4=${address(4)} --ttl 1`);
+    const expiredInvite = await asAdmin(`member invite n4=${address(4)} --ttl 1`);
     const expiresAtMs = Date.now() + 1000;
     await t.throwsAsync(runCli(cwd, invite), { message: /token/ });
     await t.throwsAsync(asAdmin(`member invite n0=${address(3)}`), { message: /already a member/ });
     await until('the expiry', () => Date.now() > expiresAtMs);
-    await t.throwsAsync(runCli(cwd, 'join --dir n3', expired), { message: /expired/ });
-    const cancelled = await asAdmin(invite);
+    await t.throwsAsync(runCli(cwd, 'join --dir n3', expiredInvite), { message: /expired/ });
+    const cancelledInvite = await asAdmin(invite);
     await asAdmin('member uninvite n3');
-    await t.throwsAsync(runCli(cwd, 'join --dir n3', cancelled), { message: /cancelled/ });
+    await t.throwsAsync(runCli(cwd, 'join --dir n3', cancelledInvite), { message: /cancelled/ });
     t.false(existsSync(join(cwd, 'n3')));
   },
 );
 
-test.serial('a server joins a secured cluster after "tls issue" creates its certificate and it is added to the configuration', async t => {
-  await runCli(cwd, 'tls issue server n1 --out n1/tls');
-  const edited = setField(read(config), ['nodes', 'n1'], address(1));
-  for (const directory of ['n1', '.']) writeFileSync(join(cwd, directory, config), edited);
-  start(`server n1 --config n1/${config}`);
-  t.true(await waitForVoter('n1'));
-});
+test.serial(
+  'a server joins a secured cluster after "tls issue" creates its certificate and it is added to the configuration',
+  async t => {
+    await runCli(cwd, 'tls issue server n1 --out n1/tls');
+    const editedConfig = setField(read(config), ['nodes', 'n1'], address(1));
+    for (const directory of ['n1', '.']) writeFileSync(join(cwd, directory, config), editedConfig);
+    start(`server n1 --config n1/${config}`);
+    t.true(await waitForVoter('n1'));
+  },
+);
 
 test.serial(
   'a server joins with a single-use invitation that stays valid after failed join attempts',
@@ -104,13 +107,16 @@ test.serial(
   },
 );
 
-test.serial('dev --secure runs a secured cluster from a copy of the configuration and leaves the original unchanged', async t => {
-  const original = JSON.stringify({ nodes: { n0: address(4) } });
-  writeFileSync(join(cwd, 'dev.json'), original);
-  start(`dev --secure --config dev.json --port ${devPort}`);
-  await until('the welcome text', () => output.includes('--cacert secure/tls/ca.pem'));
-  t.is((await fetchCluster(devPort, 'secure')).status, 200);
-  const url = `https://127.0.0.1:${devPort}/v1/cluster`;
-  t.is((await fetchWithCa(url, read('secure/tls/ca.pem'))).status, 401);
-  t.is(read('dev.json'), original);
-});
+test.serial(
+  'dev --secure runs a secured cluster from a copy of the configuration and leaves the original unchanged',
+  async t => {
+    const original = JSON.stringify({ nodes: { n0: address(4) } });
+    writeFileSync(join(cwd, 'dev.json'), original);
+    start(`dev --secure --config dev.json --port ${devPort}`);
+    await until('the welcome text', () => output.includes('--cacert secure/tls/ca.pem'));
+    t.is((await fetchCluster(devPort, 'secure')).status, 200);
+    const url = `https://127.0.0.1:${devPort}/v1/cluster`;
+    t.is((await fetchWithCa(url, read('secure/tls/ca.pem'))).status, 401);
+    t.is(read('dev.json'), original);
+  },
+);

@@ -50,9 +50,9 @@ class Operator {
     const document = JSON.parse(readFileSync(this.config, 'utf8'));
     for (const id of ids) {
       const offset = this.#cluster.output(id).length;
-      const own = id === 'client' ? 'gateway' : `servers/${id}`;
+      const identityPath = id === 'client' ? 'gateway' : `servers/${id}`;
       mkdirSync(this.#path(`${id}-tls/servers`), { recursive: true });
-      for (const file of ['ca.pem', `${own}.pem`, `${own}.key`]) {
+      for (const file of ['ca.pem', `${identityPath}.pem`, `${identityPath}.key`]) {
         copyFileSync(this.#path(`tls/${file}`), this.#path(`${id}-tls/${file}`));
       }
       document.security.tls = `${id}-tls`;
@@ -148,9 +148,9 @@ test('a plaintext cluster is secured and its CA rotated without failing a write'
   t.regex(await operator.waitUntilReady(), /rotate-ca reissue/);
   await operator.run('tls rotate-ca reissue');
   await operator.distribute([...cluster.ids]);
-  const early = await operator.status();
-  t.is(early.code, 1);
-  t.regex(early.text, /gateway.*uses the old CA/);
+  const earlyStatus = await operator.status();
+  t.is(earlyStatus.code, 1);
+  t.regex(earlyStatus.text, /gateway.*uses the old CA/);
   await operator.distribute(['client']);
   t.regex(await operator.waitUntilReady(), /rotate-ca finish/);
   await operator.run('tls rotate-ca finish');

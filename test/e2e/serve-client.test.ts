@@ -91,8 +91,8 @@ test('ServeClient handles SET and GET on the leader, and other servers return th
   for (const line of ['SET \0lock x', 'GET \0lock', `SET ${'k'.repeat(1025)} x`]) {
     t.like(await callLeader(line), { Success: false });
   }
-  const large = await callLeader(`SET large ${'x'.repeat(100_001)}`);
-  t.like(large, { Success: false, Data: 'a value must have at most 100000 bytes' });
+  const largeSetReply = await callLeader(`SET large ${'x'.repeat(100_001)}`);
+  t.like(largeSetReply, { Success: false, Data: 'a value must have at most 100000 bytes' });
   t.like(await callUntilSuccess(`SET large ${'x'.repeat(100_000)}`), { Data: '' });
 
   for (const service of ['raft.Raft', 'Raft', 'raft.RaftService', 'RaftService']) {

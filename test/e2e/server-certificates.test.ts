@@ -28,12 +28,12 @@ test.serial('replacing or removing a member revokes its certificate', async t =>
   cluster.startServer(name);
   for (let count = 0; count < 20; count += 1) await cluster.put([{ text: 'x'.repeat(60_000) }]);
   await waitForLog(cluster, 'belongs to another data directory.*tls issue', [name]);
-  const replacing = change('replace');
+  const replacePromise = change('replace');
   await waitForLog(cluster, `certificate \\w+ of ${name} is revoked`, [name]);
   t.is((await cluster.view()).members.find(({ id }) => id === name)?.standing, 'awaited');
   await cluster.security.issue({ kind: 'server', name }, { days: 30 });
-  const replaced = await replacing;
-  t.is(replaced.code, 0, replaced.text);
+  const replaceResult = await replacePromise;
+  t.is(replaceResult.code, 0, replaceResult.text);
   await waitForLog(cluster, 'fetched the snapshot', [name]);
   await waitForLog(cluster, twice('registered'));
 

@@ -20,7 +20,7 @@ test.serial('running instances are adopted, not duplicated, after all servers re
   // Use long fencing timeouts, because a server can take seconds to start on a busy machine.
   await fleet.setFencingTimeouts(40_000, 60_500);
   await fleet.deploy('shop', createProcessUnit('web', { replicas: 3 }));
-  const before = await fleet.waitForHealthy(3);
+  const instancesBefore = await fleet.waitForHealthy(3);
   const pids = runningPids(fleet);
   await cluster.kill(...cluster.ids);
   for (const id of cluster.ids) cluster.startServer(id);
@@ -31,7 +31,7 @@ test.serial('running instances are adopted, not duplicated, after all servers re
   await until('all instances to be healthy', () => areAllHealthy().catch(() => false), timeoutMs);
   t.deepEqual(
     (await fleet.instances()).map(({ epoch }) => epoch),
-    before.map(({ epoch }) => epoch),
+    instancesBefore.map(({ epoch }) => epoch),
   );
   t.deepEqual(runningPids(fleet), pids);
 });
@@ -62,9 +62,9 @@ test.serial('the instances of a suspended server stop before they are reschedule
   const fleet = await ServiceCluster.start(t);
   const { cluster } = fleet;
   await fleet.deploy('shop', createProcessUnit('web', { replicas: 3 }));
-  const before = await fleet.waitForHealthy(3);
-  const [{ node = '' } = {}] = before;
-  const oldEpoch = before.find(current => current.node === node)?.epoch;
+  const instancesBefore = await fleet.waitForHealthy(3);
+  const [{ node = '' } = {}] = instancesBefore;
+  const oldEpoch = instancesBefore.find(current => current.node === node)?.epoch;
   cluster.signal(node, 'SIGSTOP');
   // The agent keeps running but loses contact with its server, so it fences its instances.
   const isRescheduled = async () => !nodeIds(await fleet.instances()).includes(node);
@@ -75,13 +75,13 @@ test.serial('the instances of a suspended server stop before they are reschedule
   );
   t.false(fleet.processes().some(({ epoch }) => epoch === oldEpoch));
   cluster.signal(node, 'SIGCONT');
-  const after = await fleet.waitForHealthy(3);
+  const instancesAfter = await fleet.waitForHealthy(3);
   t.deepEqual(
     fleet
       .processes()
       .map(({ epoch }) => epoch)
       .sort((a, b) => a - b),
-    after.map(({ epoch }) => epoch).sort((a, b) => a - b),
+    instancesAfter.map(({ epoch }) => epoch).sort((a, b) => a - b),
   );
 });
 
@@ -127,8 +127,8 @@ test.serial(
       // The old instance may be the one that remains, if the move's target was the killed leader.
       const hasSingleInstance = async (): Promise<boolean> => {
         const [current] = await fleet.waitForHealthy(1);
-        const running = fleet.processes();
-        return running.length === 1 && running[0]?.epoch === current?.epoch;
+        const processes = fleet.processes();
+        return processes.length === 1 && processes[0]?.epoch === current?.epoch;
       };
       t.true(await until('exactly one running instance', hasSingleInstance, timeoutMs), step);
     }

@@ -75,11 +75,11 @@ test('each service placement is recorded in the server logs, the timing CSVs and
   const isLoggedOnce = (id: string): boolean => cluster.output(id).split(message).length === 2;
   t.true(cluster.ids.every(isLoggedOnce), 'each server logs the placement once');
   // A restarted server applies the entry again, but must not log it again.
-  const other = cluster.ids.find(id => id !== node) ?? '';
-  await cluster.kill(other);
-  cluster.startServer(other);
+  const otherServerId = cluster.ids.find(id => id !== node) ?? '';
+  await cluster.kill(otherServerId);
+  cluster.startServer(otherServerId);
   await cluster.waitForHealth('GREEN');
-  t.true(isLoggedOnce(other));
+  t.true(isLoggedOnce(otherServerId));
 
   t.is((await cluster.send('DELETE', '/v1/deployments/shop')).status, 200);
   await until('unit.json to be removed', () => !existsSync(unit));

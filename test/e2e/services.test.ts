@@ -12,15 +12,19 @@ test.serial(
     const fleet = await ServiceCluster.start(t);
     const { cluster } = fleet;
     t.like(await fleet.deploy('shop', createProcessUnit('web', { replicas: 3 })), { type: 'done' });
-    const before = await fleet.waitForHealthy(3);
-    t.is(new Set(before.map(instance => instance.node)).size, 3, 'one instance per server');
-    for (const { addresses, epoch } of before) {
+    const instancesBefore = await fleet.waitForHealthy(3);
+    t.is(
+      new Set(instancesBefore.map(instance => instance.node)).size,
+      3,
+      'one instance per server',
+    );
+    for (const { addresses, epoch } of instancesBefore) {
       const [{ address = '' } = {}] = addresses;
       t.is(await (await fetch(`http://${address}`)).text(), String(epoch));
     }
     const leader = await cluster.leader();
     await cluster.kill(leader);
-    const after = await until(
+    const instancesAfter = await until(
       'the instances to be rescheduled',
       async () => {
         const instances = await fleet.waitForHealthy(3);
@@ -28,10 +32,10 @@ test.serial(
       },
       timeoutMs,
     );
-    const running = fleet.processes().map(({ epoch }) => epoch);
+    const runningEpochs = fleet.processes().map(({ epoch }) => epoch);
     t.deepEqual(
-      running.sort((a, b) => a - b),
-      after.map(({ epoch }) => epoch).sort((a, b) => a - b),
+      runningEpochs.sort((a, b) => a - b),
+      instancesAfter.map(({ epoch }) => epoch).sort((a, b) => a - b),
     );
     await fleet.transact({ op: 'services.remove', name: 'shop', by: 'somebody' });
     await until('all processes to exit', () => fleet.processes().length === 0);
@@ -75,8 +79,8 @@ services:
   const [instance] = await fleet.waitForHealthy(1);
   t.is(instance?.addresses.length, 2);
   t.is(fleet.processes().length, 2);
-  const again = await fleet.sendCompose(leader, file);
-  t.true(again.startsWith(web.replace(/\(load.*/, '')), 'redeploying keeps the placement');
+  const redeployReply = await fleet.sendCompose(leader, file);
+  t.true(redeployReply.startsWith(web.replace(/\(load.*/, '')), 'redeploying keeps the placement');
   t.regex(await fleet.sendCompose(leader, 'services: {}'), /^rejected: .*"ServiceType" is missing/);
   await fleet.transact({ op: 'services.remove', name: 'web-store', by: 'somebody' });
   await until('all processes to exit', () => fleet.processes().length === 0);

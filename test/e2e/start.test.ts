@@ -66,10 +66,10 @@ test.serial('servers can start in any order, even when the gateway starts first'
   });
   cluster.startServer('n2');
   await until('n2 waits', () => cluster.output('n2').includes('waiting for n0, n1'));
-  const early = await cluster.put([{ too: 'early' }], { 'x-deadline-ms': '300' });
-  t.is(early.status, 503);
-  t.like(early.body, { code: 'noLeader', outcome: 'rejected' });
-  t.is(early.headers.get('retry-after'), '1');
+  const earlyPut = await cluster.put([{ too: 'early' }], { 'x-deadline-ms': '300' });
+  t.is(earlyPut.status, 503);
+  t.like(earlyPut.body, { code: 'noLeader', outcome: 'rejected' });
+  t.is(earlyPut.headers.get('retry-after'), '1');
   cluster.startServer('n0');
   await until('n2 reaches n0', () => cluster.output('n2').includes('connected to n0'));
   cluster.startServer('n1');
@@ -115,11 +115,11 @@ test.serial('an idle server logs at most one line per second', async t => {
   const cluster = await TestCluster.start(t);
   await cluster.waitForHealth('GREEN');
   const quietMs = 3000;
-  const before = cluster.ids.map(id => cluster.output(id).length);
+  const outputOffsets = cluster.ids.map(id => cluster.output(id).length);
   const startedAt = Date.now();
   await until('the idle period to pass', () => Date.now() - startedAt > quietMs);
   for (const [index, id] of cluster.ids.entries()) {
-    const lines = cluster.output(id).slice(before[index]).split('\n').length - 1;
+    const lines = cluster.output(id).slice(outputOffsets[index]).split('\n').length - 1;
     t.true(lines <= quietMs / 1000, `${id}: ${lines} lines`);
   }
 });

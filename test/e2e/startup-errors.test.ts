@@ -23,13 +23,13 @@ test.serial(
     const cluster = await TestCluster.start(t, { count: 1 });
     await cluster.put([{ a: 1 }, { b: 2 }]);
     const config = join(cluster.folder, 'n0.json');
-    const other = join(cluster.folder, 'other.json');
+    const otherConfigPath = join(cluster.folder, 'other.json');
     const document = JSON.parse(readFileSync(config, 'utf8'));
-    writeFileSync(other, JSON.stringify({ ...document, clusterName: 'another' }));
+    writeFileSync(otherConfigPath, JSON.stringify({ ...document, clusterName: 'another' }));
     t.regex((await run('server', 'n0', '--config', config)).stderr, /in use/);
     await cluster.kill('n0');
     t.regex(
-      (await run('server', 'n0', '--config', other)).stderr,
+      (await run('server', 'n0', '--config', otherConfigPath)).stderr,
       /belongs to the cluster "gossip-raft"/,
     );
 

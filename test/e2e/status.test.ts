@@ -54,26 +54,29 @@ testUnless(missingProgram('promtool'))('/metrics passes promtool check metrics',
   t.regex(body, /^nodejs_active_handles_total \d+$/m);
 });
 
-test.serial('/metrics reports stored job queues after a restart and while there is no leader', async t => {
-  const limits = { snapshotIntervalBytes: 4096 };
-  const cluster = await TestCluster.start(t, { count: 2, timing: 'default', limits });
-  await addJobs(cluster, ['idle', 'idle']);
-  await addJobs(
-    cluster,
-    Array.from({ length: reportedQueuesMax + 2 }, (_, index) => `a${index}`),
-  );
-  const hasSnapshot = (id: string) =>
-    readdirSync(join(cluster.folder, 'data', id)).some(name => name.endsWith('.snap'));
-  await until('snapshots', () => cluster.ids.every(hasSnapshot));
-  await cluster.kill('client', ...cluster.ids);
-  for (const id of cluster.ids) cluster.startServer(id);
-  cluster.startGateway();
-  const url = `${cluster.url}/metrics`;
-  const depth = /^gossip_raft_queue_jobs\{queue="idle",state="ready"\} 2$/m;
-  t.true(depth.test((await waitForBody(url, /^gossip_raft_queues_omitted 3$/m)).body));
-  await cluster.kill(await cluster.leader());
-  t.true(/^gossip_raft_health 0$/m.test((await waitForBody(url, depth)).body));
-});
+test.serial(
+  '/metrics reports stored job queues after a restart and while there is no leader',
+  async t => {
+    const limits = { snapshotIntervalBytes: 4096 };
+    const cluster = await TestCluster.start(t, { count: 2, timing: 'default', limits });
+    await addJobs(cluster, ['idle', 'idle']);
+    await addJobs(
+      cluster,
+      Array.from({ length: reportedQueuesMax + 2 }, (_, index) => `a${index}`),
+    );
+    const hasSnapshot = (id: string) =>
+      readdirSync(join(cluster.folder, 'data', id)).some(name => name.endsWith('.snap'));
+    await until('snapshots', () => cluster.ids.every(hasSnapshot));
+    await cluster.kill('client', ...cluster.ids);
+    for (const id of cluster.ids) cluster.startServer(id);
+    cluster.startGateway();
+    const url = `${cluster.url}/metrics`;
+    const depth = /^gossip_raft_queue_jobs\{queue="idle",state="ready"\} 2$/m;
+    t.true(depth.test((await waitForBody(url, /^gossip_raft_queues_omitted 3$/m)).body));
+    await cluster.kill(await cluster.leader());
+    t.true(/^gossip_raft_health 0$/m.test((await waitForBody(url, depth)).body));
+  },
+);
 
 testUnless(missingRelease('0.1.0'))(
   '/readyz explains that the cluster is unavailable because of an unfinished upgrade from 0.1',

@@ -8,7 +8,7 @@ import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
 const run = promisify(execFile);
-const upgrading = /the cluster is being upgraded: waiting for n2/;
+const upgradePattern = /the cluster is being upgraded: waiting for n2/;
 
 test.serial(
   'data directories from 0.1 are upgraded once all servers run the new version',
@@ -80,7 +80,7 @@ async function assertRequestsRejected(t: ExecutionContext, cluster: TestCluster)
   for (const send of requests) {
     const { status, body } = await until('an "upgrade in progress" rejection', async () => {
       const response = await send();
-      return upgrading.test(JSON.stringify(response.body)) ? response : undefined;
+      return upgradePattern.test(JSON.stringify(response.body)) ? response : undefined;
     });
     t.true(status >= 400, JSON.stringify(body));
   }
@@ -94,10 +94,10 @@ async function assertDataIntact(
   const greeting = await cluster.send('GET', '/v1/kv/greeting');
   t.is(greeting.body, 'hello');
   t.is(greeting.headers.get('content-type'), 'text/x-mine');
-  const counted = await cluster.send('GET', '/v1/kv/counted');
-  t.is(String(counted.body), '2');
-  t.is(counted.headers.get('x-version'), '3');
-  t.is(counted.headers.get('x-mod-revision'), '6');
+  const counterResponse = await cluster.send('GET', '/v1/kv/counted');
+  t.is(String(counterResponse.body), '2');
+  t.is(counterResponse.headers.get('x-version'), '3');
+  t.is(counterResponse.headers.get('x-mod-revision'), '6');
   t.is((await cluster.send('GET', '/v1/kv/short')).body, 'soon');
   for (const id of cluster.ids) {
     t.deepEqual((await cluster.entries(id)).slice(0, entries.length), entries, id);
@@ -119,16 +119,16 @@ async function assertLockAndIdempotency(
     });
   t.is((await renew(lock.token)).status, 200);
   t.is((await renew(lock.token + 1)).status, 409);
-  const repeated = await cluster.send('POST', '/put_all', '[{"first":1},{"first":2}]', {
+  const retriedPut = await cluster.send('POST', '/put_all', '[{"first":1},{"first":2}]', {
     'content-type': 'application/json',
     'idempotency-key': 'mine',
   });
-  t.is(repeated.headers.get('idempotent-replayed'), 'true');
-  const body = JSON.parse(String(repeated.body)) as RecordedResponses['mine'];
+  t.is(retriedPut.headers.get('idempotent-replayed'), 'true');
+  const body = JSON.parse(String(retriedPut.body)) as RecordedResponses['mine'];
   t.is(body.first, idempotentPut.first);
   t.is(body.batch, idempotentPut.batch);
-  const next = await cluster.put([{ after: 'the upgrade' }]);
-  t.is(next.body['first'], last.last + 1);
+  const nextPut = await cluster.put([{ after: 'the upgrade' }]);
+  t.is(nextPut.body['first'], last.last + 1);
 }
 
 /** Returns whether the server has written a snapshot since the upgrade. */

@@ -23,8 +23,8 @@ test.after.always(() => scope.end());
 const path = (name: string): string => join(cluster.folder, name);
 
 async function cli(command: string, ...rest: readonly string[]): Promise<string> {
-  const all = ['dist/main.js', command, ...rest, '--config', path('client.json')];
-  return (await promisify(execFile)(process.execPath, all)).stdout;
+  const nodeArgs = ['dist/main.js', command, ...rest, '--config', path('client.json')];
+  return (await promisify(execFile)(process.execPath, nodeArgs)).stdout;
 }
 
 test.serial('every interface deletes all keys only when explicitly asked to', async t => {
@@ -66,25 +66,28 @@ test.serial(
   },
 );
 
-test.serial('non-ASCII text is unchanged when passed to a service and when displayed to the user', async t => {
-  const program = String.raw`console.log(process.env.WORD, 'naïve\x1b'); process.exit(3)`;
-  const greet = {
-    command: [process.execPath, '-e', program],
-    environment: { WORD: 'café 日本 😀' },
-    restart: 'no',
-  };
-  writeFileSync(
-    path('accents.json'),
-    JSON.stringify({ ServiceType: 'Process', services: { greet } }),
-  );
-  await cli('deploy', path('accents.json'));
-  const expected = 'café 日本 😀 naïve';
-  const isReported = async () =>
-    (await cluster.send('GET', '/v1/deployments/accents')).body.includes(expected);
-  await until('the output is reported', isReported, 60_000);
-  t.true((await cli('service', 'logs', 'accents')).includes(expected));
-  t.true((await cli('service', 'show', 'accents')).includes(`${expected}\\u001b`));
-});
+test.serial(
+  'non-ASCII text is unchanged when passed to a service and when displayed to the user',
+  async t => {
+    const program = String.raw`console.log(process.env.WORD, 'naïve\x1b'); process.exit(3)`;
+    const greet = {
+      command: [process.execPath, '-e', program],
+      environment: { WORD: 'café 日本 😀' },
+      restart: 'no',
+    };
+    writeFileSync(
+      path('accents.json'),
+      JSON.stringify({ ServiceType: 'Process', services: { greet } }),
+    );
+    await cli('deploy', path('accents.json'));
+    const expected = 'café 日本 😀 naïve';
+    const isReported = async () =>
+      (await cluster.send('GET', '/v1/deployments/accents')).body.includes(expected);
+    await until('the output is reported', isReported, 60_000);
+    t.true((await cli('service', 'logs', 'accents')).includes(expected));
+    t.true((await cli('service', 'show', 'accents')).includes(`${expected}\\u001b`));
+  },
+);
 
 test.serial('deploy refuses a file that is not UTF-8', async t => {
   writeFileSync(path('legacy.yaml'), 'services: {a: {command: [echo, grün]}}', 'latin1');

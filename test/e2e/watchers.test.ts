@@ -44,13 +44,13 @@ async function measureCpuPerPutMs(
 ): Promise<number> {
   const totalCpuMs = (): number =>
     ['client', ...cluster.ids].reduce((sum, id) => sum + cpuTimeMs(cluster, id), 0);
-  const before = totalCpuMs();
+  const baseline = totalCpuMs();
   for (let number = 0; number < count; number += 1) {
     const { status } = await cluster.send('PUT', '/v1/kv/w/key', `value ${number}`);
     if (status >= 300) throw new Error(`put ${number}: ${status}`);
   }
   await waitForDelivery();
-  return Math.round((totalCpuMs() - before) / count);
+  return Math.round((totalCpuMs() - baseline) / count);
 }
 
 test.serial(
@@ -99,13 +99,13 @@ test.serial('watchers that do not read use bounded memory and are disconnected',
   const stuck = await Promise.all(
     Array.from({ length: 100 }, () => watch(cluster, agent, '/v1/watch?prefix=w/')),
   );
-  const before = processMemoryMiB(cluster, 'client');
+  const baseline = processMemoryMiB(cluster, 'client');
   let peakMiB = 0;
   for (let number = 0; number < 60; number += 1) {
     await put();
     peakMiB = Math.max(peakMiB, processMemoryMiB(cluster, 'client'));
   }
-  const grownMiB = Math.round(peakMiB - before);
+  const grownMiB = Math.round(peakMiB - baseline);
   t.log(`60 MiB of events for 100 stalled watchers increased memory by ${grownMiB} MiB`);
   // Separate buffers would take at least 4 MiB per watcher.
   t.true(grownMiB < 150, `${grownMiB} MiB`);
@@ -116,33 +116,36 @@ test.serial('watchers that do not read use bounded memory and are disconnected',
   for (const response of stuck) response.destroy();
 });
 
-test.serial("a watcher that resumes from an old revision catches up and then shares the gateway's upstream watch", async t => {
-  const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
-  const agent = new Agent({ maxSockets: Number.POSITIVE_INFINITY });
-  t.teardown(() => agent.destroy());
-  // Another watcher keeps the shared watch open.
-  const other = await watch(cluster, agent, '/v1/watch?prefix=w/');
-  other.resume();
-  const { body } = await cluster.send('PUT', '/v1/kv/w/first', 'x');
-  const { revision } = JSON.parse(body) as { revision: number };
-  for (let number = 0; number < 12; number += 1) {
-    await cluster.send('PUT', `/v1/kv/w/${number}`, 'x'.repeat(mebibyte));
-  }
-  const seen: string[] = [];
-  const resumed = await watch(cluster, agent, `/v1/watch?prefix=w/&from=${revision + 1}`);
-  let text = '';
-  resumed.setEncoding('utf8').on('data', (chunk: string) => {
-    text += chunk;
-    const parts = text.split('\n\n');
-    text = parts.pop() ?? '';
-    for (const part of parts) seen.push(...(/"key":"(w\/\w+)"/.exec(part)?.slice(1) ?? []));
-  });
-  await until('the missed events', () => seen.length === 12);
-  await until(
-    'the watcher to rejoin the shared watch',
-    async () => (await countUpstreamWatches(cluster)) === 1,
-  );
-  await cluster.send('PUT', '/v1/kv/w/last', 'x');
-  await until('the next live event', () => seen.at(-1) === 'w/last');
-  t.deepEqual(seen, [...Array.from({ length: 12 }, (_, number) => `w/${number}`), 'w/last']);
-});
+test.serial(
+  "a watcher that resumes from an old revision catches up and then shares the gateway's upstream watch",
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
+    const agent = new Agent({ maxSockets: Number.POSITIVE_INFINITY });
+    t.teardown(() => agent.destroy());
+    // Another watcher keeps the shared watch open.
+    const otherWatcher = await watch(cluster, agent, '/v1/watch?prefix=w/');
+    otherWatcher.resume();
+    const { body } = await cluster.send('PUT', '/v1/kv/w/first', 'x');
+    const { revision } = JSON.parse(body) as { revision: number };
+    for (let number = 0; number < 12; number += 1) {
+      await cluster.send('PUT', `/v1/kv/w/${number}`, 'x'.repeat(mebibyte));
+    }
+    const seen: string[] = [];
+    const resumedWatcher = await watch(cluster, agent, `/v1/watch?prefix=w/&from=${revision + 1}`);
+    let text = '';
+    resumedWatcher.setEncoding('utf8').on('data', (chunk: string) => {
+      text += chunk;
+      const parts = text.split('\n\n');
+      text = parts.pop() ?? '';
+      for (const part of parts) seen.push(...(/"key":"(w\/\w+)"/.exec(part)?.slice(1) ?? []));
+    });
+    await until('the missed events', () => seen.length === 12);
+    await until(
+      'the watcher to rejoin the shared watch',
+      async () => (await countUpstreamWatches(cluster)) === 1,
+    );
+    await cluster.send('PUT', '/v1/kv/w/last', 'x');
+    await until('the next live event', () => seen.at(-1) === 'w/last');
+    t.deepEqual(seen, [...Array.from({ length: 12 }, (_, number) => `w/${number}`), 'w/last']);
+  },
+);

@@ -198,32 +198,35 @@ test.serial('unusual JSON is stored byte for byte, apart from trailing commas', 
   t.is(({} as { admin?: boolean }).admin, undefined);
 });
 
-test.serial('the gateway serves entry pages, local reads, gossip, batch status and metrics', async t => {
-  const cluster = await TestCluster.start(t, { count: 1 });
-  await cluster.put(Array.from({ length: 250 }, (_, index) => ({ place: index })));
-  const page = await cluster.get<{ entries: { seq: number }[]; next: number }>(
-    '/v1/entries?from=51&limit=100',
-  );
-  t.is(page.body.entries.length, 100);
-  t.is(page.body.entries[0]?.seq, 51);
-  t.is(page.body.next, 151);
-  const local = await cluster.get('/v1/entries?server=n0&from=250');
-  t.like(local.body, { next: null, view: { server: 'n0', behind: 0 } });
-  const gossip = await cluster.get('/v1/gossip?server=n0');
-  t.like(gossip.body, { server: 'n0', leader: 'n0' });
-  const batch = await cluster.get('/v1/batches/unknown');
-  t.is(batch.status, 404);
-  t.like(batch.body, { code: 'batchNotFound', state: 'not found', batch: 'unknown' });
-  t.like(batch.body, { outcome: 'unknown' }, 'the batch may still commit');
-  t.regex(batch.headers.get('content-type') ?? '', /^application\/problem\+json/);
-  const metrics = await (await fetch(`${cluster.url}/metrics`)).text();
-  t.regex(metrics, /^gossip_raft_health 2$/m);
-  t.regex(metrics, /^gossip_raft_server_index\{server="n0",kind="commit"\} \d+$/m);
-  t.regex(
-    metrics,
-    /gossip_raft_http_request_seconds_count\{method="POST",route="\/put_all",status="2xx"\} 1/,
-  );
-});
+test.serial(
+  'the gateway serves entry pages, local reads, gossip, batch status and metrics',
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1 });
+    await cluster.put(Array.from({ length: 250 }, (_, index) => ({ place: index })));
+    const page = await cluster.get<{ entries: { seq: number }[]; next: number }>(
+      '/v1/entries?from=51&limit=100',
+    );
+    t.is(page.body.entries.length, 100);
+    t.is(page.body.entries[0]?.seq, 51);
+    t.is(page.body.next, 151);
+    const local = await cluster.get('/v1/entries?server=n0&from=250');
+    t.like(local.body, { next: null, view: { server: 'n0', behind: 0 } });
+    const gossip = await cluster.get('/v1/gossip?server=n0');
+    t.like(gossip.body, { server: 'n0', leader: 'n0' });
+    const batch = await cluster.get('/v1/batches/unknown');
+    t.is(batch.status, 404);
+    t.like(batch.body, { code: 'batchNotFound', state: 'not found', batch: 'unknown' });
+    t.like(batch.body, { outcome: 'unknown' }, 'the batch may still commit');
+    t.regex(batch.headers.get('content-type') ?? '', /^application\/problem\+json/);
+    const metrics = await (await fetch(`${cluster.url}/metrics`)).text();
+    t.regex(metrics, /^gossip_raft_health 2$/m);
+    t.regex(metrics, /^gossip_raft_server_index\{server="n0",kind="commit"\} \d+$/m);
+    t.regex(
+      metrics,
+      /gossip_raft_http_request_seconds_count\{method="POST",route="\/put_all",status="2xx"\} 1/,
+    );
+  },
+);
 
 test.serial('requests return 503 when no server is reachable', async t => {
   const parsed = parseConfiguration({ nodes: { n0: { host: 'localhost', port: 1 } } });
@@ -256,27 +259,30 @@ test.serial('requests return 503 when no server is reachable', async t => {
   t.is((await send(gateway.port, { method: 'GET', path: '/readyz' })).status, 503);
 });
 
-test.serial('requests return 502 with the cluster name when the servers belong to another cluster', async t => {
-  const cluster = await TestCluster.start(t, { count: 1 });
-  const text = readFileSync(join(cluster.folder, 'n0.json'), 'utf8');
-  const parsed = parseConfiguration({ ...JSON.parse(text), clusterName: 'another' });
-  if (parsed.type === 'invalid') throw new Error(parsed.problem);
-  const gateway = await runGateway({
-    configuration: { ...parsed.configuration, path: '', dataRoot: '', warnings: [] },
-    host: '127.0.0.1',
-    port: 0,
-    onError: (_, error) => t.fail(error.message),
-  });
-  t.teardown(() => gateway.stop());
-  const headers = { ...json, 'x-deadline-ms': '1000' };
-  const put = await send(gateway.port, { headers, body: '[{}]' });
-  const read = await send(gateway.port, { method: 'GET', path: '/v1/entries', headers });
-  for (const { status, body } of [put, read]) {
-    t.is(status, 502);
-    t.like(body, { code: 'refused', outcome: 'rejected' });
-    t.regex(
-      String(body['detail']),
-      /this is the cluster "gossip-raft" \([0-9a-f-]{36}\), not "another"/,
-    );
-  }
-});
+test.serial(
+  'requests return 502 with the cluster name when the servers belong to another cluster',
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1 });
+    const text = readFileSync(join(cluster.folder, 'n0.json'), 'utf8');
+    const parsed = parseConfiguration({ ...JSON.parse(text), clusterName: 'another' });
+    if (parsed.type === 'invalid') throw new Error(parsed.problem);
+    const gateway = await runGateway({
+      configuration: { ...parsed.configuration, path: '', dataRoot: '', warnings: [] },
+      host: '127.0.0.1',
+      port: 0,
+      onError: (_, error) => t.fail(error.message),
+    });
+    t.teardown(() => gateway.stop());
+    const headers = { ...json, 'x-deadline-ms': '1000' };
+    const put = await send(gateway.port, { headers, body: '[{}]' });
+    const read = await send(gateway.port, { method: 'GET', path: '/v1/entries', headers });
+    for (const { status, body } of [put, read]) {
+      t.is(status, 502);
+      t.like(body, { code: 'refused', outcome: 'rejected' });
+      t.regex(
+        String(body['detail']),
+        /this is the cluster "gossip-raft" \([0-9a-f-]{36}\), not "another"/,
+      );
+    }
+  },
+);

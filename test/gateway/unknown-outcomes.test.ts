@@ -67,9 +67,9 @@ test('a write with an unknown outcome can be retried with the same Idempotency-K
   cluster.signal('n0', 'SIGCONT');
   t.is(timedOut.status, 504, timedOut.body);
   t.regex(JSON.parse(timedOut.body).hint, /Retry the same request with the same Idempotency-Key/);
-  const again = await cluster.send('POST', '/v1/kv/a/incr', undefined, headers);
-  t.is(JSON.parse(again.body).value, '1');
-  t.is(again.headers.get('idempotent-replayed'), 'true');
+  const retryResponse = await cluster.send('POST', '/v1/kv/a/incr', undefined, headers);
+  t.is(JSON.parse(retryResponse.body).value, '1');
+  t.is(retryResponse.headers.get('idempotent-replayed'), 'true');
 });
 
 /** A read that uses POST because its input is too long for a URL. */

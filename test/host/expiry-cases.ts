@@ -33,7 +33,7 @@ class Leader {
   readonly #requests: PendingRequests;
   #nowMs = 1000;
   #timers: { readonly atMs: number; readonly run: () => void }[] = [];
-  #waiting: Entry[] = [];
+  #pendingEntries: Entry[] = [];
 
   constructor({
     ageMs = 0,
@@ -75,7 +75,7 @@ class Leader {
       for (const effect of effects) {
         if (effect.type === 'answered') this.#requests.answered(effect);
         else if (effect.type === 'deposed') this.#requests.deposed(effect);
-        else if (effect.type === 'append') this.#waiting.push(...effect.entries);
+        else if (effect.type === 'append') this.#pendingEntries.push(...effect.entries);
       }
     });
     this.expiry.start();
@@ -95,8 +95,8 @@ class Leader {
 
   /** Commits all pending entries and applies them as one batch. */
   commit(): void {
-    const entries = this.#waiting;
-    this.#waiting = [];
+    const entries = this.#pendingEntries;
+    this.#pendingEntries = [];
     for (const entry of entries) {
       const command = entry.kind === 'noop' ? undefined : decodeCommand(entry.payload);
       if (command?.type === 'tick') this.ticks.push(command);
@@ -107,9 +107,9 @@ class Leader {
 
   advanceTime(durationMs: number): void {
     this.#nowMs += durationMs;
-    const due = this.#timers.filter(({ atMs }) => atMs <= this.#nowMs);
+    const dueTimers = this.#timers.filter(({ atMs }) => atMs <= this.#nowMs);
     this.#timers = this.#timers.filter(({ atMs }) => atMs > this.#nowMs);
-    for (const { run } of due) run();
+    for (const { run } of dueTimers) run();
   }
 }
 
@@ -146,7 +146,8 @@ export const expiryCases: readonly Case[] = [
     },
   },
   {
-    title: 'the leader sets no timer and proposes no expiry command when no stored record can expire',
+    title:
+      'the leader sets no timer and proposes no expiry command when no stored record can expire',
     run: () => {
       const leader = new Leader();
       const session = openSession(leader);
@@ -158,7 +159,8 @@ export const expiryCases: readonly Case[] = [
     },
   },
   {
-    title: 'the leader keeps one timer for the next record to expire and proposes an expiry command when the timer fires',
+    title:
+      'the leader keeps one timer for the next record to expire and proposes an expiry command when the timer fires',
     run: () => {
       const leader = new Leader({ ageMs: 4000 });
       const session = openSession(leader);
@@ -180,7 +182,8 @@ export const expiryCases: readonly Case[] = [
     },
   },
   {
-    title: 'the leader proposes expiry commands one at a time until all expired records are removed',
+    title:
+      'the leader proposes expiry commands one at a time until all expired records are removed',
     run: () => {
       const leader = new Leader({ ageMs: 4000, duePerEntryMax: 40 });
       const session = openSession(leader);

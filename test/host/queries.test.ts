@@ -63,6 +63,9 @@ test('a keep-alive reports a lease as expired only after the expiry is applied',
   // The expiry entry was lost in a leader change, or a renewal was applied before it.
   t.is(await keepAlive({ state, endsAt: 9, isApplied: false }), 'notLeader');
   t.is(await keepAlive({ state, endsAt: 9 }), 'notLeader');
-  const ended = { leases: [{ lease: 1, ttlMs: 0 }] };
-  t.deepEqual(await keepAlive({ state: createReplicatedState(), endsAt: undefined }), ended);
+  const expiredResult = { leases: [{ lease: 1, ttlMs: 0 }] };
+  t.deepEqual(
+    await keepAlive({ state: createReplicatedState(), endsAt: undefined }),
+    expiredResult,
+  );
 });

@@ -46,11 +46,11 @@ const workloads: Readonly<Record<string, Grow>> = {
 };
 
 /** Keeps every state alive, so that collecting one does not distort the next measurement. */
-const measured: ServicesHarness[] = [];
+const measuredHarnesses: ServicesHarness[] = [];
 
 function createLog(): ServicesHarness {
   const log = new ServicesHarness();
-  measured.push(log);
+  measuredHarnesses.push(log);
   log.wallMs = Date.UTC(2030, 0);
   log.tick([{ op: 'keys.limit', setsMax: 100_000, bytesMax: mebibyte, ageMs: 0 }]);
   return log;
@@ -59,9 +59,9 @@ function createLog(): ServicesHarness {
 for (const [kind, grow] of Object.entries(workloads)) {
   test.serial(`the memory estimate for ${kind} is close to the real heap use`, t => {
     const log = createLog();
-    const before = heapBytes();
+    const heapBytesBefore = heapBytes();
     for (let step = 0; estimate(log) < 8 * mebibyte; step += 1) grow(log, step);
-    const ratio = (heapBytes() - before) / estimate(log);
+    const ratio = (heapBytes() - heapBytesBefore) / estimate(log);
     t.log(`heap / estimate: ${ratio.toFixed(2)}`);
     // Some estimates include memory that only a leader uses, or optional fields.
     t.true(ratio > 0.2 && ratio < 1.25);
@@ -70,7 +70,7 @@ for (const [kind, grow] of Object.entries(workloads)) {
 
 test.serial('compacting the key history frees the memory of old values', t => {
   const log = createLog();
-  const before = heapBytes();
+  const heapBytesBefore = heapBytes();
   for (let count = 0; count < 177; count += 1) log.do(putKey('key', 'x'.repeat(500_000)));
-  t.true(heapBytes() - before < 4 * mebibyte);
+  t.true(heapBytes() - heapBytesBefore < 4 * mebibyte);
 });

@@ -90,14 +90,14 @@ function distortWithin<Value>(codec: Codec<Value>, original: Value, random: Rand
   return value;
 }
 
-const generated = new Map<NamedCodec, object[]>();
+const samplesByCodec = new Map<NamedCodec, object[]>();
 /**
  * Returns a random value for a codec. Generating values is slow, so they are reused from a small
  * pool per codec.
  */
 function generate(declared: NamedCodec, random: Random): object {
-  const pool = generated.get(declared) ?? [];
-  generated.set(declared, pool);
+  const pool = samplesByCodec.get(declared) ?? [];
+  samplesByCodec.set(declared, pool);
   const seed = random.below(2);
   pool[seed] ??= generateValue(declared.shape, seed) as object;
   return distortWithin(declared.shape, pool[seed], random) as object;
@@ -158,7 +158,7 @@ function apply(log: LogHarness, reference: ModelLog, command: Command): void {
   } as unknown as Entry);
 }
 
-function runSeed(seed: number, applied: Set<string>): void {
+function runSeed(seed: number, appliedOperations: Set<string>): void {
   const random = new Random(seed);
   const log = new LogHarness();
   log.wallMs = Date.UTC(2030, 0);
@@ -198,7 +198,7 @@ function runSeed(seed: number, applied: Set<string>): void {
       { kind: 'server', name: 'n0' },
       transaction,
     );
-    applied.add(operation.op);
+    appliedOperations.add(operation.op);
     const { name, query } = model.question(random, existing);
     checkQuery(log, name as QueryName, query);
     if (sequence % 20 === 0) checkReads(log, random);
@@ -206,10 +206,10 @@ function runSeed(seed: number, applied: Set<string>): void {
 }
 
 test('applying any operation never throws, and every result, response, event and snapshot can be encoded', t => {
-  const applied = new Set<string>();
-  forEachSeed(4 * models.length, seed => runSeed(seed, applied));
+  const appliedOperations = new Set<string>();
+  forEachSeed(4 * models.length, seed => runSeed(seed, appliedOperations));
   t.deepEqual(
-    operations.map(({ name }) => name).filter(name => !applied.has(name)),
+    operations.map(({ name }) => name).filter(name => !appliedOperations.has(name)),
     [],
   );
 });

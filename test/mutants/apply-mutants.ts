@@ -66,8 +66,8 @@ export const applyMutants: readonly Mutant[] = [
     'two requests in one entry share a revision',
     inFile(
       'machines/kv/change.ts',
-      'return { revision: newestRevision(before) + 1, firstIndex,',
-      'return { revision: newestRevision(before) + (draft.at.item === 0 ? 1 : 0), firstIndex,',
+      'return { revision: newestRevision(previousState) + 1, firstIndex,',
+      'return { revision: newestRevision(previousState) + (draft.at.item === 0 ? 1 : 0), firstIndex,',
     ),
   ),
   mutant(
@@ -83,7 +83,7 @@ export const applyMutants: readonly Mutant[] = [
     inFile(
       leaseManager,
       'const deadlineMs = now + value.ttlMs;',
-      'const deadlineMs = now + value.ttlMs * (this.#granted === undefined ? 0.5 : 1);',
+      'const deadlineMs = now + value.ttlMs * (this.#grantedLeases === undefined ? 0.5 : 1);',
     ),
   ),
   mutant(

@@ -54,8 +54,8 @@ export const authMutants: readonly Mutant[] = [
     'auth state: a denial is not cached',
     inFile(
       'machines/runtime/replicated-state.ts',
-      'session, item.sequence, { result: denied',
-      'undefined, item.sequence, { result: denied',
+      'session, item.sequence, { result: deniedResult',
+      'undefined, item.sequence, { result: deniedResult',
     ),
   ),
   machineMutant(
@@ -76,7 +76,7 @@ export const authMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'auth state: the start of a range is not checked',
-    inFile('machines/auth/rights.ts', 'range.start > uncovered', 'false'),
+    inFile('machines/auth/rights.ts', 'range.start > firstUncoveredKey', 'false'),
   ),
   machineMutant(
     'auth state: the end of a range is not checked',
@@ -104,7 +104,7 @@ export const authMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'auth state: any user may use an owned lease',
-    inFile('machines/auth/check-permission.ts', 'owned.owner === caller.owner', 'true'),
+    inFile('machines/auth/check-permission.ts', 'ownership.owner === caller.owner', 'true'),
   ),
   machineMutant(
     'auth state: any user may revoke a lease without an owner',
@@ -144,7 +144,7 @@ export const authMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'auth state: a removed user keeps its tokens',
-    inFile('machines/auth/users.ts', 'tokens.withAll(revoked)', 'tokens'),
+    inFile('machines/auth/users.ts', 'tokens.withAll(revokedTokens)', 'tokens'),
   ),
   machineMutant(
     'auth state: the last admin can be removed',

@@ -33,7 +33,11 @@ export const clockMutants: readonly Mutant[] = [
   ),
   mutant(
     'log time does not advance without client writes',
-    inFile(expiry, 'if (delayMs <= 0) this.#tick();', 'if (delayMs === 0.5) this.#tick();'),
+    inFile(
+      expiry,
+      'if (delayMs <= 0) this.#proposeTick();',
+      'if (delayMs === 0.5) this.#proposeTick();',
+    ),
   ),
   mutant(
     'a leader proposes only one clock tick',

@@ -49,7 +49,7 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'a member that cannot vote counts towards fault tolerance',
-    inFile(health, 'healthy.length - quorumSize', 'following.length - quorumSize'),
+    inFile(health, 'healthyVoters.length - quorumSize', 'followingVoters.length - quorumSize'),
   ),
   gatewayMutant(
     'the health check omits members that have not joined yet',
@@ -63,13 +63,13 @@ export const gatewayMutants: readonly Mutant[] = [
     'the watch cursor advances before a revision is fully delivered',
     inFile(
       watchEvents,
-      'if (events[index + 1]?.[2] !== revision) seen = revision;',
-      'seen = revision;',
+      'if (events[index + 1]?.[2] !== revision) seenRevision = revision;',
+      'seenRevision = revision;',
     ),
   ),
   gatewayMutant(
     'a resumed watch repeats the last revision',
-    inFile(watchEvents, 'revision > seen);', 'revision >= seen);'),
+    inFile(watchEvents, 'revision > seenRevision);', 'revision >= seenRevision);'),
   ),
   gatewayMutant(
     'a watch closed for being too slow still receives pings',
@@ -149,7 +149,7 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'a stopping gateway does not release jobs that are in flight',
-    inFile(claims, 'this.#abandoned.size + this.#inFlightCount', 'this.#inFlightCount'),
+    inFile(claims, 'this.#abandonedRequests.size + this.#inFlightCount', 'this.#inFlightCount'),
   ),
   gatewayMutant(
     'watch feed: a subscriber joins across a gap',

@@ -14,7 +14,7 @@ export const historyMutants: readonly Mutant[] = [
     inFile(
       change,
       '  if (attachedKeys.length === 0) return [];\n',
-      '  if (attachedKeys.length === 0) return [];\n  draft.scratch<PendingRevision>(keysSlot, () => {\n    const before = draft.before(keysSlot);\n    const [revision, firstIndex] = [newestRevision(before), before.history.changes.end];\n    return { revision, firstIndex, changes: [], scanned: 0 };\n  });\n',
+      '  if (attachedKeys.length === 0) return [];\n  draft.scratch<PendingRevision>(keysSlot, () => {\n    const previousState = draft.before(keysSlot);\n    const [revision, firstIndex] = [newestRevision(previousState), previousState.history.changes.end];\n    return { revision, firstIndex, changes: [], scanned: 0 };\n  });\n',
     ),
   ),
   keyMutant(
@@ -78,8 +78,8 @@ export const historyMutants: readonly Mutant[] = [
     'a watch event has the latest value instead of the value at its revision',
     inFile(
       watch,
-      'const version = versionAt(history, newest, revision);',
-      'const version = versionAt(history, newest, Infinity);',
+      'const version = versionAt(history, latestRecord, revision);',
+      'const version = versionAt(history, latestRecord, Infinity);',
     ),
   ),
   keyMutant(

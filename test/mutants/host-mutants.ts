@@ -9,7 +9,7 @@ const runner = 'host/core/effect-runner.ts';
 export const hostMutants: readonly Mutant[] = [
   mutant(
     'a quorum read does not wait for its read index to be applied',
-    inFile(readBarrier, 'this.#whenApplied(answer.index, ', 'this.#whenApplied(0, '),
+    inFile(readBarrier, 'this.#whenApplied(respond.index, ', 'this.#whenApplied(0, '),
   ),
   leaseMutant(
     'a lease read does not wait for its read index to be applied',
@@ -51,8 +51,8 @@ export const hostMutants: readonly Mutant[] = [
     'entries committed during apply wait for the next commit',
     inFile(
       loop,
-      'while (this.state.appliedIndex < this.#target && !this.#isStopped) {',
-      'for (const end = this.#target; this.state.appliedIndex < end && !this.#isStopped; ) {',
+      'while (this.state.appliedIndex < this.#targetIndex && !this.#isStopped) {',
+      'for (const end = this.#targetIndex; this.state.appliedIndex < end && !this.#isStopped; ) {',
     ),
   ),
   mutant(
@@ -85,7 +85,7 @@ export const hostMutants: readonly Mutant[] = [
   ),
   mutant(
     'a fetched snapshot replaces the log but not the state',
-    inFile('host/core/snapshot-installer.ts', 'this.#options.install(ready.state);', ''),
+    inFile('host/core/snapshot-installer.ts', 'this.#options.install(fetchedSnapshot.state);', ''),
   ),
   mutant(
     'a watch skips changes that do not fit in one message',

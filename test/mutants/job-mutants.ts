@@ -41,8 +41,8 @@ export const jobMutants: readonly Mutant[] = [
     'a job with a duplicate name replaces the existing job',
     inFile(
       'machines/jobs/add.ts',
-      'if (existing !== undefined)\n    return { number',
-      'if (existing !== undefined && existing.state !== "ready") return { number',
+      'if (existingJob !== undefined)\n    return { number',
+      'if (existingJob !== undefined && existingJob.state !== "ready") return { number',
     ),
   ),
   jobMutant(
@@ -65,13 +65,13 @@ export const jobMutants: readonly Mutant[] = [
     'job changes of an aborted transaction are not fully rolled back',
     inFile(
       state,
-      'for (const change of applied.reverse()) table.replace(change.after, change.before);',
-      'for (const change of applied.slice(1)) table.replace(change.after, change.before);',
+      'for (const change of appliedChanges.reverse()) table.replace(change.after, change.before);',
+      'for (const change of appliedChanges.slice(1)) table.replace(change.after, change.before);',
     ),
   ),
   jobMutant(
     'job changes of an aborted transaction are rolled back in the wrong order',
-    inFile(state, 'applied.reverse()', 'applied'),
+    inFile(state, 'appliedChanges.reverse()', 'appliedChanges'),
   ),
   jobMutant(
     'retention deletes the newest finished job instead of the oldest',
@@ -87,7 +87,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   jobMutant(
     'a job heartbeat renews the lease but not its expiry timer',
-    inFile(lifecycle, 'dueAtMs: claimEndsAt(renewed), run', 'run'),
+    inFile(lifecycle, 'dueAtMs: claimEndsAt(renewedClaim), run', 'run'),
   ),
   jobMutant(
     'job leases use wall-clock time',
@@ -135,7 +135,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   mutant(
     'a retried claim returns jobs that are being released',
-    inFile(dispatcher, '    if (this.#releasing.has(id)) return false;\n', ''),
+    inFile(dispatcher, '    if (this.#releasingIds.has(id)) return false;\n', ''),
   ),
   mutant(
     'a claim sent to a former leader waits until it is re-elected',
@@ -159,7 +159,7 @@ export const jobMutants: readonly Mutant[] = [
   ),
   mutant(
     'a retried claim loses its position in the wait queue',
-    inFile(dispatcher, 'order: existing?.order ?? this.#order', 'order: this.#order'),
+    inFile(dispatcher, 'order: existing?.order ?? this.#arrivalCount', 'order: this.#arrivalCount'),
   ),
   mutant(
     'a new leader dispatches jobs before applying earlier claims',
@@ -209,8 +209,8 @@ export const jobMutants: readonly Mutant[] = [
     'a scheduled run fires again under a new leader',
     inFile(
       'machines/schedules/machine.ts',
-      'if (existing === undefined || throughMs <= existing.throughMs) return { jobs: 0 };\n    const due = slotsMs.filter(slotMs => slotMs > existing.throughMs && slotMs <= throughMs);',
-      'if (existing === undefined) return { jobs: 0 };\n    const due = slotsMs;',
+      'if (existing === undefined || throughMs <= existing.throughMs) return { jobs: 0 };\n    const dueSlotsMs = slotsMs.filter(slotMs => slotMs > existing.throughMs && slotMs <= throughMs);',
+      'if (existing === undefined) return { jobs: 0 };\n    const dueSlotsMs = slotsMs;',
     ),
   ),
   mutant(

@@ -90,11 +90,8 @@ export const keyMutants: readonly Mutant[] = [
     'leases that expire together are removed one at a time',
     inFile(
       table,
-      '  remove(draft, ending.map(leaseKey));\n' +
-        '  for (const lease of ending) draft.endLease(lease);\n',
-      '  for (const lease of ending) {\n' +
-        '    remove(draft, [leaseKey(lease)]);\n' +
-        '    draft.endLease(lease);\n  }\n',
+      '  remove(draft, leasesToEnd.map(leaseKey));\n  for (const lease of leasesToEnd) draft.endLease(lease);\n',
+      '  for (const lease of leasesToEnd) {\n    remove(draft, [leaseKey(lease)]);\n    draft.endLease(lease);\n  }\n',
     ),
   ),
   keyMutant(

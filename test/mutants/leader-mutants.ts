@@ -24,22 +24,22 @@ export const leaderMutants: readonly Mutant[] = [
     inFile(
       leaseManager,
       'const deadlineMs = now + value.ttlMs;',
-      'const deadlineMs = this.#tracked.get(lease)?.deadlineMs ?? now + value.ttlMs;',
+      'const deadlineMs = this.#trackedLeases.get(lease)?.deadlineMs ?? now + value.ttlMs;',
     ),
   ),
   mutant(
     'a keep-alive succeeds after the expiry of the lease was proposed',
     inFile(
       leaseManager,
-      'this.#expiring.has(lease) ? undefined : this.#tracked.get(lease)',
-      'this.#tracked.get(lease)',
+      'this.#expiringLeases.has(lease) ? undefined : this.#trackedLeases.get(lease)',
+      'this.#trackedLeases.get(lease)',
     ),
   ),
   mutant(
     'a lease is not requeued when its expiry proposal fails',
     inFile(
       leaseManager,
-      'if (tracked !== undefined && tracked.queuedAtMs === undefined) this.#queue(lease, tracked);',
+      'if (tracked !== undefined && tracked.queuedAtMs === undefined)\n        this.#queueDeadline(lease, tracked);',
       '',
     ),
   ),
@@ -51,7 +51,7 @@ export const leaderMutants: readonly Mutant[] = [
     'deadlines of ended leases are never removed from the heap',
     inFile(
       leaseManager,
-      'if (this.#deadlines.size > 2 * this.#tracked.size + heapSlack) this.#rebuildHeap();',
+      'if (this.#deadlines.size > 2 * this.#trackedLeases.size + heapSlack) this.#rebuildHeap();',
       '',
     ),
   ),
@@ -194,7 +194,7 @@ export const leaderMutants: readonly Mutant[] = [
   ),
   mutant(
     'lease checkpoint: a keep-alive is confirmed before it is replicated',
-    inFile(checkpointer, 'if (marginMs <= 0) awaited.add(batch);', ''),
+    inFile(checkpointer, 'if (marginMs <= 0) awaitedBatches.add(batch);', ''),
   ),
   mutant(
     'lease checkpoint: a keep-alive is confirmed although its entry was lost',

@@ -59,7 +59,7 @@ export const legacyMutants: readonly Mutant[] = [
     'reacquiring a legacy lock changes its token',
     inFile(
       apply,
-      'const token = held?.token ?? draft.entry.index;',
+      'const token = heldLock?.token ?? draft.entry.index;',
       'const token = draft.entry.index;',
     ),
   ),

@@ -10,7 +10,7 @@ export const livenessMutants: readonly Mutant[] = [
     'a leader is considered dead immediately after a refused connection',
     inFile(
       'consensus/election/rounds.ts',
-      '? deadAfterRounds * replica.timings.heartbeatIntervalMs',
+      '? suspectTimeoutHeartbeats * replica.timings.heartbeatIntervalMs',
       '? 0',
     ),
   ),
@@ -62,7 +62,7 @@ export const livenessMutants: readonly Mutant[] = [
     'two followers far from the leader choose each other as sync source',
     inFile(
       'consensus/replication/sync-source.ts',
-      '(shouldDelaySwitch(replica, better) ? 2 : 1)',
+      '(shouldDelaySwitch(replica, betterSource) ? 2 : 1)',
       '1',
     ),
     inFile(
@@ -90,7 +90,7 @@ export const livenessMutants: readonly Mutant[] = [
   ),
   mutant(
     'stale pre-votes count towards a quorum',
-    inFile(election, ' &&\n    !isStale(replica, step.now, known);', ';'),
+    inFile(election, ' &&\n    !isStale(replica, step.now, peerGossip);', ';'),
   ),
   mutant(
     'the pull timeout does not grow on a slow link',

@@ -10,8 +10,8 @@ export const memberMutants: readonly Mutant[] = [
     'a server with an older version joins while a newer command is in flight',
     inFile(
       reconfigure,
-      '!isLevelKnown(replica, config) || ',
-      '(isLevelKnown(replica, config), false) || ',
+      '!isFeatureLevelKnown(replica, config) ||',
+      '(isFeatureLevelKnown(replica, config), false) ||',
     ),
   ),
   memberMutant(

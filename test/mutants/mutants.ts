@@ -66,13 +66,13 @@ export const mutants: readonly Mutant[] = [
     'a commit position is adopted without checking its term',
     inFile(
       commit,
-      'if (hasPosition(log, reported)) setCommit(replica, step, reported);',
-      'if (reported) setCommit(replica, step, positionAt(log, reported.index));',
+      'if (hasPosition(log, peerCommit)) setCommit(replica, step, peerCommit);',
+      'if (peerCommit) setCommit(replica, step, positionAt(log, peerCommit.index));',
     ),
   ),
   mutant(
     'a commit position beyond the local log commits the entire log',
-    inFile(commit, 'last.term === reported.term && ', ''),
+    inFile(commit, 'last.term === peerCommit.term && ', ''),
   ),
   mutant(
     'the leader counts its own entries before they are durable',
@@ -119,14 +119,14 @@ export const mutants: readonly Mutant[] = [
     'a truncation does not lower the durable index',
     inFile(
       appending,
-      '  replica.durableIndex = Math.min(replica.durableIndex, lastKept) as LogIndex;\n',
+      '  replica.durableIndex = Math.min(replica.durableIndex, lastKeptIndex) as LogIndex;\n',
       '',
     ),
   ),
   mutant(
     'a follower truncates its log to match a less up-to-date source',
-    inFile(pulling, 'if (!isNewerLog || firstNew.index', 'if (firstNew.index'),
-    inFile(pulling, 'if (!isNewerLog || refused', 'if (refused'),
+    inFile(pulling, 'if (!isNewerLog || firstNewEntry.index', 'if (firstNewEntry.index'),
+    inFile(pulling, 'if (!isNewerLog || refusal', 'if (refusal'),
     inFile(
       'consensus/replication/sync-source.ts',
       'comparePositions(fact.last, lastPosition(replica.log)) > 0;\n}',

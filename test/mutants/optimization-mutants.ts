@@ -11,11 +11,7 @@ const wireFact = 'transport/wire/fact.ts';
 export const optimizationMutants: readonly Mutant[] = [
   gatewayMutant(
     'an ack is matched to the wrong put',
-    inFile(
-      'client/write/command-pipeline.ts',
-      '#outstanding.get(ack.sequence)',
-      '#outstanding.all()[0]',
-    ),
+    inFile('client/write/command-pipeline.ts', '#inFlight.get(ack.sequence)', '#inFlight.all()[0]'),
   ),
   gatewayMutant(
     'each new put resets the timeout for an unresponsive leader',
@@ -35,7 +31,11 @@ export const optimizationMutants: readonly Mutant[] = [
   ),
   machineMutant(
     'only the first request of a retried batch is deduplicated',
-    inFile(runtime, 'if (earlier !== undefined)', 'if (earlier !== undefined && itemIndex === 0)'),
+    inFile(
+      runtime,
+      'if (priorResult !== undefined)',
+      'if (priorResult !== undefined && itemIndex === 0)',
+    ),
   ),
   machineMutant(
     'a batch is partially applied but fully acknowledged',

@@ -34,7 +34,7 @@ export const quotaMutants: readonly Mutant[] = [
     'quota: the estimate depends on the height of a radix tree',
     inFile(
       'common/collections/radix-map.ts',
-      'if (number >= (spans[height] ?? 1))',
+      'if (number >= (keysPerSlotByHeight[height] ?? 1))',
       'if (number + height > 0)',
     ),
   ),

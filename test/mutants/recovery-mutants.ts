@@ -26,8 +26,8 @@ export const recoveryMutants: readonly Mutant[] = [
     'log recovery ends as soon as a leader responds',
     inFile(
       recovery,
-      'if (!isHeld || replica.durableIndex < target.index) return;',
-      'if (!isHeld && !target) return;',
+      'if (!hasTargetEntry || replica.durableIndex < target.index) return;',
+      'if (!hasTargetEntry && !target) return;',
     ),
   ),
   logLossMutant(
@@ -115,7 +115,7 @@ export const recoveryMutants: readonly Mutant[] = [
     'a restarted server does not send peers their last known incarnation',
     inFile(
       'consensus/gossip/gossip.ts',
-      '  if (!replica.facts.has(peer.id)) unsent.push(...buildIncarnationFact(replica, peer.id));\n',
+      '  if (!replica.facts.has(peer.id)) unsentFacts.push(...buildIncarnationFact(replica, peer.id));\n',
       '',
     ),
   ),
@@ -123,8 +123,8 @@ export const recoveryMutants: readonly Mutant[] = [
     'a rolled-back peer with an equal restart count but a higher incarnation is trusted',
     inFile(
       'consensus/gossip/envelope.ts',
-      '!isNewer(known, senderEntry.fact) && !isFromSupersededBoot(replica, senderEntry.fact)',
-      '!isNewer(known, senderEntry.fact)',
+      '!isNewer(storedFact, senderEntry.fact) && !isFromSupersededBoot(replica, senderEntry.fact)',
+      '!isNewer(storedFact, senderEntry.fact)',
     ),
   ),
 ];

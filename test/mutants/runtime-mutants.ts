@@ -93,16 +93,16 @@ export const runtimeMutants: readonly Mutant[] = [
     'a snapshot omits the last eviction time of idempotency keys',
     inFile(
       records,
-      '...empty.idempotency, maxBytes, forgottenAtMs, uses }',
-      '...empty.idempotency, maxBytes, uses }',
+      '...emptyState.idempotency, maxBytes, forgottenAtMs, uses }',
+      '...emptyState.idempotency, maxBytes, uses }',
     ),
   ),
   mutant(
     'a snapshot omits the size limit of the idempotency table',
     inFile(
       records,
-      '...empty.idempotency, maxBytes, forgottenAtMs, uses }',
-      '...empty.idempotency, forgottenAtMs, uses }',
+      '...emptyState.idempotency, maxBytes, forgottenAtMs, uses }',
+      '...emptyState.idempotency, forgottenAtMs, uses }',
     ),
   ),
   mutant(

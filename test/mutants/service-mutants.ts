@@ -45,7 +45,7 @@ export const serviceMutants: readonly Mutant[] = [
   ),
   serviceMutant(
     'a failing replica blocks a node drain',
-    inFile(reconcile, 'version === this.#version ? 0 : this.#failing', 'this.#failing'),
+    inFile(reconcile, 'version === this.#version ? 0 : this.#failingCount', 'this.#failingCount'),
   ),
   fleetMutant(
     'a service moved to another unit starts before its old instance stops',
@@ -65,7 +65,7 @@ export const serviceMutants: readonly Mutant[] = [
   ),
   serviceMutant(
     'two deployments publish the same port',
-    inFile(publishedPorts, 'if (taken.has(port)) throw', 'if (port === 0) throw'),
+    inFile(publishedPorts, 'if (usedPorts.has(port)) throw', 'if (port === 0) throw'),
   ),
   serviceMutant(
     'an instance with published ports stops before proxies switch over',

@@ -148,7 +148,7 @@ export const storageMutants: readonly Mutant[] = [
   ),
   mutant(
     'unsynced data left by a killed server is treated as durable',
-    inFile(reading, '    await newest.file.datasync();\n', ''),
+    inFile(reading, '    await newestSegment.file.datasync();\n', ''),
   ),
   mutant(
     'a fetched snapshot is renamed before it is synced',
@@ -166,20 +166,20 @@ export const storageMutants: readonly Mutant[] = [
     'an archive that lost its files restarts its sequence numbers',
     inFile(
       'storage/archive/archive-manifest.ts',
-      'const lastSeq = Math.max(stored?.lastSeq ?? 0, newest?.lastSeq ?? 0);',
-      'const lastSeq = newest?.lastSeq ?? 0;',
+      'const lastSeq = Math.max(stored?.lastSeq ?? 0, newestFile?.lastSeq ?? 0);',
+      'const lastSeq = newestFile?.lastSeq ?? 0;',
     ),
   ),
   mutant(
     'a gap between archive files is ignored',
-    inFile(archive, 'if (file.firstSeq > next)', 'if (file.firstSeq < next)'),
+    inFile(archive, 'if (file.firstSeq > nextSeq)', 'if (file.firstSeq < nextSeq)'),
   ),
   mutant(
     'an archive file truncated at a frame boundary is accepted',
     inFile(
       'storage/archive/archive-file.ts',
-      'if (next !== lastSeq + 1) throw',
-      'if (next > lastSeq + 1) throw',
+      'if (nextSeq !== lastSeq + 1) throw',
+      'if (nextSeq > lastSeq + 1) throw',
     ),
   ),
   mutant(
@@ -196,7 +196,11 @@ export const storageMutants: readonly Mutant[] = [
   ),
   mutant(
     'a partially fetched archive range is treated as complete',
-    inFile(archive, 'last.firstSeq + last.count - 1 !== gap.lastSeq', 'last.count === 0'),
+    inFile(
+      archive,
+      'lastBatch.firstSeq + lastBatch.count - 1 !== gap.lastSeq',
+      'lastBatch.count === 0',
+    ),
   ),
   mutant(
     'an interrupted archive transfer leaks its partial file',

@@ -28,7 +28,7 @@ export const transportMutants: readonly Mutant[] = [
   ),
   mutant(
     'queued replies of an old stream are sent on the new stream',
-    inFile('transport/peer/pull-replies.ts', '    this.#waiting = [];\n', ''),
+    inFile('transport/peer/pull-replies.ts', '    this.#queuedReplies = [];\n', ''),
     inFile('transport/peer/pull-replies.ts', '    this.#chunks = undefined;\n', ''),
   ),
   mutant(

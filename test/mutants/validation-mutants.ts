@@ -29,7 +29,7 @@ export const validationMutants: readonly Mutant[] = [
   mutant(
     'bytes around a stored element are lost',
     'common/codec/stored-json.ts',
-    ' && around.every(isArrayPunctuation)',
+    ' && surroundingBytes.every(isArrayPunctuation)',
     '',
   ),
   mutant(

@@ -61,17 +61,21 @@ export function recoveredSince(
   count: number,
   healedAtMs: number,
 ): number | undefined {
-  const before = samples.filter(({ atMs }) => atMs <= healedAtMs);
+  const samplesBeforeHeal = samples.filter(({ atMs }) => atMs <= healedAtMs);
   const appliedIndex = highest(
-    before.flatMap(({ statuses }) => statuses.map(status => status.appliedIndex)),
+    samplesBeforeHeal.flatMap(({ statuses }) => statuses.map(status => status.appliedIndex)),
   );
   const isRecovered = ({ statuses }: StatusSample): boolean =>
     agreedLeader(statuses, count) !== undefined &&
     statuses.every(status => status.appliedIndex >= appliedIndex);
   // Ignore samples in which a server did not respond in time.
-  const after = samples.slice(before.length).filter(({ statuses }) => statuses.length === count);
-  const lastUnhealthy = after.findLastIndex(sample => !isRecovered(sample));
-  return lastUnhealthy === -1 ? after[0] && healedAtMs : after[lastUnhealthy + 1]?.atMs;
+  const samplesAfterHeal = samples
+    .slice(samplesBeforeHeal.length)
+    .filter(({ statuses }) => statuses.length === count);
+  const lastUnhealthy = samplesAfterHeal.findLastIndex(sample => !isRecovered(sample));
+  return lastUnhealthy === -1
+    ? samplesAfterHeal[0] && healedAtMs
+    : samplesAfterHeal[lastUnhealthy + 1]?.atMs;
 }
 
 /** Returns the leader if all servers agree on it. */

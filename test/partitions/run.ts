@@ -47,9 +47,9 @@ const plans = [3, 5]
 
 async function measureAll(): Promise<readonly Result[]> {
   const results: (Result | undefined)[] = [];
-  const remaining = [...plans.entries()];
+  const remainingPlans = [...plans.entries()];
   const runQueue = async (): Promise<void> => {
-    for (let next = remaining.shift(); next !== undefined; next = remaining.shift()) {
+    for (let next = remainingPlans.shift(); next !== undefined; next = remainingPlans.shift()) {
       const [index, { cut: scenario, count }] = next;
       const result = await measureScenario(scenario, count);
       results[index] = result;

@@ -59,53 +59,53 @@ const request = (socket: Socket): Promise<string> =>
 const scenarios: Readonly<Record<string, (t: Owner) => Promise<void>>> = {
   async 'the mode decides between plaintext and TLS, also for open connections'(t) {
     const { store, writeMode, address, dial, security } = await listen(t, 'off');
-    const early = connect(address);
-    assert.equal(await request(early), 'plaintext');
+    const earlySocket = connect(address);
+    assert.equal(await request(earlySocket), 'plaintext');
     assert.match(await request(dial()), /not use TLS/);
     writeMode('accept');
     store.reload();
     assert.equal(await request(connect(address)), 'plaintext');
-    const secure = dial();
-    assert.equal(await request(secure), 'anonymous');
+    const tlsSocket = dial();
+    assert.equal(await request(tlsSocket), 'anonymous');
     writeMode('require');
     store.reload();
-    assert.equal(await request(early), 'closed');
+    assert.equal(await request(earlySocket), 'closed');
     assert.equal(await request(connect(address)), 'use TLS');
-    assert.equal(await request(secure), 'anonymous');
+    assert.equal(await request(tlsSocket), 'anonymous');
     const response = await fetchWithCa(`https://127.0.0.1:${address.port}`, security.ca);
     assert.equal(await response.text(), 'anonymous');
   },
 
   async 'only a verified client certificate yields an identity'(t) {
     const { dial, security } = await listen(t, 'require');
-    const foreign = await CertificateAuthority.create('other');
+    const untrustedCa = await CertificateAuthority.create('other');
     assert.equal(await request(dial(await security.issue(n1))), 'n1');
-    assert.match(await request(dial(await foreign.issue(n1))), /not signed by a trusted CA/);
+    assert.match(await request(dial(await untrustedCa.issue(n1))), /not signed by a trusted CA/);
     assert.match(await request(dial(await security.issue(n1, { days: -1 }))), /has expired/);
   },
 
   async 'a client rejects a foreign or misnamed listener'(t) {
     const { dial } = await listen(t, 'require');
-    const foreign = await CertificateAuthority.create('other');
+    const untrustedCa = await CertificateAuthority.create('other');
     assert.equal(await request(dial(undefined, { kind: 'server' })), 'anonymous');
     assert.match(await request(dial(undefined, n1)), /names server n0, expected server n1/);
     assert.match(await request(dial(undefined, { kind: 'gateway' })), /expected a gateway/);
-    assert.match(await request(dial(undefined, n0, foreign.pem)), /not signed by a trusted CA/);
+    assert.match(await request(dial(undefined, n0, untrustedCa.pem)), /not signed by a trusted CA/);
   },
 
   async 'removing a CA closes only the connections that depend on it'(t) {
     const { dial, security, store } = await listen(t, 'require');
-    const next = await CertificateAuthority.create('next');
-    const old = dial(await security.issue(n1));
-    assert.equal(await request(old), 'n1');
-    writeFileSync(security.caFile, security.ca + next.pem);
-    writeFiles(keyPairOutput(security.directory, n0, await next.issue(n0)));
+    const newCa = await CertificateAuthority.create('next');
+    const oldCaSocket = dial(await security.issue(n1));
+    assert.equal(await request(oldCaSocket), 'n1');
+    writeFileSync(security.caFile, security.ca + newCa.pem);
+    writeFiles(keyPairOutput(security.directory, n0, await newCa.issue(n0)));
     store.reload();
-    const renewed = dial(await next.issue(n1), n0, next.pem);
-    assert.deepEqual([await request(renewed), await request(old)], ['n1', 'n1']);
-    writeFileSync(security.caFile, next.pem);
+    const newCaSocket = dial(await newCa.issue(n1), n0, newCa.pem);
+    assert.deepEqual([await request(newCaSocket), await request(oldCaSocket)], ['n1', 'n1']);
+    writeFileSync(security.caFile, newCa.pem);
     store.reload();
-    assert.deepEqual([await request(renewed), await request(old)], ['n1', 'closed']);
+    assert.deepEqual([await request(newCaSocket), await request(oldCaSocket)], ['n1', 'closed']);
   },
 
   async 'a revoked certificate loses its connection and gets no new one'(t) {
@@ -120,9 +120,9 @@ const scenarios: Readonly<Record<string, (t: Owner) => Promise<void>>> = {
   },
 
   async 'a stalled handshake times out, and a TCP probe is not reported'(t) {
-    const patient = await listen(t, 'require');
-    await once(connect(patient.address).end().resume(), 'close');
-    assert.deepEqual(patient.rejections, []);
+    const defaultListener = await listen(t, 'require');
+    await once(connect(defaultListener.address).end().resume(), 'close');
+    assert.deepEqual(defaultListener.rejections, []);
     const { address, rejections } = await listen(t, 'require', { timeoutMs: 50 });
     const stalled = connect(address).on('error', () => undefined);
     stalled.write(Buffer.of(0x16));

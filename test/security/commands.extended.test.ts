@@ -26,25 +26,28 @@ function createWorkspace(t: Owner) {
   return { dir, config, load };
 }
 
-test.serial('the init command writes secrets to owner-only files, does not print them and does not overwrite existing files', async t => {
-  const { dir, config, load } = createWorkspace(t);
-  const output = await runCli(dir, 'init --dir . --host raft.test n0=a.test:1');
-  const token = readFileSync(join(dir, 'admin.token'), 'utf8').trim();
-  const { security, allowedHosts } = loadSecuredConfiguration(config);
-  t.is(security.mode, 'require');
-  t.deepEqual(allowedHosts, ['a.test', 'raft.test']);
-  t.deepEqual(parseToken(token), parseTokenDigest(security.adminTokenHash ?? ''));
-  t.false((output + readFileSync(config, 'utf8')).includes(token));
-  for (const file of ['admin.token', 'tls/ca.key', 'tls/gateway.key', 'tls/servers/n0.key']) {
-    t.is(statSync(join(dir, file)).mode.toString(8), '100600');
-  }
-  const before = load();
-  await t.throwsAsync(initCluster(['n0=a:1'], { dir, name: 'x' }), { message: /already exists/ });
-  await t.throwsAsync(issueCertificate({ ...n0, name: '../ca' }, { config }), {
-    message: /a name/,
-  });
-  t.deepEqual(load(), before);
-});
+test.serial(
+  'the init command writes secrets to owner-only files, does not print them and does not overwrite existing files',
+  async t => {
+    const { dir, config, load } = createWorkspace(t);
+    const output = await runCli(dir, 'init --dir . --host raft.test n0=a.test:1');
+    const token = readFileSync(join(dir, 'admin.token'), 'utf8').trim();
+    const { security, allowedHosts } = loadSecuredConfiguration(config);
+    t.is(security.mode, 'require');
+    t.deepEqual(allowedHosts, ['a.test', 'raft.test']);
+    t.deepEqual(parseToken(token), parseTokenDigest(security.adminTokenHash ?? ''));
+    t.false((output + readFileSync(config, 'utf8')).includes(token));
+    for (const file of ['admin.token', 'tls/ca.key', 'tls/gateway.key', 'tls/servers/n0.key']) {
+      t.is(statSync(join(dir, file)).mode.toString(8), '100600');
+    }
+    const before = load();
+    await t.throwsAsync(initCluster(['n0=a:1'], { dir, name: 'x' }), { message: /already exists/ });
+    await t.throwsAsync(issueCertificate({ ...n0, name: '../ca' }, { config }), {
+      message: /a name/,
+    });
+    t.deepEqual(load(), before);
+  },
+);
 
 test.serial('init rejects an invalid server list and writes nothing', async t => {
   const { dir } = createWorkspace(t);

@@ -76,10 +76,10 @@ async function checkQueries(): Promise<void> {
   );
   const run = async () => ({ answer: answers.shift()?.(), guarantee: { consistency: 'local' } });
   const { replies, logged } = invoke<QueriesReply>('Queries', { queries: { run } }, { queries });
-  const all = () => replies.flatMap(message => message.replies ?? []);
-  await until('all replies', () => all().length === queries.length);
+  const allReplies = () => replies.flatMap(message => message.replies ?? []);
+  await until('all replies', () => allReplies().length === queries.length);
   assert.deepEqual(
-    queries.map(({ id }) => all().find(item => item.id === id)?.reply?.refused?.reason),
+    queries.map(({ id }) => allReplies().find(item => item.id === id)?.reply?.refused?.reason),
     ['REFUSAL_INTERNAL', 'REFUSAL_INTERNAL', 'REFUSAL_TOO_LARGE', undefined, 'REFUSAL_INVALID'],
   );
   assert.equal(logged.length, 2);
@@ -114,9 +114,9 @@ async function checkAcks(): Promise<void> {
 function checkWatch(): void {
   const log = new LogHarness();
   log.open();
-  const applied = new EventEmitter();
+  const applyEvents = new EventEmitter();
   const onAdvance = (run: () => void) => {
-    applied.on('entry', run);
+    applyEvents.on('entry', run);
     return () => undefined;
   };
   const filter = encodeFilter('keys', { start: '', end: '', puts: true } as never);
@@ -128,7 +128,7 @@ function checkWatch(): void {
   const { replies, close } = invoke<WatchReply>('Watch', parts, { machine: 'keys', filter });
   log.do(putKey('k', 'v', 1000));
   try {
-    assert.doesNotThrow(() => applied.emit('entry'));
+    assert.doesNotThrow(() => applyEvents.emit('entry'));
   } finally {
     close();
   }
@@ -185,9 +185,23 @@ export const isolationCases: readonly Case[] = [
       assert.deepEqual([statuses, logged.length], [[status.INTERNAL], 1]);
     },
   })),
-  { title: 'a query that cannot be decoded, run or encoded fails without affecting other queries', run: checkQueries },
-  { title: 'a write result that cannot be encoded does not affect the acknowledgements of other writes', run: checkAcks },
+  {
+    title: 'a query that cannot be decoded, run or encoded fails without affecting other queries',
+    run: checkQueries,
+  },
+  {
+    title:
+      'a write result that cannot be encoded does not affect the acknowledgements of other writes',
+    run: checkAcks,
+  },
   { title: 'an event that cannot be encoded ends only its watch', run: checkWatch },
-  { title: "a failure to respond to one job claim leaves the worker's stream open", run: checkWork },
-  { title: 'the remaining requests of a rejected batch are resent without adding new requests to them', run: checkRetry },
+  {
+    title: "a failure to respond to one job claim leaves the worker's stream open",
+    run: checkWork,
+  },
+  {
+    title:
+      'the remaining requests of a rejected batch are resent without adding new requests to them',
+    run: checkRetry,
+  },
 ];

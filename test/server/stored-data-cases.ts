@@ -48,7 +48,8 @@ export const storedDataCases: readonly Case[] = [
     },
   },
   {
-    title: 'a migrated key of 1,025 bytes can be looked up, used as a pagination cursor and sent in a watch event',
+    title:
+      'a migrated key of 1,025 bytes can be looked up, used as a pagination cursor and sent in a watch event',
     run: () =>
       assert.doesNotThrow(() => {
         const key = encodeUtf8(`\u0001\0${'z'.repeat(1023)}`);

@@ -47,15 +47,16 @@ const service = (fields: object, driver = 'process') =>
   });
 const mount = (source: string, target: string) =>
   service({ image: 'x', mounts: [{ kind: 'folder', source, target, isReadOnly: true }] }, 'docker');
-const nested = (depth: number) => append('b', 1, `[${'{"a":'.repeat(depth)}1${'}'.repeat(depth)}]`);
+const nestedAppend = (depth: number) =>
+  append('b', 1, `[${'{"a":'.repeat(depth)}1${'}'.repeat(depth)}]`);
 
 /** An operation, and a part of the message that must reject it. */
-const invalid: readonly (readonly [object, string])[] = [
+const invalidCases: readonly (readonly [object, string])[] = [
   [append('b', 1, '{"a":{}}'), 'data is not an array'],
   [append('b', 1, '[{a:1}]'), 'data is not valid UTF-8 JSON: error at byte 2'],
   [append('b', 2, '[{},1]'), 'data[1]'],
   [append('b', 2, '[{}]'), 'count is 2'],
-  [nested(101), '101 nested'],
+  [nestedAppend(101), '101 nested'],
   [{ ...putKey('k', 'v'), type: 'a\r\nb: c' }, 'type is "a'],
   [{ op: 'keys.acquire', lock: 'x'.repeat(257), holder: 'me', ttlMs: 1 }, 'lock has 257'],
   [job({ payload: 'text' }), 'jobs[0].payload'],
@@ -95,8 +96,8 @@ const invalid: readonly (readonly [object, string])[] = [
   [{ op: 'schedules.fire', id: 's', slotsMs: [], throughMs: 9e15 }, 'schedules.fire'],
   [{ op: 'services.renew', nodes: [], leader: 'n0' }, 'services.renew'],
 ];
-const valid = [
-  nested(100),
+const validOperations = [
+  nestedAppend(100),
   job({}),
   schedule({}),
   cron('0 8 * * MON', 'Europe/Rome'),
@@ -116,7 +117,7 @@ const command = (...requests: Buffer[]): Buffer =>
     { session: 1, ackedBelow: 0 },
     requests.map((request, sequence) => ({ sequence, request })),
   );
-const good = request(putKey('k', 'v'));
+const validRequest = request(putKey('k', 'v'));
 
 function refusalOf(...commands: Buffer[]) {
   try {
@@ -129,12 +130,12 @@ function refusalOf(...commands: Buffer[]) {
 }
 
 export const validationCases: readonly Case[] = [
-  ...invalid.map(([operation, text]) => ({
+  ...invalidCases.map(([operation, text]) => ({
     title: `request validation rejects only transactions with an invalid operation in their success or failure branch: ${text}`,
     run: () => {
       const refusal = refusalOf(
-        command(good, request(operation)),
-        command(good, request(operation, 'failure')),
+        command(validRequest, request(operation)),
+        command(validRequest, request(operation, 'failure')),
       );
       assert.deepEqual(refusal?.transactions, [1, 3]);
       const [first = '', second = ''] = refusal?.violations ?? [];
@@ -144,14 +145,17 @@ export const validationCases: readonly Case[] = [
   })),
   {
     title: 'request validation accepts operations that are exactly at the limits',
-    run: () => assert.equal(refusalOf(command(...valid.map(one => request(one)))), undefined),
+    run: () =>
+      assert.equal(refusalOf(command(...validOperations.map(one => request(one)))), undefined),
   },
   {
-    title: 'request validation rejects an undecodable transaction and accepts the others in its batch',
+    title:
+      'request validation rejects an undecodable transaction and accepts the others in its batch',
     run: () => {
       const unknownOperation = Buffer.of(0, 0, 1, 127, 0);
       assert.deepEqual(
-        refusalOf(command(good), command(good, unknownOperation, good))?.transactions,
+        refusalOf(command(validRequest), command(validRequest, unknownOperation, validRequest))
+          ?.transactions,
         [2],
       );
     },

@@ -148,16 +148,16 @@ test.serial('safety and liveness hold for 2,000 simulation seeds with injected f
   t.timeout(2_400_000);
   const totals = createTotals();
   const startedAt = performance.now();
-  const failed: string[] = [];
+  const failureReports: string[] = [];
   await runSeeds(
     [...seedRange({ from: 1, count: seedCount }), ...seedsWithServices()],
     (seed, outcome) => {
       if (outcome.type === 'passed') totals.add(outcome.report);
-      else failed.push(`${outcome.violation}; replay: npm run simulate -- --seed ${seed}`);
+      else failureReports.push(`${outcome.violation}; replay: npm run simulate -- --seed ${seed}`);
       return true;
     },
   );
-  t.deepEqual(failed, []);
+  t.deepEqual(failureReports, []);
   t.is(totals.seeds, seedCount + serviceSeedCount);
   const seconds = (performance.now() - startedAt) / 1000;
   t.log(

@@ -37,14 +37,17 @@ const tickMs = 2;
 
 class Client {
   readonly #socket: Socket;
-  readonly #done: (client: Client, outcome: string, latencyMs: number) => void;
+  readonly #onResponse: (client: Client, outcome: string, latencyMs: number) => void;
   #received: Buffer = Buffer.alloc(0);
   sentAtMs: number | undefined;
   isClosed = false;
   responseCount = 0;
 
-  constructor(port: number, done: (client: Client, outcome: string, latencyMs: number) => void) {
-    this.#done = done;
+  constructor(
+    port: number,
+    onResponse: (client: Client, outcome: string, latencyMs: number) => void,
+  ) {
+    this.#onResponse = onResponse;
     this.#socket = connect({ port, host: '127.0.0.1', noDelay: true });
     this.#socket.on('data', chunk => this.#onData(chunk));
     this.#socket.on('error', () => undefined);
@@ -82,7 +85,7 @@ class Client {
     const latencyMs = performance.now() - this.sentAtMs;
     this.sentAtMs = undefined;
     this.responseCount += 1;
-    this.#done(this, outcome, latencyMs);
+    this.#onResponse(this, outcome, latencyMs);
   }
 }
 
@@ -107,25 +110,25 @@ function run(options: LoadOptions, onFinished: (stats: LoadStats) => void): void
     failed: new Uint32Array(histogramMaxMs),
   };
   const clients = new Set<Client>();
-  const idle: Client[] = [];
+  const idleClients: Client[] = [];
   const startedAtMs = performance.now();
   const isOver = (): boolean => performance.now() - startedAtMs > 1000 * seconds;
   let [sent, unsent] = [0, 0];
-  const done = (client: Client, outcome: string, latencyMs: number): void => {
+  const onResponse = (client: Client, outcome: string, latencyMs: number): void => {
     responses[outcome] = (responses[outcome] ?? 0) + 1;
     const bucket = Math.min(histogramMaxMs - 1, Math.ceil(latencyMs));
     const kind = client.responseCount === 1 ? 'accepted, new connection' : 'accepted';
     const histogram = histograms[outcome === '200' ? kind : 'failed'];
     histogram[bucket] = (histogram[bucket] ?? 0) + 1;
     if (client.isClosed) clients.delete(client);
-    else idle.push(client);
+    else idleClients.push(client);
     if (rate === undefined && !isOver()) send();
   };
   const send = (): void => {
-    let client = idle.pop();
-    while (client?.isClosed === true) client = idle.pop();
+    let client = idleClients.pop();
+    while (client?.isClosed === true) client = idleClients.pop();
     if (client === undefined && clients.size < clientsMax) {
-      client = new Client(port, done);
+      client = new Client(port, onResponse);
       clients.add(client);
     }
     if (client === undefined) unsent += 1;

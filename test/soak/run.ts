@@ -50,9 +50,9 @@ async function warmUp(cluster: TestCluster): Promise<void> {
     connectsAtOnce: true,
   });
   const json = JSON.stringify([{ text }]);
-  let remaining = warmUpBatches;
+  let remainingBatches = warmUpBatches;
   const put = async (): Promise<void> => {
-    for (; remaining > 0; remaining -= 1) {
+    for (; remainingBatches > 0; remainingBatches -= 1) {
       await client.transact(txn(append(randomUUID(), 1, json)), { timeoutMs: 30_000 });
     }
   };
@@ -63,8 +63,8 @@ async function warmUp(cluster: TestCluster): Promise<void> {
 /** Sends requests at a fixed rate, skipping those that would exceed the in-flight limit. */
 function startLoad(cluster: TestCluster): NodeJS.Timeout {
   return setInterval(() => {
-    const due = (operationsPerSecond * batchMs) / 1000;
-    for (let sent = 0; sent < due && inFlight < inFlightMax; sent += 1) {
+    const operationsPerBatch = (operationsPerSecond * batchMs) / 1000;
+    for (let sent = 0; sent < operationsPerBatch && inFlight < inFlightMax; sent += 1) {
       inFlight += 1;
       sendRequest(cluster)
         .then(status => {
@@ -100,11 +100,11 @@ await scope.end();
 for (const [id, sizes] of samples) {
   // Use medians, because resident memory fluctuates with garbage collection.
   const third = Math.floor(sizes.length / 3);
-  const early = median(sizes.slice(third, third + 6));
-  const late = median(sizes.slice(-6));
-  const growth = late / early;
+  const earlySizeMiB = median(sizes.slice(third, third + 6));
+  const finalSizeMiB = median(sizes.slice(-6));
+  const growth = finalSizeMiB / earlySizeMiB;
   process.stdout.write(
-    `${id}: ${early.toFixed(0)} MiB after a third, ${late.toFixed(0)} MiB at the end, ` +
+    `${id}: ${earlySizeMiB.toFixed(0)} MiB after a third, ${finalSizeMiB.toFixed(0)} MiB at the end, ` +
       `${(100 * (growth - 1)).toFixed(1)} %\n`,
   );
   if (growth > growthMax && id !== 'client') process.exitCode = 1;

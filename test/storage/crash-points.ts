@@ -67,7 +67,7 @@ export const openMetadata = (disk: SimulatedDisk): Metadata =>
   );
 
 /** Appends, truncations and group commits that cross several small segments. */
-async function workload(disk: SimulatedDisk, history: History): Promise<void> {
+async function runWorkload(disk: SimulatedDisk, history: History): Promise<void> {
   /** Maps each generation and last index to the number of steps taken at that point. */
   const marks: { generation: number; index: number; steps: number }[] = [];
   const { log } = await openLog(disk, {
@@ -196,9 +196,9 @@ const getLastIndex = ({ baseIndex, entries }: Log): number => baseIndex + entrie
 /** Compares two logs, ignoring a prefix that only one of them has compacted. */
 function areSame(log: Log, other: Log): boolean {
   const baseIndex = Math.max(log.baseIndex, other.baseIndex);
-  const rest = (source: Log): readonly Entry[] =>
+  const remainingEntries = (source: Log): readonly Entry[] =>
     source.entries.slice(baseIndex - source.baseIndex);
-  const [left, right] = [rest(log), rest(other)];
+  const [left, right] = [remainingEntries(log), remainingEntries(other)];
   return (
     getLastIndex(log) === getLastIndex(other) &&
     left.every((value, offset) => isSame(value, right[offset]))
@@ -231,21 +231,21 @@ export async function tryAllCrashPoints(
 ): Promise<CrashReport> {
   const baseline = new SimulatedDisk();
   const violations: string[] = [];
-  const done: History = { steps: [], snapshot: undefined, durableSteps: 0, failures: [] };
-  await workload(baseline, done);
-  violations.push(...done.failures);
+  const fullHistory: History = { steps: [], snapshot: undefined, durableSteps: 0, failures: [] };
+  await runWorkload(baseline, fullHistory);
+  violations.push(...fullHistory.failures);
   const points = baseline.operationCount;
   for (let point = 1; point <= points && violations.length < violationsMax; point += 1) {
     const disk = new SimulatedDisk();
     disk.failsAfter = point;
     const history: History = { steps: [], snapshot: undefined, durableSteps: 0, failures: [] };
-    await workload(disk, history).catch((error: unknown) => {
+    await runWorkload(disk, history).catch((error: unknown) => {
       if (!(error instanceof PowerLoss)) throw error;
     });
     violations.push(...history.failures.map(violation => `at ${point}: ${violation}`));
     for (let outcome = 0; outcome < outcomes; outcome += 1) {
-      const rebooted = disk.afterPowerLoss(new Random(point, outcome));
-      const violation = await verifyRecovery(rebooted, history);
+      const rebootedDisk = disk.afterPowerLoss(new Random(point, outcome));
+      const violation = await verifyRecovery(rebootedDisk, history);
       if (violation !== undefined)
         violations.push(`power loss at ${point}, ${outcome}: ${violation}`);
     }
@@ -260,22 +260,22 @@ export async function tryAllCrashPoints(
 async function verifyRecovery(disk: SimulatedDisk, history: History): Promise<string | undefined> {
   try {
     const { snapshot } = history;
-    const untouched = disk.afterKill();
+    const diskCopy = disk.afterKill();
     const first = await recover(disk, snapshot);
     if (!isAllowed(first, history)) {
-      const found = first.entries.map(({ term, index }) => `${term}.${index}`).join(' ');
-      return `recovered ${found} after base ${first.baseIndex}`;
+      const recoveredLog = first.entries.map(({ term, index }) => `${term}.${index}`).join(' ');
+      return `recovered ${recoveredLog} after base ${first.baseIndex}`;
     }
     // After further appends, a restart must find exactly the recovered and the new entries. No part
     // of the torn write may reappear.
-    const added = [1, 2].map(offset => entry(getLastIndex(first) + offset, 100, 20));
+    const newEntries = [1, 2].map(offset => entry(getLastIndex(first) + offset, 100, 20));
     const { log } = await openLog(disk, undefined, 200, snapshot);
-    log.append(added, 0);
+    log.append(newEntries, 0);
     await log.close();
-    const restarts = [{ added, found: await recover(disk, snapshot) }];
+    const restarts = [{ added: newEntries, found: await recover(disk, snapshot) }];
     for (const replacements of buildReplacements(first, history)) {
-      const found = await appendAndKill(untouched.afterKill(), snapshot, replacements);
-      restarts.push({ added: replacements, found });
+      const recoveredLog = await appendAndKill(diskCopy.afterKill(), snapshot, replacements);
+      restarts.push({ added: replacements, found: recoveredLog });
     }
     const isFound = restarts.every(item =>
       areSame({ ...first, entries: [...first.entries, ...item.added] }, item.found),
@@ -291,9 +291,9 @@ async function verifyRecovery(disk: SimulatedDisk, history: History): Promise<st
  * exactly where a stale but intact record with the next index may remain on disk, which recovery
  * must not accept.
  */
-function buildReplacements(found: Log, { steps, durableSteps }: History): Entry[][] {
+function buildReplacements(recoveredLog: Log, { steps, durableSteps }: History): Entry[][] {
   let count = durableSteps;
-  while (count < steps.length && !areSame(found, logAfter(steps, count))) count += 1;
+  while (count < steps.length && !areSame(recoveredLog, logAfter(steps, count))) count += 1;
   const replacements: Entry[] = [];
   for (const step of steps.slice(count, count + replacementsMax)) {
     if (step.type !== 'append') break;
@@ -309,15 +309,15 @@ function buildReplacements(found: Log, { steps, durableSteps }: History): Entry[
 async function appendAndKill(
   disk: SimulatedDisk,
   snapshot: SnapshotInfo | undefined,
-  added: readonly Entry[],
+  newEntries: readonly Entry[],
 ): Promise<Log> {
-  const lastIndex = added.at(-1)?.index ?? 0;
+  const lastIndex = newEntries.at(-1)?.index ?? 0;
   await new Promise<void>((resolve, reject) => {
     const persisted = (_: number, index: number): void => {
       if (index >= lastIndex) resolve();
     };
     const listener = { persisted, failed: reject };
-    openLog(disk, listener, 200, snapshot).then(({ log }) => log.append(added, 0), reject);
+    openLog(disk, listener, 200, snapshot).then(({ log }) => log.append(newEntries, 0), reject);
   });
   return recover(disk.afterKill(), snapshot);
 }
@@ -328,11 +328,16 @@ async function verifyDoubleCrash(
   { snapshot }: History,
   point: number,
 ): Promise<string | undefined> {
-  const killed = disk.afterKill();
+  const diskAfterKill = disk.afterKill();
   try {
-    const found = await recover(killed, snapshot);
-    const after = await recover(killed.afterPowerLoss(new Random(point, 1)), snapshot);
-    return areSame(found, after) ? undefined : 'a power loss removed recovered entries';
+    const recoveredLog = await recover(diskAfterKill, snapshot);
+    const logAfterPowerLoss = await recover(
+      diskAfterKill.afterPowerLoss(new Random(point, 1)),
+      snapshot,
+    );
+    return areSame(recoveredLog, logAfterPowerLoss)
+      ? undefined
+      : 'a power loss removed recovered entries';
   } catch (error) {
     return (error as Error).message;
   }

@@ -102,8 +102,8 @@ for (const [name, createFixture] of fixtures) {
       [7, 8, 9],
     );
     t.is((await read(store, 2, 60, 1)).length, 1);
-    const limited = await read(store, 1, 60, 400);
-    t.true(limited.length > 1 && limited.length < 10);
+    const limitedEntries = await read(store, 1, 60, 400);
+    t.true(limitedEntries.length > 1 && limitedEntries.length < 10);
     t.deepEqual(await read(store, 61, 70), []);
   });
 
@@ -128,11 +128,11 @@ for (const [name, createFixture] of fixtures) {
     store.append(entriesFrom(1, 60), 0);
     await settle();
     t.is((await read(store, 7, 12)).length, 6);
-    const reading = read(store, 3, 14);
+    const pendingRead = read(store, 3, 14);
     store.truncate(10 as LogIndex, 1);
-    const larger = Array.from({ length: 50 }, (_, offset) => entry(10 + offset, 2, 100));
-    store.append(larger, 1);
-    await Promise.all([reading, settle()]);
+    const largerEntries = Array.from({ length: 50 }, (_, offset) => entry(10 + offset, 2, 100));
+    store.append(largerEntries, 1);
+    await Promise.all([pendingRead, settle()]);
     for (const index of [13, 15]) {
       t.deepEqual(
         toComparable(await read(store, index, index)),

@@ -53,7 +53,7 @@ export class SimulatedDisk implements FileSystem {
   /** The operation with this number fails with `errorCode`, while the power stays on. */
   errorAt = Number.POSITIVE_INFINITY;
   errorCode = 'ENOSPC';
-  readonly #names: Map<string, Inode>;
+  readonly #inodesByPath: Map<string, Inode>;
   readonly #durableNames: Map<string, Inode>;
   #unsyncedNames: NameChange[] = [];
 
@@ -62,7 +62,7 @@ export class SimulatedDisk implements FileSystem {
       path,
       { synced: content, cached: content, unsynced: [] },
     ]);
-    this.#names = new Map(inodes);
+    this.#inodesByPath = new Map(inodes);
     this.#durableNames = new Map(inodes);
   }
 
@@ -78,7 +78,8 @@ export class SimulatedDisk implements FileSystem {
     const isInOrder = random.chance(0.5);
     const survivingCount = random.below(this.#unsyncedNames.length + 1);
     for (const [index, nameChange] of this.#unsyncedNames.entries()) {
-      if (isInOrder ? index < survivingCount : random.chance(0.5)) apply(names, nameChange);
+      if (isInOrder ? index < survivingCount : random.chance(0.5))
+        applyNameChange(names, nameChange);
     }
     const files = [...names].map(
       ([path, inode]) => [path, contentAfterPowerLoss(inode, random)] as const,
@@ -95,7 +96,7 @@ export class SimulatedDisk implements FileSystem {
       copies.set(inode, copy);
       return copy;
     };
-    for (const [path, inode] of this.#names) disk.#names.set(path, cloneInode(inode));
+    for (const [path, inode] of this.#inodesByPath) disk.#inodesByPath.set(path, cloneInode(inode));
     for (const [path, inode] of this.#durableNames) disk.#durableNames.set(path, cloneInode(inode));
     disk.#unsyncedNames = this.#unsyncedNames.map(nameChange =>
       nameChange.type === 'unlink'
@@ -106,40 +107,40 @@ export class SimulatedDisk implements FileSystem {
   }
 
   paths(): string[] {
-    return [...this.#names.keys()];
+    return [...this.#inodesByPath.keys()];
   }
 
   content(path: string): Buffer {
-    return Buffer.from(this.#inode(path).cached);
+    return Buffer.from(this.#getInode(path).cached);
   }
 
   overwrite(path: string, content: Buffer): void {
-    Object.assign(this.#inode(path), { synced: content, cached: content, unsynced: [] });
+    Object.assign(this.#getInode(path), { synced: content, cached: content, unsynced: [] });
   }
 
   openToRead(path: string): Promise<LogFile> {
-    return this.#names.has(path) ? this.openLogFile(path) : Promise.reject(notFound(path));
+    return this.#inodesByPath.has(path) ? this.openLogFile(path) : Promise.reject(notFound(path));
   }
 
   openLogFile(path: string): Promise<LogFile> {
-    if (!this.#names.has(path)) {
-      this.#operate();
+    if (!this.#inodesByPath.has(path)) {
+      this.#recordOperation();
       this.#changeName({ type: 'link', path, inode: newInode() });
     }
-    const inode = this.#inode(path);
+    const inode = this.#getInode(path);
     let isOpen = true;
     this.openCount += 1;
     const file: LogFile = {
       write: async (buffer, offset) => {
-        this.#operate(inode, { type: 'write', offset, bytes: Buffer.from(buffer) });
+        this.#recordOperation(inode, { type: 'write', offset, bytes: Buffer.from(buffer) });
       },
       writeThrough: async (buffer, offset) => {
         const change: Change = { type: 'write', offset, bytes: Buffer.from(buffer) };
-        this.#operate(inode, change);
+        this.#recordOperation(inode, change);
         // O_DSYNC makes only the bytes of this write durable.
-        const others = inode.unsynced.filter(other => other !== change);
-        this.#flush(inode, others);
-        Object.assign(inode, { synced: applyChange(inode.synced, change), unsynced: others });
+        const otherChanges = inode.unsynced.filter(other => other !== change);
+        this.#flush(inode, otherChanges);
+        Object.assign(inode, { synced: applyChange(inode.synced, change), unsynced: otherChanges });
       },
       read: async (buffer, offset) => {
         if (!isOpen) throw new Error('file closed');
@@ -151,7 +152,7 @@ export class SimulatedDisk implements FileSystem {
         this.#flush(inode, []);
         sync(inode);
       },
-      truncate: async sizeBytes => this.#operate(inode, { type: 'truncate', sizeBytes }),
+      truncate: async sizeBytes => this.#recordOperation(inode, { type: 'truncate', sizeBytes }),
       sizeBytes: () => Promise.resolve(inode.cached.length),
       close: async () => {
         if (isOpen) this.openCount -= 1;
@@ -162,12 +163,12 @@ export class SimulatedDisk implements FileSystem {
   }
 
   list(directory: string): readonly string[] {
-    const within = [...this.#names.keys()].filter(path => path.startsWith(`${directory}/`));
+    const within = [...this.#inodesByPath.keys()].filter(path => path.startsWith(`${directory}/`));
     return [...new Set(within.map(path => path.slice(directory.length + 1).split('/')[0] ?? ''))];
   }
 
   readTextIfPresent(path: string): string | undefined {
-    return this.#names.get(path)?.cached.toString('utf8');
+    return this.#inodesByPath.get(path)?.cached.toString('utf8');
   }
 
   readonly inBackground: FileSystem['inBackground'] = {
@@ -178,11 +179,11 @@ export class SimulatedDisk implements FileSystem {
       for (const file of this.paths()) if (file.startsWith(`${path}/`)) this.remove(file);
     },
     copy: async (from, to) => {
-      this.#operate();
+      this.#recordOperation();
       const inode = newInode();
       this.#changeName({ type: 'link', path: to, inode });
-      this.#operate(inode, { type: 'write', offset: 0, bytes: this.content(from) });
-      this.#operate();
+      this.#recordOperation(inode, { type: 'write', offset: 0, bytes: this.content(from) });
+      this.#recordOperation();
       sync(inode);
     },
   };
@@ -193,40 +194,40 @@ export class SimulatedDisk implements FileSystem {
 
   /** Directories are not modelled. They exist only as path prefixes. */
   makeDirectory(): void {
-    this.#operate();
+    this.#recordOperation();
   }
 
   syncDirectory(): void {
-    this.#operate();
-    for (const nameChange of this.#unsyncedNames) apply(this.#durableNames, nameChange);
+    this.#recordOperation();
+    for (const nameChange of this.#unsyncedNames) applyNameChange(this.#durableNames, nameChange);
     this.#unsyncedNames = [];
   }
 
   writeAndSync(path: string, text: string): void {
-    this.#operate();
+    this.#recordOperation();
     const inode = newInode();
     this.#changeName({ type: 'link', path, inode });
-    this.#operate(inode, { type: 'write', offset: 0, bytes: Buffer.from(text) });
-    this.#operate();
+    this.#recordOperation(inode, { type: 'write', offset: 0, bytes: Buffer.from(text) });
+    this.#recordOperation();
     sync(inode);
   }
 
   rename(from: string, to: string): void {
-    this.#operate();
-    const inode = this.#inode(from);
+    this.#recordOperation();
+    const inode = this.#getInode(from);
     this.#changeName({ type: 'rename', from, path: to, inode });
   }
 
   remove(path: string): void {
-    if (!this.#names.has(path)) return;
-    this.#operate();
+    if (!this.#inodesByPath.has(path)) return;
+    this.#recordOperation();
     this.#changeName({ type: 'unlink', path });
   }
 
   /** A failed flush discards all unsynced changes except `spared`. */
   #flush(inode: Inode, spared: readonly Change[]): void {
     try {
-      this.#operate();
+      this.#recordOperation();
     } catch (error) {
       if (!(error instanceof PowerLoss))
         Object.assign(inode, { unsynced: spared, hasFailedSync: true });
@@ -235,7 +236,7 @@ export class SimulatedDisk implements FileSystem {
   }
 
   /** Counts an operation and injects any fault. The power may fail before or during the change. */
-  #operate(inode?: Inode, change?: Change): void {
+  #recordOperation(inode?: Inode, change?: Change): void {
     const wasOff = this.isOff;
     if (!wasOff) this.operationCount += 1;
     if (inode !== undefined && change !== undefined && this.operationCount <= this.failsAfter) {
@@ -251,12 +252,12 @@ export class SimulatedDisk implements FileSystem {
   }
 
   #changeName(nameChange: NameChange): void {
-    apply(this.#names, nameChange);
+    applyNameChange(this.#inodesByPath, nameChange);
     this.#unsyncedNames.push(nameChange);
   }
 
-  #inode(path: string): Inode {
-    const inode = this.#names.get(path);
+  #getInode(path: string): Inode {
+    const inode = this.#inodesByPath.get(path);
     if (inode === undefined) throw notFound(path);
     return inode;
   }
@@ -278,7 +279,7 @@ function sync(inode: Inode): void {
   inode.unsynced = [];
 }
 
-function apply(names: Map<string, Inode>, nameChange: NameChange): void {
+function applyNameChange(names: Map<string, Inode>, nameChange: NameChange): void {
   if (nameChange.type === 'rename') names.delete(nameChange.from);
   if (nameChange.type === 'unlink') names.delete(nameChange.path);
   else names.set(nameChange.path, nameChange.inode);

@@ -20,7 +20,7 @@ test('the generated types are up to date with the proto files', async t => {
     .map(({ parentPath, name }) => join(parentPath, name));
   t.true(files.length > 30);
   for (const file of files) {
-    const committed = file.replace(target, folder);
-    t.is(readFileSync(committed, 'utf8'), readFileSync(file, 'utf8'), committed);
+    const checkedInPath = file.replace(target, folder);
+    t.is(readFileSync(checkedInPath, 'utf8'), readFileSync(file, 'utf8'), checkedInPath);
   }
 });

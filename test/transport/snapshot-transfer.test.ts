@@ -78,7 +78,7 @@ test('an interrupted snapshot transfer resumes at its offset and then copies the
   for (const folder of [source, target]) mkdirSync(folder);
   const state = stateWith(20_000);
   const position = { term: 1, index: state.appliedIndex } as Position;
-  const saved = await writeSnapshot(
+  const savedSnapshot = await writeSnapshot(
     nodeFileSystem,
     source,
     { clusterName: 'test', clusterId, position, commandLevel: 1 },
@@ -97,7 +97,7 @@ test('an interrupted snapshot transfer resumes at its offset and then copies the
 
   const [port = 0] = await freePorts(1);
   const log = new MemoryStore({ persisted: () => undefined, failed: () => undefined });
-  const serving = new SnapshotSource({
+  const snapshotSource = new SnapshotSource({
     isMember: ({ id }) => id === 'n0',
     directory: source,
     sources: { state, log, archive, timers: systemTimers },
@@ -106,45 +106,45 @@ test('an interrupted snapshot transfer resumes at its offset and then copies the
   const FetchSnapshot: ServerToServerHandlers['FetchSnapshot'] = call => {
     calls += 1;
     if (calls === 1) breakAfter(call, 2_000_000);
-    serving.serve(call, readEnvelope(requirePresent(call.request.envelope, 'envelope')));
+    snapshotSource.serve(call, readEnvelope(requirePresent(call.request.envelope, 'envelope')));
   };
   const services = [{ definition: ServerToServer.service, implementation: { FetchSnapshot } }];
   const server = await startGrpcServer({ host: 'localhost', port }, services);
   t.teardown(() => server.close());
 
   const messages: string[] = [];
-  const received = await JournalArchive.open(nodeFileSystem, target);
+  const targetArchive = await JournalArchive.open(nodeFileSystem, target);
   const fetcher = new SnapshotFetcher({
     envelope: source => ({
       ...makeMessage({ type: 'requestVote' }, [fact('n0')]).envelope,
       to: source,
     }),
     directory: target,
-    archive: received,
+    archive: targetArchive,
     addressOf: id => ({ id, host: 'localhost', port }),
     log: text => messages.push(text),
   });
   t.is(await fetcher.fetch('n1' as NodeId), undefined);
-  const before = statSync(join(target, 'snapshot.part')).size;
-  t.true(before > 1_000_000 && before < (saved?.sizeBytes ?? 0));
+  const partialBytes = statSync(join(target, 'snapshot.part')).size;
+  t.true(partialBytes > 1_000_000 && partialBytes < (savedSnapshot?.sizeBytes ?? 0));
 
   const fetched = await fetcher.fetch('n1' as NodeId);
   t.deepEqual(fetched?.position, position);
-  t.true(messages.some(text => text === `resuming the snapshot download at byte ${before}`));
+  t.true(messages.some(text => text === `resuming the snapshot download at byte ${partialBytes}`));
   const keys = fetched?.state.states[keysSlot.name] as KeysState | undefined;
   t.is(keys?.keys.size, 20_000);
-  t.is(received.lastSeq, 2);
+  t.is(targetArchive.lastSeq, 2);
   t.is(snapshotPaths(nodeFileSystem, target).length, 1);
 });
 
 /** Starts a source that sends `content()` as its snapshot, followed by one journal entry. */
 async function serveFile(t: ExecutionContext, content: () => Buffer) {
   const [port = 0] = await freePorts(1);
-  const served = { port, openCount: 0 };
+  const fileServer = { port, openCount: 0 };
   const FetchSnapshot: ServerToServerHandlers['FetchSnapshot'] = call => {
-    served.openCount += 1;
+    fileServer.openCount += 1;
     call.on('cancelled', () => {
-      served.openCount -= 1;
+      fileServer.openCount -= 1;
     });
     const data = content();
     const position = { term: 1, index: 9 };
@@ -157,7 +157,7 @@ async function serveFile(t: ExecutionContext, content: () => Buffer) {
   const services = [{ definition: ServerToServer.service, implementation: { FetchSnapshot } }];
   const server = await startGrpcServer({ host: 'localhost', port }, services);
   t.teardown(() => server.close());
-  return served;
+  return fileServer;
 }
 
 test('a fetched snapshot and its journal entries are rejected if the snapshot is corrupt or from another cluster', async t => {
@@ -168,21 +168,26 @@ test('a fetched snapshot and its journal entries are rejected if the snapshot is
   const createSnapshotFile = async (of: ClusterId) => {
     const position = { term: 1, index: 9 } as Position;
     const header = { clusterName: 'test', clusterId: of, position, commandLevel: 1 };
-    const saved = await writeSnapshot(nodeFileSystem, source, header, captureState(stateWith(8)));
-    return readFileSync(saved?.path ?? '');
+    const savedSnapshot = await writeSnapshot(
+      nodeFileSystem,
+      source,
+      header,
+      captureState(stateWith(8)),
+    );
+    return readFileSync(savedSnapshot?.path ?? '');
   };
   const intact = await createSnapshotFile(clusterId);
   const corrupt = Buffer.from(intact);
   corrupt[200] = (corrupt[200] ?? 0) ^ 1;
   let sent = corrupt;
-  const served = await serveFile(t, () => sent);
-  const { port } = served;
-  const received = await JournalArchive.open(nodeFileSystem, target);
+  const fileServer = await serveFile(t, () => sent);
+  const { port } = fileServer;
+  const targetArchive = await JournalArchive.open(nodeFileSystem, target);
   const messages: string[] = [];
   const fetcher = new SnapshotFetcher({
     envelope: to => ({ ...makeMessage({ type: 'requestVote' }, [fact('n0')]).envelope, to }),
     directory: target,
-    archive: received,
+    archive: targetArchive,
     addressOf: id => ({ id, host: 'localhost', port }),
     log: text => messages.push(text),
   });
@@ -190,22 +195,22 @@ test('a fetched snapshot and its journal entries are rejected if the snapshot is
   sent = await createSnapshotFile('another' as ClusterId);
   t.is(await fetcher.fetch('n1' as NodeId), undefined);
   t.regex(messages.join(), /is corrupt.*the snapshot belongs to cluster another/);
-  t.deepEqual([received.lastSeq, received.throughIndex], [0, 0]);
+  t.deepEqual([targetArchive.lastSeq, targetArchive.throughIndex], [0, 0]);
   sent = intact;
   t.is((await fetcher.fetch('n1' as NodeId))?.position.index, 9 as LogIndex);
-  t.is(received.lastSeq, 1);
-  await until('all snapshot streams are closed', () => served.openCount === 0);
+  t.is(targetArchive.lastSeq, 1);
+  await until('all snapshot streams are closed', () => fileServer.openCount === 0);
 });
 
 test('a snapshot request from a non-member is rejected', async t => {
   const [port = 0] = await freePorts(1);
-  const serving = new SnapshotSource({
+  const snapshotSource = new SnapshotSource({
     isMember: () => false,
     directory: tmpdir(),
     sources: undefined as never,
   });
   const FetchSnapshot: ServerToServerHandlers['FetchSnapshot'] = call =>
-    serving.serve(call, readEnvelope(requirePresent(call.request.envelope, 'envelope')));
+    snapshotSource.serve(call, readEnvelope(requirePresent(call.request.envelope, 'envelope')));
   const services = [{ definition: ServerToServer.service, implementation: { FetchSnapshot } }];
   const server = await startGrpcServer({ host: 'localhost', port }, services);
   t.teardown(() => server.close());

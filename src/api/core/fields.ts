@@ -25,17 +25,22 @@ export const integerParam = ({ min, max }: { readonly min: number; readonly max:
   }, `an integer from ${min} to ${max}, in digits`);
 
 /** The page size of a list request. */
-export const pageLimit = () => integerParam({ min: 1, max: 1000 }).default(100);
+export const pageLimitParam = () => integerParam({ min: 1, max: 1000 }).default(100);
 
-const flags: Readonly<Record<string, boolean>> = { true: true, false: false, 1: true, 0: false };
-export const flag = () =>
+const booleanValues: Readonly<Record<string, boolean>> = {
+  true: true,
+  false: false,
+  1: true,
+  0: false,
+};
+export const booleanParam = () =>
   stringSchema(
-    text => (Object.hasOwn(flags, text) ? flags[text] : undefined),
+    text => (Object.hasOwn(booleanValues, text) ? booleanValues[text] : undefined),
     'true or false (or 1 or 0)',
   );
 
 /** Parses a duration in seconds, which may be fractional, to milliseconds. */
-export const seconds = () =>
+export const secondsParam = () =>
   stringSchema(
     text => {
       const ttlMs = Math.round(msPerSecond * Number(text));

@@ -106,7 +106,7 @@ export type Problem = {
 export const oldestRevisionField = ({ oldest }: Pick<ClusterError, 'oldest'>): object =>
   oldest === undefined ? {} : { oldest_revision: oldest };
 
-const titles = {
+const problemTypes = {
   ...requestProblems,
   ...clusterErrors,
   internal: { status: 500, title: 'Internal error' },
@@ -120,7 +120,7 @@ export function createProblem(fields: {
   readonly request: string;
   readonly batch?: string | undefined;
 }): Problem {
-  const { status, title } = titles[fields.code];
+  const { status, title } = problemTypes[fields.code];
   const { batch, ...rest } = fields;
   return {
     type: `urn:gossip-raft:problem:${fields.code}`,

@@ -21,7 +21,7 @@ export function validateInput<Schema extends z.ZodType>(
   value: unknown,
   format: ValidationErrorFormat = bodyErrorFormat,
 ): z.output<Schema> {
-  const checked = validateValue(schema, value, format);
-  if (checked.type === 'right') return checked.value;
-  throw new RequestProblem(format.code, checked.problem, format.hint);
+  const validation = validateValue(schema, value, format);
+  if (validation.type === 'right') return validation.value;
+  throw new RequestProblem(format.code, validation.problem, format.hint);
 }

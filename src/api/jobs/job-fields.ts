@@ -53,7 +53,7 @@ export const claimMax = integerBetween(1, jobsPerClaimMax);
 const dateError =
   'expected a date with a time zone, such as "2030-01-31T08:00:00Z", or milliseconds since 1970';
 /** Parses a date to milliseconds since the Unix epoch. Dates before 1970 become 0. */
-export const date = z
+export const dateSchema = z
   .union([z.string(), z.number()], { error: dateError })
   .transform((at, context) => {
     const ms = typeof at === 'number' ? at : datePattern.test(at) ? Date.parse(at) : Number.NaN;

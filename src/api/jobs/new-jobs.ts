@@ -10,7 +10,7 @@ import { validateInput } from '../core/validate.ts';
 import {
   anyJson,
   boundedName,
-  date,
+  dateSchema,
   jobId,
   jobType,
   milliseconds,
@@ -35,7 +35,7 @@ const newJobSchema = z
     ...jobTemplateFields,
     id: boundedName(customIdMaxBytes).optional(),
     delayMs: milliseconds(0).optional(),
-    runAt: date.optional(),
+    runAt: dateSchema.optional(),
     after: z
       .array(jobId, { error: 'expected an array of parent job IDs' })
       .max(parentsMax, { error: `expected at most ${parentsMax} ids` })

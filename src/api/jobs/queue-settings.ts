@@ -31,7 +31,7 @@ export const queueSettingsSchema = z
 type Settings = z.output<typeof queueSettingsSchema>;
 /** Queue settings to change. `null` resets a setting; omitted settings are unchanged. */
 export type QueueSettingsInput = z.input<typeof queueSettingsSchema>;
-type Configure = Extract<Operation, { readonly op: 'jobs.configure' }>;
+type ConfigureOperation = Extract<Operation, { readonly op: 'jobs.configure' }>;
 
 /** Maps each API setting to its fields in the `jobs.configure` operation. */
 const operationFields = {
@@ -43,10 +43,10 @@ const operationFields = {
   keep: ['keep'],
   keepMs: ['keepMs'],
   defaults: ['priority', 'rules'],
-} as const satisfies Readonly<Record<keyof Settings, Configure['unset']>>;
+} as const satisfies Readonly<Record<keyof Settings, ConfigureOperation['unset']>>;
 
 /** Builds the operation. Null settings are reset, and omitted settings are unchanged. */
-export function toConfigureOperation(queue: string, body: Settings): Configure {
+export function toConfigureOperation(queue: string, body: Settings): ConfigureOperation {
   const settings = {
     isPaused: body.paused || undefined,
     concurrency: body.concurrency ?? undefined,
@@ -58,10 +58,10 @@ export function toConfigureOperation(queue: string, body: Settings): Configure {
     priority: body.defaults?.priority,
     rules: body.defaults ? toRetryPolicy(body.defaults) : undefined,
   };
-  const provided = (Object.keys(operationFields) as (keyof Settings)[]).filter(
+  const providedNames = (Object.keys(operationFields) as (keyof Settings)[]).filter(
     name => body[name] !== undefined,
   );
-  const fields: Configure['unset'] = provided.flatMap(name => operationFields[name]);
+  const fields: ConfigureOperation['unset'] = providedNames.flatMap(name => operationFields[name]);
   return {
     op: 'jobs.configure',
     queue,

@@ -31,7 +31,7 @@ export const settleRequestSchema = z.discriminatedUnion('action', [
   settleSchemas.heartbeat.safeExtend({ action: z.literal('heartbeat'), id: jobId }),
 ]);
 export type SettleRequest = z.output<typeof settleRequestSchema>;
-type Settle = Extract<Operation, { readonly op: 'jobs.settle' }>;
+type SettleOperation = Extract<Operation, { readonly op: 'jobs.settle' }>;
 
 /**
  * Converts a request for the `jobs.settle` operation. `readJson` returns the raw JSON of a field
@@ -40,7 +40,7 @@ type Settle = Extract<Operation, { readonly op: 'jobs.settle' }>;
 export function toSettleInput(
   request: SettleRequest,
   readJson: (name: 'result' | 'progress', maxBytes: number) => ByteString | undefined,
-): Settle['words'][number] {
+): SettleOperation['words'][number] {
   const { id, token } = request;
   switch (request.action) {
     case 'complete':

@@ -6,7 +6,7 @@ const dayMs = 86_400_000;
 const msPerUnit: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: dayMs };
 
 /** Applies a parser to each value of a variadic argument. */
-export const collect =
+export const variadicParser =
   <Value>(parse: (text: string) => Value) =>
   (text: string, previous: readonly Value[] = []): readonly Value[] => [...previous, parse(text)];
 

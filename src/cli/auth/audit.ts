@@ -11,9 +11,11 @@ export const listAuditRecords = ({ after = 0, json, ...options }: Options): Prom
   withUserClient(options, async client => {
     const input = { after, limit: authLimits.auditRecords };
     const { answer } = await client.query('auth.audit', input, leaseRead, commandTimeoutMs);
-    const first = answer.records[0]?.number ?? 0;
-    if (first > after + 1) {
-      process.stderr.write(`records ${after + 1} to ${first - 1} are no longer retained\n`);
+    const firstRecordNumber = answer.records[0]?.number ?? 0;
+    if (firstRecordNumber > after + 1) {
+      process.stderr.write(
+        `records ${after + 1} to ${firstRecordNumber - 1} are no longer retained\n`,
+      );
     }
     for (const { number, atMs, author, action } of answer.records) {
       const time = formatTime(atMs);

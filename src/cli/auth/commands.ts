@@ -1,16 +1,16 @@
 import { type Command, Option } from 'commander';
 import { addAccessOptions, configOption, integerParser } from '../support/options.ts';
 import {
-  collect,
   parseGrantArgument,
   parseLabel,
   parseName,
   parseTokenId,
   parseTtlMs,
+  variadicParser,
 } from './arguments.ts';
 
-const users = () => import('./users.ts');
-const tokens = () => import('./tokens.ts');
+const importUsers = () => import('./users.ts');
+const importTokens = () => import('./tokens.ts');
 
 /** Registers `user`, `role`, `token`, `whoami` and `audit`. */
 export function addAuthCommands(program: Command): void {
@@ -18,7 +18,7 @@ export function addAuthCommands(program: Command): void {
   addRoleCommands(program.command('role').description('manage roles and their grants'));
   addTokenCommands(program.command('token').description('create, list and revoke access tokens'));
   addCommand(program, 'whoami', 'show the user, roles and grants of your token').action(
-    async options => (await tokens()).showOwnToken(options),
+    async options => (await importTokens()).showOwnToken(options),
   );
   addCommand(program, 'audit', 'list the last 1000 admin actions with their time and author')
     .option('--after <number>', 'list only the records after this one', integerParser(0))
@@ -33,22 +33,24 @@ function addUserCommands(user: Command): void {
   const rolesHelp = 'admin, writer, reader, monitor or custom roles';
   addCommand(user, 'add', 'add a user')
     .argument('<name>', 'user name', parseName)
-    .argument('[roles...]', rolesHelp, collect(parseName))
-    .action(async (name, roles, options) => (await users()).addUser(name, roles, options));
+    .argument('[roles...]', rolesHelp, variadicParser(parseName))
+    .action(async (name, roles, options) => (await importUsers()).addUser(name, roles, options));
   addCommand(user, 'list', 'list users with their roles and creation time').action(async options =>
-    (await users()).listUsers(options),
+    (await importUsers()).listUsers(options),
   );
   addCommand(user, 'grant', 'give roles to a user')
     .argument('<name>', 'user name', parseName)
-    .argument('<roles...>', rolesHelp, collect(parseName))
-    .action(async (name, add, options) => (await users()).changeUser({ name, add }, options));
+    .argument('<roles...>', rolesHelp, variadicParser(parseName))
+    .action(async (name, add, options) => (await importUsers()).changeUser({ name, add }, options));
   addCommand(user, 'revoke', 'take roles from a user')
     .argument('<name>', 'user name', parseName)
-    .argument('<roles...>', 'roles that the user has', collect(parseName))
-    .action(async (name, remove, options) => (await users()).changeUser({ name, remove }, options));
+    .argument('<roles...>', 'roles that the user has', variadicParser(parseName))
+    .action(async (name, remove, options) =>
+      (await importUsers()).changeUser({ name, remove }, options),
+    );
   addCommand(user, 'remove', 'remove a user and revoke its tokens')
     .argument('<name>', 'user name', parseName)
-    .action(async (name, options) => (await users()).removeUser(name, options));
+    .action(async (name, options) => (await importUsers()).removeUser(name, options));
 }
 
 function addRoleCommands(role: Command): void {
@@ -58,23 +60,23 @@ function addRoleCommands(role: Command): void {
       .argument(
         '<grants...>',
         'RESOURCE:ACTION[:PREFIX], such as keys:read:app/ or services:deploy',
-        collect(parseGrantArgument),
+        variadicParser(parseGrantArgument),
       );
   addGrantsCommand('put', 'create a role, or replace all its grants').action(
-    async (name, grants, options) => (await users()).putRole(name, grants, options),
+    async (name, grants, options) => (await importUsers()).putRole(name, grants, options),
   );
   addCommand(role, 'list', 'list roles with their grants').action(async options =>
-    (await users()).listRoles(options),
+    (await importUsers()).listRoles(options),
   );
   addGrantsCommand('grant', 'add grants to a role').action(async (name, add, options) =>
-    (await users()).changeRole({ name, add }, options),
+    (await importUsers()).changeRole({ name, add }, options),
   );
   addGrantsCommand('revoke', 'remove grants from a role').action(async (name, remove, options) =>
-    (await users()).changeRole({ name, remove }, options),
+    (await importUsers()).changeRole({ name, remove }, options),
   );
   addCommand(role, 'remove', 'remove a role that no user has')
     .argument('<name>', 'role name', parseName)
-    .action(async (name, options) => (await users()).removeRole(name, options));
+    .action(async (name, options) => (await importUsers()).removeRole(name, options));
 }
 
 function addTokenCommands(token: Command): void {
@@ -87,20 +89,20 @@ function addTokenCommands(token: Command): void {
       parseTtlMs,
     )
     .addOption(outOption())
-    .action(async (user, options) => (await tokens()).createUserToken(user, options));
+    .action(async (user, options) => (await importTokens()).createUserToken(user, options));
   addCommand(token, 'list', 'list tokens with their ID, user, creation time, status and label')
     .argument('[user]', 'user name (default: all users)', parseName)
-    .action(async (user, options) => (await tokens()).listTokens(user, options));
+    .action(async (user, options) => (await importTokens()).listTokens(user, options));
   addCommand(token, 'revoke', 'revoke a token and end its open streams')
     .argument('<id>', 'token ID, as shown by "token list"', parseTokenId)
-    .action(async (id, options) => (await tokens()).revokeToken(id, options));
+    .action(async (id, options) => (await importTokens()).revokeToken(id, options));
   token
     .command('recover')
     .description("create an admin token, authenticating with a server's private key")
     .argument('<server>', 'name of a server whose key is on this machine')
     .addOption(configOption())
     .addOption(outOption())
-    .action(async (server, options) => (await tokens()).recoverAdminToken(server, options));
+    .action(async (server, options) => (await importTokens()).recoverAdminToken(server, options));
 }
 
 const outOption = (): Option =>

@@ -24,7 +24,7 @@ export const createUserToken = (
   }: IssueOptions & { readonly label?: string; readonly ttl?: number },
 ): Promise<void> =>
   withUserClient(options, client =>
-    issue(user, options.out, digest =>
+    issueToken(user, options.out, digest =>
       commit(client, { op: 'auth.createToken', ...digest, user, label, ttlMs }),
     ),
   );
@@ -48,7 +48,7 @@ export async function recoverAdminToken(name: string, options: IssueOptions): Pr
     security: { security, identity: { kind: 'server', name } },
   });
   const register = (digest: TokenDigest) => commit(client, { op: 'auth.recover', ...digest });
-  await issue('admin', options.out, register).finally(() => client.close());
+  await issueToken('admin', options.out, register).finally(() => client.close());
   process.stderr.write(
     'the lost token is still valid; see "token list admin" and "token revoke ID"\n',
   );
@@ -97,7 +97,7 @@ function formatStatus(expiresAtMs: number | undefined, revokedAtMs?: number): st
  * Generates a token and registers its hash with the cluster. The token file, if requested, is
  * written first, so that an unwritable path leaves the cluster unchanged.
  */
-async function issue(
+async function issueToken(
   user: string,
   file: string | undefined,
   register: (digest: TokenDigest) => Promise<void>,

@@ -15,15 +15,19 @@ type Change<Item> = {
 };
 
 export const addUser = (name: string, roles: readonly string[], options: ClientOptions) =>
-  apply({ op: 'auth.addUser', name, roles }, `added user ${name}`, options);
+  commitAndPrint({ op: 'auth.addUser', name, roles }, `added user ${name}`, options);
 
 export const changeUser = (
   { name, add = [], remove = [] }: Change<string>,
   options: ClientOptions,
-) => apply({ op: 'auth.changeUser', name, add, remove }, `updated user ${name}`, options);
+) => commitAndPrint({ op: 'auth.changeUser', name, add, remove }, `updated user ${name}`, options);
 
 export const removeUser = (name: string, options: ClientOptions) =>
-  apply({ op: 'auth.removeUser', name }, `removed user ${name} and revoked its tokens`, options);
+  commitAndPrint(
+    { op: 'auth.removeUser', name },
+    `removed user ${name} and revoked its tokens`,
+    options,
+  );
 
 export const listUsers = (options: ClientOptions) =>
   withUserClient(options, async client => {
@@ -34,15 +38,19 @@ export const listUsers = (options: ClientOptions) =>
   });
 
 export const putRole = (name: string, grants: readonly Grant[], options: ClientOptions) =>
-  apply({ op: 'auth.putRole', name, grants }, `role ${name}: ${formatGrants(grants)}`, options);
+  commitAndPrint(
+    { op: 'auth.putRole', name, grants },
+    `role ${name}: ${formatGrants(grants)}`,
+    options,
+  );
 
 export const changeRole = (
   { name, add = [], remove = [] }: Change<Grant>,
   options: ClientOptions,
-) => apply({ op: 'auth.changeRole', name, add, remove }, `updated role ${name}`, options);
+) => commitAndPrint({ op: 'auth.changeRole', name, add, remove }, `updated role ${name}`, options);
 
 export const removeRole = (name: string, options: ClientOptions) =>
-  apply({ op: 'auth.removeRole', name }, `removed role ${name}`, options);
+  commitAndPrint({ op: 'auth.removeRole', name }, `removed role ${name}`, options);
 
 export const listRoles = (options: ClientOptions) =>
   withUserClient(options, async client => {
@@ -55,7 +63,11 @@ export const listRoles = (options: ClientOptions) =>
 export const formatGrants = (grants: readonly Grant[]): string =>
   grants.map(grant => quoteToken(formatGrant(grant))).join(' ') || '-';
 
-const apply = (operation: Operation, message: string, options: ClientOptions): Promise<void> =>
+const commitAndPrint = (
+  operation: Operation,
+  message: string,
+  options: ClientOptions,
+): Promise<void> =>
   withUserClient(options, async client => {
     await commit(client, operation);
     print(message);

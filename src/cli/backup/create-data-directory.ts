@@ -110,23 +110,23 @@ async function writeState(
   { state, batches, origin, createConfig }: DirectoryContent,
   position: Position,
 ): Promise<void> {
-  const opened = await openDataDirectory(path, owner, nodeFileSystem);
+  const dataDirectory = await openDataDirectory(path, owner, nodeFileSystem);
   try {
-    const archive = await JournalArchive.open(nodeFileSystem, path, opened.metadata);
+    const archive = await JournalArchive.open(nodeFileSystem, path, dataDirectory.metadata);
     await archive.add(batches(), position.index);
     const { clusterName } = owner;
-    const config = createConfig?.(opened.metadata.directoryId);
+    const config = createConfig?.(dataDirectory.metadata.directoryId);
     const restoredState = createRestoredState(state, position.index);
     const commandLevel = restoredState.level;
     const header = { clusterName, clusterId: config?.clusterId, position, origin, commandLevel };
     const records = captureState(restoredState);
-    const saved = await writeSnapshot(nodeFileSystem, path, header, records);
+    const snapshot = await writeSnapshot(nodeFileSystem, path, header, records);
     // Install the restored snapshot as if a peer had sent it, so that the log starts after the
     // snapshot's position.
-    if (saved !== undefined) await installFetched(nodeFileSystem, path, saved.path, position);
-    opened.metadata.persistVote(position.term, undefined);
-    if (config !== undefined) opened.metadata.persistConfig(config);
+    if (snapshot !== undefined) await installFetched(nodeFileSystem, path, snapshot.path, position);
+    dataDirectory.metadata.persistVote(position.term, undefined);
+    if (config !== undefined) dataDirectory.metadata.persistConfig(config);
   } finally {
-    opened.lock.release();
+    dataDirectory.lock.release();
   }
 }

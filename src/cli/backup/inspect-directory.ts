@@ -71,15 +71,17 @@ export async function inspectDirectory(directory: string): Promise<Inspection> {
   }
   const problems: string[] = [];
   const metadata = readMetadata(directory, problems);
-  const loaded = await loadState(directory, text => problems.push(text));
-  const { state } = loaded;
-  const tail = await readLog(directory, metadata, loaded, problems);
+  const loadedState = await loadState(directory, text => problems.push(text));
+  const { state } = loadedState;
+  const tail = await readLog(directory, metadata, loadedState, problems);
   const entries = tail?.entries() ?? [];
   const store = { archiveFloor: metadata?.archiveFloor, update: () => undefined };
   const archive = await JournalArchive.open(fileSystem, directory, store);
   if (metadata === undefined && (archive.firstSeq ?? 1) > 1) {
-    const before = `journal entries before ${archive.firstSeq} are missing`;
-    problems.push(`${before}; without metadata.json it is unknown whether retention dropped them`);
+    const gapMessage = `journal entries before ${archive.firstSeq} are missing`;
+    problems.push(
+      `${gapMessage}; without metadata.json it is unknown whether retention dropped them`,
+    );
   }
   const log = {
     firstIndex: (tail?.firstIndex ?? state.appliedIndex + 1) as LogIndex,
@@ -87,14 +89,14 @@ export async function inspectDirectory(directory: string): Promise<Inspection> {
   };
   const sources = { state, log, archive, timers: systemTimers };
   await indexLegacyJournal(sources);
-  const last = applyAll(loaded, entries, problems);
+  const last = applyAll(loadedState, entries, problems);
   // Callers expect the current state format, even if an older release wrote the directory.
   upgrade(state);
   return {
     metadata,
-    snapshot: loaded.position,
+    snapshot: loadedState.position,
     log: last && { firstIndex: log.firstIndex, lastIndex: last.index },
-    position: last ?? loaded.position,
+    position: last ?? loadedState.position,
     sources,
     archive,
     problems,
@@ -148,11 +150,11 @@ async function readAndClose(
   options: Parameters<typeof readLogFiles>[0],
   metadata: MetadataDocument | undefined,
 ): Promise<LogFiles> {
-  const opened = new Set<LogFile>();
+  const openedFiles = new Set<LogFile>();
   try {
-    return await readLogFiles(options, metadata?.logFloor, opened);
+    return await readLogFiles(options, metadata?.logFloor, openedFiles);
   } finally {
-    for (const file of opened) await file.close();
+    for (const file of openedFiles) await file.close();
   }
 }
 
@@ -175,8 +177,8 @@ function applyAll(
   let last: Position | undefined;
   for (const entry of entries) {
     if (entry.index > state.appliedIndex + 1) {
-      const missing = `${state.appliedIndex + 1} to ${entry.index - 1}`;
-      problems.push(`log entries ${missing} are missing; later log entries are ignored`);
+      const missingRange = `${state.appliedIndex + 1} to ${entry.index - 1}`;
+      problems.push(`log entries ${missingRange} are missing; later log entries are ignored`);
       return last;
     }
     try {
@@ -205,18 +207,18 @@ export async function* scanJournal(inspection: Inspection): AsyncGenerator<Journ
     archive.lastSeq + 1,
     lastSeq + 1,
   ].sort((a, b) => a - b);
-  let next = firstRetainedSeq(sources);
-  while (next <= lastSeq) {
+  let nextSeq = firstRetainedSeq(sources);
+  while (nextSeq <= lastSeq) {
     try {
-      for await (const batch of readBatches(sources, next, lastSeq)) {
+      for await (const batch of readBatches(sources, nextSeq, lastSeq)) {
         yield { type: 'batch', batch };
-        next = batch.firstSeq + batch.count;
+        nextSeq = batch.firstSeq + batch.count;
       }
     } catch (error) {
       if (!(error instanceof UnreadableJournalError)) throw error;
-      const resumed = resumePoints.find(seq => seq > next) ?? lastSeq + 1;
-      yield { type: 'gap', from: next, to: resumed - 1, reason: error.message };
-      next = resumed;
+      const resumeSeq = resumePoints.find(seq => seq > nextSeq) ?? lastSeq + 1;
+      yield { type: 'gap', from: nextSeq, to: resumeSeq - 1, reason: error.message };
+      nextSeq = resumeSeq;
     }
   }
 }

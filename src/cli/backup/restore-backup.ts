@@ -74,12 +74,14 @@ function selectServers(
   { nodes, path }: LoadedConfiguration,
   requested: readonly string[],
 ): string[] {
-  const known = Object.keys(nodes);
-  const unknown = requested.find(name => !known.includes(name));
-  if (unknown !== undefined) {
-    throw new StartupError(`there is no server "${unknown}" in ${path}; it lists ${known.join()}`);
+  const configuredNames = Object.keys(nodes);
+  const unknownName = requested.find(name => !configuredNames.includes(name));
+  if (unknownName !== undefined) {
+    throw new StartupError(
+      `there is no server "${unknownName}" in ${path}; it lists ${configuredNames.join()}`,
+    );
   }
-  return requested.length === 0 ? known : [...requested];
+  return requested.length === 0 ? configuredNames : [...requested];
 }
 
 type LoadedBackup = { readonly header: BackupHeader; readonly content: DirectoryContent };

@@ -32,20 +32,20 @@ export async function restoreText(path: string, options: { config: string }): Pr
   await withClient(options, async client => {
     await requireEmpty(client);
     bar.start(commands.length, 0);
-    const running = new Set<Promise<void>>();
+    const pendingReplays = new Set<Promise<void>>();
     for (const command of commands) {
-      const done: Promise<void> = replay(client, command).then(hadEffect => {
+      const replayPromise: Promise<void> = replay(client, command).then(hadEffect => {
         if (!hadEffect) refusedCount += 1;
-        running.delete(done);
+        pendingReplays.delete(replayPromise);
         bar.increment();
       });
-      running.add(done);
-      if (running.size >= inFlightMax) await Promise.race(running);
+      pendingReplays.add(replayPromise);
+      if (pendingReplays.size >= inFlightMax) await Promise.race(pendingReplays);
     }
-    await Promise.all(running);
+    await Promise.all(pendingReplays);
   }).finally(() => bar.stop());
-  const refused = refusedCount === 0 ? '' : `; ${refusedCount} of them could not be replayed`;
-  process.stdout.write(`restored from ${commands.length} lines of ${path}${refused}\n`);
+  const refusedSuffix = refusedCount === 0 ? '' : `; ${refusedCount} of them could not be replayed`;
+  process.stdout.write(`restored from ${commands.length} lines of ${path}${refusedSuffix}\n`);
 }
 
 function readCommands(path: string): Transaction[] {

@@ -14,22 +14,22 @@ export function importConfiguration(
   files: readonly string[],
   { config }: { readonly config: string },
 ): void {
-  const parsed = files.map(file => readXmlConfiguration(file, readText(file)));
-  for (const warning of parsed.flatMap(({ warnings }) => warnings)) {
+  const xmlConfigs = files.map(file => readXmlConfiguration(file, readText(file)));
+  for (const warning of xmlConfigs.flatMap(({ warnings }) => warnings)) {
     process.stderr.write(`${warning}\n`);
   }
-  const joined = joinXmlConfigurations(parsed);
-  completeConfiguration(joined, files);
+  const mergedConfig = joinXmlConfigurations(xmlConfigs);
+  completeConfiguration(mergedConfig, files);
   const path = resolve(config);
   try {
-    writeFileSync(path, `${JSON.stringify(joined, null, 2)}\n`, { flag: 'wx' });
+    writeFileSync(path, `${JSON.stringify(mergedConfig, null, 2)}\n`, { flag: 'wx' });
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     const reason =
       code === 'EEXIST' ? 'the file already exists' : `the file cannot be written (${code})`;
     throw new StartupError(`${path}: ${reason}; choose another path with --config FILE`);
   }
-  const names = Object.keys(joined.nodes);
+  const names = Object.keys(mergedConfig.nodes);
   print(`${path}: ${names.length} servers, ${names.join(', ')}`);
   print(`start a server with: gossip-raft server ${names[0]} --config ${config}`);
 }

@@ -9,8 +9,13 @@ type Options = { readonly config: string };
 export const listQueues = (options: Options): Promise<void> =>
   withClient(options, async client => {
     const leaseRead = { consistency: 'lease' } as const;
-    const all = { queue: undefined };
-    const { answer } = await client.query('jobs.queues', all, leaseRead, commandTimeoutMs);
+    const allQueuesQuery = { queue: undefined };
+    const { answer } = await client.query(
+      'jobs.queues',
+      allQueuesQuery,
+      leaseRead,
+      commandTimeoutMs,
+    );
     for (const { name, counts, settings } of answer.queues) {
       const nonZeroCounts = Object.entries(counts).filter(([, count]) => count > 0);
       const summary =

@@ -198,8 +198,8 @@ export async function runKvCommand(
   if (name.toUpperCase() === 'HELP') return kvHelp();
   const command = kvCommands[name.toUpperCase()];
   if (command === undefined) {
-    const known = Object.keys(kvCommands).join(', ');
-    throw new UsageError(`unknown command "${name}"; expected one of ${known}, HELP`);
+    const commandNames = Object.keys(kvCommands).join(', ');
+    throw new UsageError(`unknown command "${name}"; expected one of ${commandNames}, HELP`);
   }
   return await command.run(keys, args);
 }

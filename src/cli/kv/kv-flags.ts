@@ -61,9 +61,9 @@ function getFlagKind(name: string, kinds: FlagKinds): FlagKind {
   const kind = Object.hasOwn(kinds, name) ? kinds[name] : undefined;
   if (kind !== undefined) return kind;
   const names = Object.keys(kinds);
-  const known =
+  const allowedFlagsHint =
     names.length === 0 ? '' : `; expected one of ${names.map(flag => `--${flag}`).join(', ')}`;
-  throw new UsageError(`unknown flag --${name}${known}${didYouMean(name, names)}`);
+  throw new UsageError(`unknown flag --${name}${allowedFlagsHint}${didYouMean(name, names)}`);
 }
 
 function parseFlagValue(name: string, kind: FlagKind, text: string | undefined) {

@@ -120,6 +120,6 @@ const formatLease = ({
   readonly remainingMs?: number | undefined;
   readonly isPrivate: boolean;
 }): string => {
-  const left = remainingMs === undefined ? '' : `, ${formatSeconds(remainingMs)} left`;
-  return `lease ${lease} of ${formatSeconds(ttlMs)}${left}${isPrivate ? ', of one key or lock' : ''}`;
+  const remainingSuffix = remainingMs === undefined ? '' : `, ${formatSeconds(remainingMs)} left`;
+  return `lease ${lease} of ${formatSeconds(ttlMs)}${remainingSuffix}${isPrivate ? ', of one key or lock' : ''}`;
 };

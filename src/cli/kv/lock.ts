@@ -33,19 +33,21 @@ export const runWithLock = (
 ): Promise<void> =>
   withClient(options, async client => {
     const ttlMs = msPerSecond * options.ttl;
-    const held = await acquire(client, name, { ttlMs, waitMs: msPerSecond * options.wait });
-    if (held === undefined) {
+    const heldLock = await acquire(client, name, { ttlMs, waitMs: msPerSecond * options.wait });
+    if (heldLock === undefined) {
       throw new StartupError(
         `lock ${name} is held by another client; try again later or use --wait`,
       );
     }
     try {
-      process.exitCode = await runWhileHeld(client, { ...held, ttlMs }, name, args);
+      process.exitCode = await runWhileHeld(client, { ...heldLock, ttlMs }, name, args);
     } finally {
       // A failed release is harmless: the lock is already lost or will expire.
-      await submitOperation(client, { op: 'keys.release', lock: name, token: held.token }).catch(
-        () => undefined,
-      );
+      await submitOperation(client, {
+        op: 'keys.release',
+        lock: name,
+        token: heldLock.token,
+      }).catch(() => undefined);
     }
   });
 
@@ -81,11 +83,11 @@ const describeFailure = (result: TransactionResult): string =>
 /** Runs the command while renewing the lock. Returns its exit code, or 128 + the signal number. */
 async function runWhileHeld(
   client: ClusterClient,
-  held: HeldLock & { readonly ttlMs: number },
+  heldLock: HeldLock & { readonly ttlMs: number },
   name: string,
   [program = '', ...args]: readonly string[],
 ): Promise<number> {
-  const env = { ...process.env, LOCK_NAME: name, LOCK_TOKEN: String(held.token) };
+  const env = { ...process.env, LOCK_NAME: name, LOCK_TOKEN: String(heldLock.token) };
   const child = spawn(program, args, { stdio: 'inherit', env });
   const exited = new Promise<number>((resolve, reject) => {
     child.once('error', ({ message }) => {
@@ -102,7 +104,7 @@ async function runWhileHeld(
     if (signal !== 'SIGINT' || !process.stdin.isTTY) child.kill(signal);
   };
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, forwardSignal);
-  const stopRenewing = keepAlive(client, held, () => terminateOnLockLoss(child, name));
+  const stopRenewing = keepAlive(client, heldLock, () => terminateOnLockLoss(child, name));
   return await exited.finally(stopRenewing);
 }
 

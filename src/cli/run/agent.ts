@@ -51,9 +51,9 @@ export async function runAgent(name: string): Promise<void> {
   const [configuration] = (await once(process, 'message')) as [LoadedConfiguration];
   const directory = join(resolveOutputRoot(configuration.dataRoot, name), 'services', name);
   mkdirSync(directory, { recursive: true, mode: 0o700 });
-  const starting = startAgent(name, configuration, directory);
-  stopOnSignal(async () => (await starting).close(), { outlivesParent: true });
-  const { agent } = await starting;
+  const agentPromise = startAgent(name, configuration, directory);
+  stopOnSignal(async () => (await agentPromise).close(), { outlivesParent: true });
+  const { agent } = await agentPromise;
   const sendHeartbeat = (): void => {
     if (hasServer) process.send?.('heartbeat', undefined, undefined, () => undefined);
   };
@@ -147,9 +147,14 @@ export async function sweepLogs(
   logs: InstanceLogs,
   agent: Pick<Agent, 'instances'>,
 ): Promise<void> {
-  const all = { node: undefined };
+  const allNodesQuery = { node: undefined };
   const leaseRead = { consistency: 'lease' } as const;
-  const response = await client.query('services.instances', all, leaseRead, queryTimeoutMs);
+  const response = await client.query(
+    'services.instances',
+    allNodesQuery,
+    leaseRead,
+    queryTimeoutMs,
+  );
   // Also keep the logs of local instances that started after the query.
   logs.sweep(new Set([...response.answer.instances.map(({ id }) => id), ...agent.instances]));
 }

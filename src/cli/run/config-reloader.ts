@@ -9,7 +9,7 @@ import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import type { EventLevel } from '../../common/events/messages.ts';
 import type { MemberChange, NodeId } from '../../common/types.ts';
-import { type OwnHost, withOwnHost } from '../../config/environment.ts';
+import { type HostOverride, withOwnHost } from '../../config/environment.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import { watchConfiguration } from '../../config/watch-configuration.ts';
 
@@ -24,16 +24,16 @@ type Nodes = LoadedConfiguration['nodes'];
 function diffMembers(before: Nodes, after: Nodes): MemberChange[] {
   const put = Object.entries(after)
     .filter(([id, node]) => {
-      const old = before[id];
-      return old === undefined || encodeAddress(old) !== encodeAddress(node);
+      const oldAddress = before[id];
+      return oldAddress === undefined || encodeAddress(oldAddress) !== encodeAddress(node);
     })
     .map(([id, node]) => ({
       type: 'put' as const,
       id: id as NodeId,
       address: formatAddress(node),
     }));
-  const removed = Object.keys(before).filter(id => after[id] === undefined);
-  return [...put, ...removed.map(id => ({ type: 'remove' as const, id: id as NodeId }))];
+  const removedIds = Object.keys(before).filter(id => after[id] === undefined);
+  return [...put, ...removedIds.map(id => ({ type: 'remove' as const, id: id as NodeId }))];
 }
 
 /** Settings that a server reads only at startup. */
@@ -83,7 +83,7 @@ export type ReloadableServer = {
 export class ConfigReloader {
   readonly #initial: LoadedConfiguration;
   readonly #server: ReloadableServer;
-  readonly #own: OwnHost;
+  readonly #ownHost: HostOverride;
   readonly #unwatch: () => void;
   /** The server list at startup or at the last accepted proposal. */
   #accepted: Nodes;
@@ -94,10 +94,10 @@ export class ConfigReloader {
   /** The last message logged per topic, so that saving the file again does not repeat it. */
   readonly #lastLogged = new Map<string, string>();
 
-  constructor(configuration: LoadedConfiguration, server: ReloadableServer, own: OwnHost) {
+  constructor(configuration: LoadedConfiguration, server: ReloadableServer, own: HostOverride) {
     this.#initial = configuration;
     this.#server = server;
-    this.#own = own;
+    this.#ownHost = own;
     this.#accepted = configuration.nodes;
     this.#desired = withOwnHost(configuration.nodes, own);
     this.#lastLogged.set('warnings', configuration.warnings.join('; '));
@@ -124,7 +124,7 @@ export class ConfigReloader {
     this.#lastLogged.delete('invalid');
     this.#logOnce('ignored', 'warn', formatRestartWarning(this.#initial, changed));
     this.#logOnce('warnings', 'warn', changed.warnings.join('; '));
-    this.#desired = withOwnHost(changed.nodes, this.#own);
+    this.#desired = withOwnHost(changed.nodes, this.#ownHost);
     this.#pause.abort();
     this.#startProposing();
   }
@@ -154,7 +154,7 @@ export class ConfigReloader {
   async #submit(changes: readonly MemberChange[]): Promise<PendingChange | undefined> {
     const text = changes.map(formatChange).join(', ');
     const security = clientSecurity(this.#initial, {
-      identity: { kind: 'server', name: this.#own.id },
+      identity: { kind: 'server', name: this.#ownHost.id },
     });
     let directory: ServerDirectory | undefined;
     try {

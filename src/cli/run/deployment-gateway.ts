@@ -67,7 +67,7 @@ async function deploy(text: Uint8Array, sender: Sender): Promise<readonly string
   await collectLoadReports(client, workloads, commandTimeoutMs);
   const { placed, isChanged } = await runOperation(client, { op: 'services.deploy', ...desired });
   const services = listPlacedServices(desired.units, placed);
-  const unplaced = desired.units
+  const unplacedUnits = desired.units
     .flatMap(unit => unit.services)
     .filter(name => !services.some(({ service }) => service === name));
   return [
@@ -75,7 +75,7 @@ async function deploy(text: Uint8Array, sender: Sender): Promise<readonly string
       placement =>
         `accepted ${placement.service} ${placement.instance} -> ${formatPlacement(placement)}`,
     ),
-    ...unplaced.map(service => `accepted ${service}`),
+    ...unplacedUnits.map(service => `accepted ${service}`),
     ...(isChanged ? [] : ['nothing has changed']),
     ...warnings.map(warning => `warning: ${warning}`),
   ];
@@ -91,12 +91,12 @@ async function assertNoServiceRemoved(
 ): Promise<void> {
   const leaseRead = { consistency: 'lease' } as const;
   const { answer } = await client.query('services.get', { name }, leaseRead, commandTimeoutMs);
-  const declared = units.flatMap(({ services }) => services);
-  const deployed = answer.found?.plan.units.flatMap(({ unit }) => unit.services) ?? [];
-  const missing = deployed.filter(service => !declared.includes(service));
-  if (missing.length === 0) return;
+  const declaredServices = units.flatMap(({ services }) => services);
+  const deployedServices = answer.found?.plan.units.flatMap(({ unit }) => unit.services) ?? [];
+  const omittedServices = deployedServices.filter(service => !declaredServices.includes(service));
+  if (omittedServices.length === 0) return;
   const detail =
-    `the document may be incomplete and would remove ${missing.join(', ')} from ${name}; ` +
+    `the document may be incomplete and would remove ${omittedServices.join(', ')} from ${name}; ` +
     'to end it, half-close the connection or send the line "..."';
   throw new RequestProblem('aborted', detail, '');
 }

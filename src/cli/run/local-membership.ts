@@ -67,7 +67,7 @@ export async function reconcileAsServer(
  */
 export class LocalMembership {
   readonly #options: Options;
-  readonly #retiring = new Map<string, ChildProcess | undefined>();
+  readonly #retiringServers = new Map<string, ChildProcess | undefined>();
 
   constructor(options: Options) {
     this.#options = options;
@@ -101,13 +101,15 @@ export class LocalMembership {
   async #step(): Promise<string | undefined> {
     const { client, configuration } = this.#options;
     const view = await fetchClusterView(client);
-    const responding = view.members.filter(
+    const respondingMembers = view.members.filter(
       ({ standing, reachable, fact }) =>
         standing === 'voter' && reachable && fact?.role !== 'fresh',
     );
-    if (responding.length === 0) return view.reason;
+    if (respondingMembers.length === 0) return view.reason;
     // Another cluster with the same name may be using our ports. Its membership must not change.
-    if (!responding.some(({ id, fact }) => fact?.directoryId === this.#readDirectoryId(id))) {
+    if (
+      !respondingMembers.some(({ id, fact }) => fact?.directoryId === this.#readDirectoryId(id))
+    ) {
       throw this.#failure('the configured ports belong to a cluster with another data directory');
     }
     for (const member of view.members) this.#retireIfUnlisted(member);
@@ -115,27 +117,32 @@ export class LocalMembership {
     const voters = view.members.filter(member => member.standing === 'voter' && !member.isLeaving);
     const isDone =
       Object.keys(configuration.nodes).every(id => voters.some(voter => voter.id === id)) &&
-      !view.members.some(({ id }) => this.#retiring.has(id));
+      !view.members.some(({ id }) => this.#retiringServers.has(id));
     return isDone ? undefined : this.#propose(view);
   }
 
   async #propose({ members, changes: pending, reason }: ClusterView): Promise<string> {
     const { client, configuration, log, isCancelled } = this.#options;
-    const staying = members.filter(({ isLeaving }) => !isLeaving).map(({ id }) => id as NodeId);
-    const retiring = members.filter(({ id }) => this.#retiring.has(id));
+    const remainingIds = members
+      .filter(({ isLeaving }) => !isLeaving)
+      .map(({ id }) => id as NodeId);
+    const retiringMembers = members.filter(({ id }) => this.#retiringServers.has(id));
     const changes: MemberChange[] = [
       ...Object.entries(configuration.nodes)
-        .filter(([id]) => !staying.includes(id as NodeId))
+        .filter(([id]) => !remainingIds.includes(id as NodeId))
         // A renamed server can join only after the old name has released the address.
         .filter(
-          ([, node]) => !retiring.some(old => isSameEndpoint(parseAddress(old.address), node)),
+          ([, node]) =>
+            !retiringMembers.some(old => isSameEndpoint(parseAddress(old.address), node)),
         )
         .map(([id, node]) => ({
           type: 'put' as const,
           id: id as NodeId,
           address: encodeAddress(node),
         })),
-      ...staying.filter(id => this.#retiring.has(id)).map(id => ({ type: 'remove' as const, id })),
+      ...remainingIds
+        .filter(id => this.#retiringServers.has(id))
+        .map(id => ({ type: 'remove' as const, id })),
     ];
     if (changes.length === 0 || isCancelled?.() === true) return pending.join('; ') || reason;
     try {
@@ -153,9 +160,10 @@ export class LocalMembership {
 
   #retireIfUnlisted({ id, address, reachable, isFollowing }: MemberView): void {
     const { nodes, path, dataRoot } = this.#options.configuration;
-    if (nodes[id] !== undefined || reachable || isFollowing || this.#retiring.has(id)) return;
+    if (nodes[id] !== undefined || reachable || isFollowing || this.#retiringServers.has(id))
+      return;
     if (this.#readDirectoryId(id) === undefined) return;
-    this.#retiring.set(id, undefined);
+    this.#retiringServers.set(id, undefined);
     if (Object.values(nodes).some(node => isSameEndpoint(node, parseAddress(address)))) return;
     const flags = [id, '--config', path, '--data-dir', dataRoot, '--unlisted-address', address];
     const child = spawn(process.execPath, [...nodeFlags, mainPath, 'server', ...flags], {
@@ -163,7 +171,7 @@ export class LocalMembership {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     });
     child.on('error', ({ message }) => this.#options.log(`cannot start ${id}: ${message}`));
-    this.#retiring.set(id, child);
+    this.#retiringServers.set(id, child);
   }
 
   /**
@@ -180,7 +188,7 @@ export class LocalMembership {
   }
 
   get #running(): ChildProcess[] {
-    return [...this.#retiring.values()]
+    return [...this.#retiringServers.values()]
       .flatMap(child => child ?? [])
       .filter(({ exitCode, signalCode }) => exitCode === null && signalCode === null);
   }

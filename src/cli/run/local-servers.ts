@@ -59,12 +59,12 @@ export class LocalServers {
   /** Sets the list of configured servers and starts those that are not running. */
   setDesired(names: readonly string[]): void {
     if (this.#isStopping) return;
-    const before = this.#desired;
+    const previousServers = this.#desired;
     this.#desired = names;
     for (const name of names) {
       const server = this.#servers.get(name);
       if (server === undefined) this.#start(name, newServer());
-      else if (server.child !== undefined) server.isRelisted = !before.includes(name);
+      else if (server.child !== undefined) server.isRelisted = !previousServers.includes(name);
       else if (server.restart === undefined) this.#start(name, { ...server, crashTimesMs: [] });
     }
   }

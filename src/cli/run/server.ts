@@ -44,11 +44,11 @@ function resolveAddresses(
   { ownHost: host, bind }: ServerSettings,
   { unlistedAddress }: ServeOptions,
 ) {
-  const all = unlistedAddress === undefined ? nodes : { ...nodes, [id]: unlistedAddress };
+  const allNodes = unlistedAddress === undefined ? nodes : { ...nodes, [id]: unlistedAddress };
   // Announcing a wildcard would make every peer connect to its own machine.
-  const own = { id, host: host !== undefined && isWildcard(host) ? undefined : host };
+  const ownHost = { id, host: host !== undefined && isWildcard(host) ? undefined : host };
   const wildcard = host !== undefined && isWildcard(host) ? { host } : undefined;
-  return { own, nodes: withOwnHost(all, own), bind: bind ?? wildcard };
+  return { own: ownHost, nodes: withOwnHost(allNodes, ownHost), bind: bind ?? wildcard };
 }
 
 /** `gossip-raft server NAME`: runs one server until a signal stops it. */
@@ -61,11 +61,11 @@ export async function serve(options: ServeOptions): Promise<void> {
   const settings = serverSettings(configuration.path, process.env);
   const faults = readFaultOptions(process.env);
   const nodeId = options.name ?? configuration.ownServer ?? throwMissingName(configuration);
-  const { own, nodes, bind } = resolveAddresses(configuration, nodeId, settings, options);
+  const { own: ownHost, nodes, bind } = resolveAddresses(configuration, nodeId, settings, options);
   const local = { ...configuration, localServer: bind && { id: nodeId, bind } };
   const dataRoot =
     options.dataDir === undefined ? configuration.dataRoot : resolve(options.dataDir);
-  const starting = runServer({
+  const serverPromise = runServer({
     nodeId,
     configuration: { ...configuration, nodes },
     dataRoot,
@@ -79,10 +79,10 @@ export async function serve(options: ServeOptions): Promise<void> {
     onRemoved: () => {
       notifyParent('removed');
       // The removal can arrive before startup has finished.
-      starting.then(() => stop()).then(() => process.exit(0), fail);
+      serverPromise.then(() => stop()).then(() => process.exit(0), fail);
     },
   });
-  const server = await starting;
+  const server = await serverPromise;
   if (faults !== undefined)
     server.say('warn', `fault injection is enabled: ${describeFaults(faults)}`);
   // The embedded gateway reaches this server over the network, like a standalone gateway.
@@ -107,7 +107,7 @@ export async function serve(options: ServeOptions): Promise<void> {
       throw error;
     });
   }
-  const reloader = new ConfigReloader(configuration, server, own);
+  const reloader = new ConfigReloader(configuration, server, ownHost);
   onClusterShutdown(server.silence);
   stopOnSignal(() => {
     reloader.stop();

@@ -60,7 +60,7 @@ export async function inviteMember(server: string, options: Options): Promise<vo
     const servers = await listMembers(client, configuration);
     assertUnused(servers, name, endpoint);
     const secret = createInvitationSecret();
-    const sealed = sealJoinFiles(secret, {
+    const sealedFiles = sealJoinFiles(secret, {
       ...pair,
       name,
       address: formatAddress(endpoint),
@@ -74,7 +74,7 @@ export async function inviteMember(server: string, options: Options): Promise<vo
       op: 'auth.invite',
       name,
       proofHash: deriveProof(secret),
-      sealed: toByteString(sealed),
+      sealed: toByteString(sealedFiles),
       ttlMs: 1000 * options.ttl,
     });
     // Keep a copy in the TLS directory, so that a later CA rotation reissues this certificate too.

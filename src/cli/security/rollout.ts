@@ -65,8 +65,8 @@ function checkMember(local: LocalState, member: RolloutMember): string[] {
   }
   if (security.mode !== local.mode) return [`is in mode "${security.mode}", not "${local.mode}"`];
   if (security.isRevoked) return ['has a revoked certificate; run "gossip-raft tls issue"'];
-  const trusted = security.authorities.map(({ fingerprint }) => fingerprint);
-  if (trusted.sort().join() !== local.authorities.toSorted().join()) {
+  const trustedFingerprints = security.authorities.map(({ fingerprint }) => fingerprint);
+  if (trustedFingerprints.sort().join() !== local.authorities.toSorted().join()) {
     return ['has a different ca.pem; copy the current one to it'];
   }
   return isFollowing ? [] : ['is not following a leader'];

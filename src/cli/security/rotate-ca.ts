@@ -38,11 +38,11 @@ export async function startRotation(
       `a rotation is in progress (${nextCaFile(tls)} exists); continue with "reissue" or "finish"`,
     );
   }
-  const trusted = readCaBundle(tls);
+  const trustedCas = readCaBundle(tls);
   const { chain, key } = await chooseNextCa(clusterName, options.caCert);
   writeFiles([
     ...(key === undefined ? [] : [{ path: nextKeyFile(tls), content: key, isSecret: true }]),
-    { path: caFile(tls), content: formatCertificates([...trusted, ...chain]) },
+    { path: caFile(tls), content: formatCertificates([...trustedCas, ...chain]) },
     { path: nextCaFile(tls), content: formatCertificates(chain) },
   ]);
   print(`${caFile(tls)} now holds the old and the new CA. Copy it to every machine and client.`);
@@ -78,16 +78,16 @@ export async function reissueCertificates(
 export function finishRotation(options: Options): void {
   const configuration = loadSecuredConfiguration(options.config);
   const { tls } = configuration.security;
-  const next = parseCertificates(readNextCa(tls), nextCaFile(tls));
+  const nextCas = parseCertificates(readNextCa(tls), nextCaFile(tls));
   for (const identity of listIdentities(configuration)) {
     const { cert } = identityFiles(tls, identity);
-    if (existsSync(cert) && findTrustPath(readChain(cert), next) !== undefined) continue;
+    if (existsSync(cert) && findTrustPath(readChain(cert), nextCas) !== undefined) continue;
     throw new StartupError(
       `${formatIdentity(identity)} has no certificate from the new CA and would be locked out; ` +
         'run "gossip-raft tls rotate-ca reissue" first',
     );
   }
-  writeFiles([{ path: caFile(tls), content: formatCertificates(next) }]);
+  writeFiles([{ path: caFile(tls), content: formatCertificates(nextCas) }]);
   rmSync(nextCaFile(tls));
   print(`${caFile(tls)} now holds only the new CA. Copy it to every machine and client.`);
 }

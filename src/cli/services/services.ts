@@ -82,8 +82,13 @@ async function deployNow(client: ClusterClient, desired: DesiredDeployment): Pro
 
 export const listServices = (options: Options): Promise<void> =>
   withClient(options, async client => {
-    const all = { node: undefined };
-    const { answer } = await client.query('services.instances', all, leaseRead, commandTimeoutMs);
+    const allNodesQuery = { node: undefined };
+    const { answer } = await client.query(
+      'services.instances',
+      allNodesQuery,
+      leaseRead,
+      commandTimeoutMs,
+    );
     for (const instance of answer.instances)
       printRow(instance.deployment, ...instanceColumns(instance));
   });

@@ -2,7 +2,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import {
   type Endpoint,
   findAddressError,
-  hostRule,
+  invalidHostMessage,
   parseAddress,
   parseHost,
 } from '../../common/addresses.ts';
@@ -126,7 +126,7 @@ export const integerParser =
 
 export function parseHostArgument(text: string): string {
   const host = parseHost(text);
-  if (host === undefined) throw new InvalidArgumentError(hostRule);
+  if (host === undefined) throw new InvalidArgumentError(invalidHostMessage);
   return host;
 }
 

@@ -124,7 +124,7 @@ function send({ url, agent, token, request }: Target & Pick<Load, 'request'>): P
       'content-length': body.length,
       ...(token !== undefined && { authorization: `Bearer ${token}` }),
     };
-    const outgoing = requestOver(`${url}${path}`, { agent, method, headers }, response => {
+    const httpRequest = requestOver(`${url}${path}`, { agent, method, headers }, response => {
       const isSuccess = (response.statusCode ?? 500) < 300;
       let detail = '';
       if (isSuccess) response.resume();
@@ -140,15 +140,15 @@ function send({ url, agent, token, request }: Target & Pick<Load, 'request'>): P
         else reject(new StartupError(`${url} responded with HTTP ${response.statusCode}${detail}`));
       });
     });
-    outgoing.once('error', error => {
+    httpRequest.once('error', error => {
       const advice = describeTlsError(error) ?? 'start a cluster first';
       reject(new StartupError(`${url} cannot be reached (${error.message}); ${advice}`));
     });
     const timer = setTimeout(
-      () => outgoing.destroy(new Error(`no response within ${requestTimeoutMs} ms`)),
+      () => httpRequest.destroy(new Error(`no response within ${requestTimeoutMs} ms`)),
       requestTimeoutMs,
     );
-    outgoing.once('close', () => clearTimeout(timer));
-    outgoing.end(body);
+    httpRequest.once('close', () => clearTimeout(timer));
+    httpRequest.end(body);
   });
 }

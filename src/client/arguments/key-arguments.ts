@@ -29,18 +29,20 @@ function findSelectorProblem(selector: Selector): string | undefined {
   if (selector.prefix !== undefined) {
     return hasBound ? 'expected either "prefix" or "start" and "end", not both' : undefined;
   }
-  const [unset] = undefinedFields(selector);
-  return hasBound || unset === undefined
+  const [unsetField] = undefinedFields(selector);
+  return hasBound || unsetField === undefined
     ? undefined
-    : `but "${unset}" is undefined; ${allKeysHint}`;
+    : `but "${unsetField}" is undefined; ${allKeysHint}`;
 }
 
 function findDeleteProblem(selector: Selector): string | undefined {
   const { prefix, start, end } = selector;
   if (prefix || (start === '' && end === '')) return undefined;
   if (!start && !end) return `expected a non-empty "prefix", "start" or "end"; ${allKeysHint}`;
-  const unset = undefinedFields(selector).find(name => name !== 'prefix');
-  return unset === undefined ? undefined : `but "${unset}" is undefined; pass '' for no bound`;
+  const unsetField = undefinedFields(selector).find(name => name !== 'prefix');
+  return unsetField === undefined
+    ? undefined
+    : `but "${unsetField}" is undefined; pass '' for no bound`;
 }
 
 const toRefinement =

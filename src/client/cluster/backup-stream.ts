@@ -144,21 +144,21 @@ function unreadableError(
 
 /** Yields parts up to the next end marker. Throws if they do not match the marker's totals. */
 async function* readSection(replies: Replies): AsyncGenerator<BackupItem> {
-  const joiner = new ChunkAssembler();
-  const count = new BackupCounter();
+  const assembler = new ChunkAssembler();
+  const counter = new BackupCounter();
   for (;;) {
     const { piece, end, refused } = await nextReply(replies, idleTimeoutMs);
     if (refused) throw new Error(refused.detail);
     if (end?.totals) {
-      assertTotalsMatch(count.totals, end.totals);
-      if (!joiner.isIdle) throw new CorruptBackupError('a backup item is incomplete');
+      assertTotalsMatch(counter.totals, end.totals);
+      if (!assembler.isIdle) throw new CorruptBackupError('a backup item is incomplete');
       if (end.gap !== '') throw new Error(end.gap);
       return;
     }
     if (!piece) throw new Error('the server sent an unknown message type');
-    const part = joiner.add(readBackupChunk(piece));
+    const part = assembler.add(readBackupChunk(piece));
     if (part === undefined) continue;
-    count.add(part);
+    counter.add(part);
     yield part;
   }
 }

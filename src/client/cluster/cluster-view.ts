@@ -40,28 +40,33 @@ export async function fetchClusterView(
   client: ClusterClient,
   options: { readonly wantsQueues?: boolean } = {},
 ): Promise<ClusterView> {
-  const legacy: string[] = [];
+  const legacyServers: string[] = [];
   const causes: string[] = [];
   const describeAll = (servers: readonly ServerAddress[]) =>
     Promise.all(
       servers.map(({ id }) =>
         client.describe(id, describeTimeoutMs, options).catch((error: unknown) => {
-          if (isLegacyRejection(error)) legacy.push(id);
+          if (isLegacyRejection(error)) legacyServers.push(id);
           if (hasKnownCause(error, id)) causes.push(error.message);
           return undefined;
         }),
       ),
     );
-  const known = client.servers;
-  const responses = await describeAll(known);
+  const knownServers = client.servers;
+  const responses = await describeAll(knownServers);
   // The responses can reveal more members, which would otherwise be reported as unreachable.
-  const discovered = client.servers.filter(({ id }) => !known.some(server => server.id === id));
-  responses.push(...(await describeAll(discovered)));
+  const newServers = client.servers.filter(
+    ({ id }) => !knownServers.some(server => server.id === id),
+  );
+  responses.push(...(await describeAll(newServers)));
   const descriptions = responses.flatMap(response => (response === undefined ? [] : [response]));
   const merged = mergeViews(client.servers, descriptions);
-  const view = { ...merged, reason: [merged.reason, ...causes.sort().slice(0, 1)].join('; ') };
-  if (view.leader !== undefined || legacy.length === 0) return view;
-  const names = legacy.sort((a, b) => a.localeCompare(b)).join(', ');
+  const view = {
+    ...merged,
+    reason: [merged.reason, ...causes.sort((a, b) => a.localeCompare(b)).slice(0, 1)].join('; '),
+  };
+  if (view.leader !== undefined || legacyServers.length === 0) return view;
+  const names = legacyServers.sort((a, b) => a.localeCompare(b)).join(', ');
   const reason = `the cluster is being upgraded: waiting for ${names}, still running version 0.1`;
   return { ...view, reason, hasUpgradeOutage: true };
 }
@@ -87,8 +92,9 @@ export function mergeViews(
   const config = newestConfig(descriptions);
   const leader = findLeader(descriptions);
   const members = servers.map(server => buildMemberView(server, config, descriptions, leader));
-  const freshest = leader ?? descriptions.toSorted((a, b) => appliedIndex(b) - appliedIndex(a))[0];
-  const outage = freshest?.upgradeOutage;
+  const freshestServer =
+    leader ?? descriptions.toSorted((a, b) => appliedIndex(b) - appliedIndex(a))[0];
+  const outage = freshestServer?.upgradeOutage;
   return {
     ...assessHealth(members, leader?.server),
     ...(outage === undefined ? {} : { health: 'RED', reason: outage, survives: 0 }),
@@ -100,9 +106,9 @@ export function mergeViews(
     changes: [...describeChanges(members), ...listPendingChanges(descriptions)],
     clusterId: config?.clusterId,
     callers: leader?.callers ?? [],
-    queues: freshest?.queues ?? [],
-    omittedQueues: freshest?.omittedQueues ?? 0,
-    staleJobTokens: freshest?.staleJobTokens ?? 0,
+    queues: freshestServer?.queues ?? [],
+    omittedQueues: freshestServer?.omittedQueues ?? 0,
+    staleJobTokens: freshestServer?.staleJobTokens ?? 0,
     foreigners: descriptions.flatMap(({ server, foreigners }) =>
       foreigners.map(peer => ({ ...peer, metBy: server })),
     ),
@@ -125,15 +131,16 @@ const describeChanges = (members: readonly MemberView[]): string[] =>
   });
 
 function describeRemoval({ id }: MemberView, members: readonly MemberView[]): string {
-  const joining = members.filter(
+  const joiningMembers = members.filter(
     ({ standing, isLeaving }) => !isLeaving && (standing === 'awaited' || standing === 'learner'),
   );
-  if (joining.length > 0) return `${id} will be removed once ${joinNames(joining)} can vote`;
-  const disconnected = members.filter(
+  if (joiningMembers.length > 0)
+    return `${id} will be removed once ${joinNames(joiningMembers)} can vote`;
+  const disconnectedVoters = members.filter(
     member => member.standing === 'voter' && !member.isLeaving && !member.isFollowing,
   );
-  if (disconnected.length > 0)
-    return `${id} will be removed once ${joinNames(disconnected)} can reach the leader`;
+  if (disconnectedVoters.length > 0)
+    return `${id} will be removed once ${joinNames(disconnectedVoters)} can reach the leader`;
   return `${id} is leaving`;
 }
 
@@ -154,8 +161,8 @@ function describePendingJoin(
 function describeCatchUp({ id, fact }: MemberView, members: readonly MemberView[]): string {
   if (fact?.role === 'fresh')
     return `${id} started with another data directory: replace the member`;
-  const last = Math.max(0, ...members.map(member => member.fact?.last.index ?? 0));
-  return `${id} is catching up: it has ${fact?.durable.index ?? 0} of ${last} entries`;
+  const lastIndex = Math.max(0, ...members.map(member => member.fact?.last.index ?? 0));
+  return `${id} is catching up: it has ${fact?.durable.index ?? 0} of ${lastIndex} entries`;
 }
 
 const joinNames = (members: readonly MemberView[]): string =>

@@ -32,13 +32,13 @@ export function assessHealth(
     };
   }
   const voters = members.filter(({ standing }) => standing === 'voter');
-  const following = voters.filter(({ isFollowing }) => isFollowing);
-  if (following.length < quorumSize(voters.length)) {
+  const followingVoters = voters.filter(({ isFollowing }) => isFollowing);
+  if (followingVoters.length < quorumSize(voters.length)) {
     const text = `the leader ${leader} has no quorum`;
     return { health: 'RED', reason: joinReasons(text, reason), survives: 0 };
   }
-  const healthy = following.filter(canVoteAndStore);
-  const survives = Math.max(0, healthy.length - quorumSize(voters.length));
+  const healthyVoters = followingVoters.filter(canVoteAndStore);
+  const survives = Math.max(0, healthyVoters.length - quorumSize(voters.length));
   if (problems.length > 0) return { health: 'YELLOW', reason, survives };
   const servers = voters.length === 1 ? 'the server is' : `all ${voters.length} servers are`;
   return { health: 'GREEN', reason: `${servers} healthy`, survives };
@@ -94,10 +94,10 @@ const listedFilesMax = 3;
 
 function describeCorruption({ damagedFiles }: MemberView): string[] {
   if (damagedFiles.length === 0) return [];
-  const listed = damagedFiles.slice(0, listedFilesMax).join(', ');
-  const more = damagedFiles.length - listedFilesMax;
-  const rest = more > 0 ? ` and ${more} more` : '';
-  return [`has corrupt files (${listed}${rest})`];
+  const listedFiles = damagedFiles.slice(0, listedFilesMax).join(', ');
+  const omittedCount = damagedFiles.length - listedFilesMax;
+  const rest = omittedCount > 0 ? ` and ${omittedCount} more` : '';
+  return [`has corrupt files (${listedFiles}${rest})`];
 }
 
 /** Reports a member that is unreachable, partitioned or not participating. */
@@ -116,9 +116,10 @@ function describeConnectivity(member: MemberView, leader: string | undefined): s
 function formatProblems(
   problems: readonly { readonly id: string; readonly text: string }[],
 ): string {
-  const names = new Map<string, string[]>();
-  for (const { id, text } of problems) names.set(text, [...(names.get(text) ?? []), id]);
-  return [...names]
+  const idsByProblem = new Map<string, string[]>();
+  for (const { id, text } of problems)
+    idsByProblem.set(text, [...(idsByProblem.get(text) ?? []), id]);
+  return [...idsByProblem]
     .map(([text, ids]) => `${ids.join(', ')} ${ids.length === 1 ? text : pluralize(text)}`)
     .join('; ');
 }

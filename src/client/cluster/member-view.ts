@@ -120,9 +120,11 @@ function describeTimingMismatch(
   leaderTiming: Timing | undefined,
 ): string | undefined {
   if (timing === undefined || leaderTiming === undefined) return undefined;
-  const differing = timingNames.filter(name => timing[name] !== leaderTiming[name]);
-  if (differing.length === 0) return undefined;
-  const parts = differing.map(name => `${name} ${timing[name]} instead of ${leaderTiming[name]}`);
+  const differingSettings = timingNames.filter(name => timing[name] !== leaderTiming[name]);
+  if (differingSettings.length === 0) return undefined;
+  const parts = differingSettings.map(
+    name => `${name} ${timing[name]} instead of ${leaderTiming[name]}`,
+  );
   return `has different timing settings from the leader (${parts.join(', ')})`;
 }
 

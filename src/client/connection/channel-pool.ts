@@ -64,9 +64,9 @@ export class ChannelPool {
     open: (client: ClientToServerClient) => Stream,
     channels: Channel[] = this.#channels,
   ): Stream {
-    const free = channels.find(({ streamCount }) => streamCount < longStreamsMax);
-    const channel = free ?? { client: this.#connect(), streamCount: 0 };
-    if (free === undefined) channels.push(channel);
+    const availableChannel = channels.find(({ streamCount }) => streamCount < longStreamsMax);
+    const channel = availableChannel ?? { client: this.#connect(), streamCount: 0 };
+    if (availableChannel === undefined) channels.push(channel);
     const stream = open(channel.client);
     channel.streamCount += 1;
     return stream.once('status', () => {
@@ -109,8 +109,10 @@ export class ChannelPool {
     this.#calls.add(call);
     call.once('status', (result: StatusObject) => {
       this.#calls.delete(call);
-      const isOutdated = result.code === status.OK || result.details.includes('ECONNREFUSED');
-      this.#tlsFailure = isOutdated ? undefined : (describeTlsFailure(result) ?? this.#tlsFailure);
+      const clearsTlsFailure = result.code === status.OK || result.details.includes('ECONNREFUSED');
+      this.#tlsFailure = clearsTlsFailure
+        ? undefined
+        : (describeTlsFailure(result) ?? this.#tlsFailure);
     });
   }
 }

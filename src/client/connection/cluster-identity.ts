@@ -34,14 +34,14 @@ export class ClusterIdentity {
     for (const server of this.#reportedIds.keys()) {
       if (!servers.includes(server)) this.#reportedIds.delete(server);
     }
-    const [best] = [...this.#countVotes()].sort(([, a], [, b]) => b - a);
-    if (best === undefined || best[0] === this.#clusterId) return false;
-    const isMajority = best[1] > servers.length / 2;
+    const [topVote] = [...this.#countVotes()].sort(([, a], [, b]) => b - a);
+    if (topVote === undefined || topVote[0] === this.#clusterId) return false;
+    const isMajority = topVote[1] > servers.length / 2;
     // If no cluster ID is known and all requests have finished, the most common ID wins. Replacing
     // a known ID takes a majority of the servers.
-    const isEnough = isMajority || (isFinal && !this.isKnown);
-    if (isEnough) [this.#clusterId] = best;
-    return isEnough;
+    const hasEnoughVotes = isMajority || (isFinal && !this.isKnown);
+    if (hasEnoughVotes) [this.#clusterId] = topVote;
+    return hasEnoughVotes;
   }
 
   #countVotes(): ReadonlyMap<string, number> {

@@ -67,16 +67,16 @@ export class LeaderFinder {
    * undefined only if there are no servers or the search exceeds `remainingMs`.
    */
   find(successor?: string, remainingMs?: number): Promise<ServerConnection | undefined> {
-    const hinted = this.#directory.connections.find(({ id }) => id === successor);
-    if (hinted !== undefined) return Promise.resolve(hinted);
-    this.#search ??= this.#run().finally(() => {
+    const hintedConnection = this.#directory.connections.find(({ id }) => id === successor);
+    if (hintedConnection !== undefined) return Promise.resolve(hintedConnection);
+    this.#search ??= this.#searchForLeader().finally(() => {
       this.#search = undefined;
     });
     if (remainingMs === undefined) return this.#search;
     return Promise.race([this.#search, wait(remainingMs, undefined, { ref: false })]);
   }
 
-  async #run(): Promise<ServerConnection | undefined> {
+  async #searchForLeader(): Promise<ServerConnection | undefined> {
     const { connections } = this.#directory;
     const results = await probeAll(connections, this.#nextBackoffMs());
     const [leader] = results
@@ -90,8 +90,8 @@ export class LeaderFinder {
       this.#searchCount = 0;
       return leader.connection;
     }
-    const alive = results.map(({ connection }) => connection);
-    const candidates = alive.length > 0 ? alive : connections;
+    const liveConnections = results.map(({ connection }) => connection);
+    const candidates = liveConnections.length > 0 ? liveConnections : connections;
     this.#fallbackIndex += 1;
     return candidates[this.#fallbackIndex % candidates.length];
   }
@@ -115,9 +115,9 @@ export class LeaderFinder {
  */
 function probeAll(
   connections: readonly ServerConnection[],
-  atLeastMs: number,
+  minDurationMs: number,
 ): Promise<readonly ProbeResult[]> {
-  const leadsWithinMs = atLeastMs === 0 ? 0 : Math.max(electionWaitMs, atLeastMs);
+  const leadsWithinMs = minDurationMs === 0 ? 0 : Math.max(electionWaitMs, minDurationMs);
   const timeoutMs = leadsWithinMs === 0 ? probeTimeoutMs : leadsWithinMs + responseMarginMs;
   return new Promise(resolve => {
     const results: ProbeResult[] = [];
@@ -131,7 +131,7 @@ function probeAll(
       results.push({ connection, leadsTerm, isBootstrapped });
       if (leadsTerm !== undefined) timers.push(setTimeout(finish, successorWaitMs));
     });
-    Promise.allSettled([...probes, wait(atLeastMs)])
+    Promise.allSettled([...probes, wait(minDurationMs)])
       .finally(() => {
         for (const timer of timers) clearTimeout(timer);
       })

@@ -26,7 +26,7 @@ export class QueryStream {
   readonly #open: () => Call;
   readonly #cluster: () => NamedCluster;
   #pending = new Map<number, PendingQuery>();
-  #unsent: number[] = [];
+  #unsentIds: number[] = [];
   #lastId = 0;
   #call: Call | undefined;
   #isClosed = false;
@@ -42,11 +42,11 @@ export class QueryStream {
     return new Promise((resolve, reject) => {
       this.#lastId += 1;
       const id = this.#lastId;
-      const expire = (): void => this.#take(id)?.reject(new Error('the query timed out'));
+      const expire = (): void => this.#takePending(id)?.reject(new Error('the query timed out'));
       const timer = setTimeout(expire, timeoutMs);
       const deadlineMs = Date.now() + timeoutMs;
       this.#pending.set(id, { query, deadlineMs, timer, resolve, reject });
-      if (this.#unsent.push(id) === 1) setImmediate(() => this.#send());
+      if (this.#unsentIds.push(id) === 1) setImmediate(() => this.#send());
     });
   }
 
@@ -54,19 +54,19 @@ export class QueryStream {
     this.#isClosed = true;
     const call = this.#call;
     this.#call = undefined;
-    for (const id of [...this.#pending.keys()]) this.#take(id)?.reject(closedError());
+    for (const id of [...this.#pending.keys()]) this.#takePending(id)?.reject(closedError());
     call?.cancel();
   }
 
   #send(): void {
     const nowMs = Date.now();
-    const queries = this.#unsent.flatMap(id => {
+    const queries = this.#unsentIds.flatMap(id => {
       const pending = this.#pending.get(id);
       return pending === undefined
         ? []
         : [{ id, leftMs: pending.deadlineMs - nowMs, query: pending.query }];
     });
-    this.#unsent = [];
+    this.#unsentIds = [];
     if (queries.length === 0) return;
     this.#call ??= this.#connect();
     this.#call.write({ queries, ...this.#cluster() });
@@ -83,12 +83,12 @@ export class QueryStream {
   }
 
   #settle({ id, reply, failure }: NumberedReply): void {
-    const pending = this.#take(id);
+    const pending = this.#takePending(id);
     if (reply !== null) pending?.resolve(reply);
     else pending?.reject(new Error(failure ?? 'no reply'));
   }
 
-  #take(id: number): PendingQuery | undefined {
+  #takePending(id: number): PendingQuery | undefined {
     const pending = this.#pending.get(id);
     clearTimeout(pending?.timer);
     this.#pending.delete(id);
@@ -100,7 +100,8 @@ export class QueryStream {
   #onStreamFailure(call: Call, error: Error): void {
     if (this.#call !== call) return;
     this.#call = undefined;
-    const unsent = new Set(this.#unsent);
-    for (const id of [...this.#pending.keys()]) if (!unsent.has(id)) this.#take(id)?.reject(error);
+    const unsentIds = new Set(this.#unsentIds);
+    for (const id of [...this.#pending.keys()])
+      if (!unsentIds.has(id)) this.#takePending(id)?.reject(error);
   }
 }

@@ -20,7 +20,7 @@ export class ServerCalls {
   readonly #finder: LeaderFinder;
   /** The server that most recently responded as leader. */
   #leader: string | undefined;
-  readonly #hint: () => string | undefined;
+  readonly #getLeaderHint: () => string | undefined;
   #nextIndex = 0;
   /** For each unresponsive server, the time until which it is tried last. */
   readonly #unresponsiveUntil = new Map<string, number>();
@@ -33,7 +33,7 @@ export class ServerCalls {
   ) {
     this.#directory = directory;
     this.#finder = finder;
-    this.#hint = hint;
+    this.#getLeaderHint = hint;
   }
 
   async callServer<Reply extends { refused?: Refused | null }>(
@@ -42,8 +42,8 @@ export class ServerCalls {
   ): Promise<Reply> {
     const connection = this.#directory.connections.find(({ id }) => id === server);
     if (connection === undefined) {
-      const known = this.#directory.connections.map(({ id }) => id).join(', ');
-      throw new ClusterError('unknownServer', `there is no server "${server}", only ${known}`);
+      const knownIds = this.#directory.connections.map(({ id }) => id).join(', ');
+      throw new ClusterError('unknownServer', `there is no server "${server}", only ${knownIds}`);
     }
     await this.#directory.identify();
     const reply = await send(connection).catch(() => undefined);
@@ -86,12 +86,18 @@ export class ServerCalls {
   #rotateServers(): readonly ServerConnection[] {
     const { connections } = this.#directory;
     this.#nextIndex = (this.#nextIndex + 1) % connections.length;
-    const all = [...connections.slice(this.#nextIndex), ...connections.slice(0, this.#nextIndex)];
-    if (this.#unresponsiveUntil.size === 0) return all;
+    const rotatedServers = [
+      ...connections.slice(this.#nextIndex),
+      ...connections.slice(0, this.#nextIndex),
+    ];
+    if (this.#unresponsiveUntil.size === 0) return rotatedServers;
     const nowMs = performance.now();
     const isUnresponsive = ({ id }: ServerConnection): boolean =>
       (this.#unresponsiveUntil.get(id) ?? 0) > nowMs;
-    return [...all.filter(server => !isUnresponsive(server)), ...all.filter(isUnresponsive)];
+    return [
+      ...rotatedServers.filter(server => !isUnresponsive(server)),
+      ...rotatedServers.filter(isUnresponsive),
+    ];
   }
 
   /**
@@ -105,7 +111,7 @@ export class ServerCalls {
   ): Promise<Reply> {
     let mayHaveEffect = false;
     let lastRefusal: Refused | undefined;
-    let hint = this.#hint() ?? this.#leader;
+    let hint = this.#getLeaderHint() ?? this.#leader;
     const deadline = Date.now() + timeoutMs;
     await this.#directory.identify();
     for (let remainingMs = timeoutMs; remainingMs > 0; remainingMs = deadline - Date.now()) {

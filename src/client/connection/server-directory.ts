@@ -31,7 +31,7 @@ export class ServerDirectory {
   #entries: readonly DirectoryEntry[];
   #config: Config | undefined;
   #pollIndex = 0;
-  #identifying: Promise<void> | undefined;
+  #clusterIdLookup: Promise<void> | undefined;
   #timer: NodeJS.Timeout | undefined;
   #isClosed = false;
   readonly #streams = new Set<{ close(): void }>();
@@ -63,8 +63,8 @@ export class ServerDirectory {
 
   /** Names a server to which TLS currently fails, and the cause. */
   get tlsFailure(): string | undefined {
-    const failed = this.connections.find(({ tlsFailure }) => tlsFailure !== undefined);
-    return failed && `${failed.id}: ${failed.tlsFailure}`;
+    const failedConnection = this.connections.find(({ tlsFailure }) => tlsFailure !== undefined);
+    return failedConnection && `${failedConnection.id}: ${failedConnection.tlsFailure}`;
   }
 
   get isClosed(): boolean {
@@ -88,10 +88,10 @@ export class ServerDirectory {
   async identify(): Promise<void> {
     if (this.#isClosed) throw closedError();
     if (this.#identity.isKnown) return;
-    this.#identifying ??= this.#pollAll().finally(() => {
-      this.#identifying = undefined;
+    this.#clusterIdLookup ??= this.#pollAll().finally(() => {
+      this.#clusterIdLookup = undefined;
     });
-    await this.#identifying;
+    await this.#clusterIdLookup;
   }
 
   /** The newest membership configuration that any server has reported. */
@@ -133,8 +133,8 @@ export class ServerDirectory {
   #reconnect(): void {
     const previous = this.#entries;
     this.#entries = this.#resolveAddresses().map(address => {
-      const known = previous.find(entry => isSameServer(entry.address, address));
-      return known ?? this.#connect(address);
+      const existingEntry = previous.find(entry => isSameServer(entry.address, address));
+      return existingEntry ?? this.#connect(address);
     });
     for (const entry of previous) {
       if (this.#entries.includes(entry)) continue;

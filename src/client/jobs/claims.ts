@@ -112,7 +112,7 @@ class ClaimStream {
   readonly #client: ClusterClient;
   readonly #pending = new Map<string, PendingClaim>();
   /** Requests whose callers have stopped waiting. Jobs granted to them are released. */
-  readonly #abandoned = new Map<string, CallerRequest>();
+  readonly #abandonedRequests = new Map<string, CallerRequest>();
   /** Emits `answered` after each response from the leader. */
   readonly #events = new EventEmitter();
   #stream: WorkStream | undefined;
@@ -135,8 +135,8 @@ class ClaimStream {
   ): Promise<Claim> {
     if (this.#isClosing) return Promise.reject(closedError());
     const request = { ...options, id: randomUUID(), client };
-    const cancel = (): void => this.#settle(request.id);
-    const claimed = new Promise<Claim>((resolve, reject) => {
+    const cancel = (): void => this.#cancelClaim(request.id);
+    const claimPromise = new Promise<Claim>((resolve, reject) => {
       const timer = setTimeout(cancel, waitMs);
       this.#pending.set(request.id, {
         request,
@@ -156,7 +156,7 @@ class ClaimStream {
       // A signal that is already aborted fires no event.
       if (signal.aborted) cancel();
     });
-    return claimed.finally(() => signal.removeEventListener('abort', cancel));
+    return claimPromise.finally(() => signal.removeEventListener('abort', cancel));
   }
 
   release(claim: Claim): void {
@@ -169,7 +169,7 @@ class ClaimStream {
   async drain(timeoutMs: number): Promise<void> {
     this.rejectAll();
     const signal = AbortSignal.timeout(timeoutMs);
-    while (this.#abandoned.size + this.#inFlightCount > 0 && !signal.aborted) {
+    while (this.#abandonedRequests.size + this.#inFlightCount > 0 && !signal.aborted) {
       await once(this.#events, 'answered', { signal }).catch(() => undefined);
     }
     this.close();
@@ -202,13 +202,13 @@ class ClaimStream {
       if (pending.isSettling) this.#stream?.send({ settle: pending.request.id });
     }
     this.#wasOpen = true;
-    for (const request of this.#abandoned.values()) {
+    for (const request of this.#abandonedRequests.values()) {
       this.#sendClaim(request);
       this.#stream?.send({ settle: request.id });
     }
   }
 
-  #settle(id: string): void {
+  #cancelClaim(id: string): void {
     const pending = this.#pending.get(id);
     if (pending === undefined || pending.isSettling) return;
     pending.isSettling = true;
@@ -222,17 +222,20 @@ class ClaimStream {
     this.#pending.delete(request.id);
     // Remember the request, so that jobs granted to it later can be released. Beyond `abandonedMax`
     // requests, such jobs wait for their leases to expire.
-    if (this.#abandoned.size < abandonedMax) this.#abandoned.set(request.id, request);
+    if (this.#abandonedRequests.size < abandonedMax)
+      this.#abandonedRequests.set(request.id, request);
     reject(error);
   }
 
   /** Rejects one request or, if the whole stream was denied, all of them. */
   #onDenied(error: ClusterError, deniedId: string | undefined): void {
     if (deniedId === undefined) this.#stream = undefined;
-    for (const id of deniedId ? [deniedId] : [...this.#pending.keys(), ...this.#abandoned.keys()]) {
+    for (const id of deniedId
+      ? [deniedId]
+      : [...this.#pending.keys(), ...this.#abandonedRequests.keys()]) {
       const pending = this.#pending.get(id);
       if (pending !== undefined) this.#abandon(pending, error);
-      this.#abandoned.delete(id);
+      this.#abandonedRequests.delete(id);
     }
     this.#events.emit('answered');
   }
@@ -245,11 +248,11 @@ class ClaimStream {
       const read = (): QueryResult<'jobs.claimed'> =>
         decodeQueryResult('jobs.claimed', bytes ?? emptyBytes);
       const claim = bytes === undefined ? [] : decodeOrThrow(read).jobs;
-      const { client = this.#client } = pending?.request ?? this.#abandoned.get(id) ?? {};
+      const { client = this.#client } = pending?.request ?? this.#abandonedRequests.get(id) ?? {};
       for (const job of claim) claimants.set(job, client);
       if (pending !== undefined)
         pending.resolve(pending.wasResent ? this.#track(this.#renew(claim)) : claim);
-      else if (this.#abandoned.delete(id)) this.release(claim);
+      else if (this.#abandonedRequests.delete(id)) this.release(claim);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       pending?.reject(error);
@@ -264,13 +267,13 @@ class ClaimStream {
    */
   async #renew(claim: Claim): Promise<Claim> {
     try {
-      const held = await this.#applyAction(
+      const heldJobs = await this.#applyAction(
         { type: 'heartbeat', progress: undefined },
         claim,
         settleTimeoutMs,
       );
       if (this.#isClosing) throw closedError();
-      return held;
+      return heldJobs;
     } catch (error) {
       this.release(claim);
       throw error;

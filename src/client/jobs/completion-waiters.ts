@@ -63,7 +63,7 @@ class CompletionGroup {
   readonly #limitReads = pLimit(concurrentReadsMax);
   #watch: ClusterWatch<'jobs'> | undefined;
   /** Resolves once the watch covers all future changes. */
-  #watching: Promise<void> | undefined;
+  #watchReady: Promise<void> | undefined;
 
   constructor(client: ClusterClient, queue: string | undefined) {
     this.#queue = queue;
@@ -77,14 +77,14 @@ class CompletionGroup {
     this.#addWaiter(id, waiter);
     try {
       while (!signal.aborted) {
-        const woken = new Promise<void>(resolve => {
+        const wakeUpPromise = new Promise<void>(resolve => {
           waiter.wake = resolve;
         });
-        this.#watching ??= this.#open();
-        await this.#watching;
+        this.#watchReady ??= this.#open();
+        await this.#watchReady;
         const job = await this.#limitReads(() => readJob(this.#client, id));
         if (job === undefined || isTerminal(job)) return { job };
-        await woken;
+        await wakeUpPromise;
       }
       return undefined;
     } finally {
@@ -108,7 +108,7 @@ class CompletionGroup {
       // All waiters may have left during the query.
       if (this.#waiters.size === 0) this.#close();
     } catch (error) {
-      this.#watching = undefined;
+      this.#watchReady = undefined;
       throw error;
     }
   }
@@ -122,7 +122,7 @@ class CompletionGroup {
   #close(): void {
     this.#watch?.close();
     this.#watch = undefined;
-    this.#watching = undefined;
+    this.#watchReady = undefined;
   }
 
   #onChange(change: WatchChange<'jobs'>): void {

@@ -38,7 +38,7 @@ export type LockWaitResult = HeldLock | { readonly type: 'late' } | { readonly t
 
 type Waiter = {
   readonly entry: LockTicket;
-  readonly granted: (held: HeldLock) => void;
+  readonly granted: (heldLock: HeldLock) => void;
   readonly failed: (error: ClusterError) => void;
 };
 
@@ -168,9 +168,9 @@ class LockWaitGroup {
   async #restart(): Promise<void> {
     await wait(reopenDelayMs);
     while (this.#waiters.size > 0) {
-      const newest = await this.#newestRevision().catch(() => undefined);
-      if (newest !== undefined && this.#waiters.size > 0) {
-        this.#watch ??= this.#open(newest);
+      const newestRevision = await this.#newestRevision().catch(() => undefined);
+      if (newestRevision !== undefined && this.#waiters.size > 0) {
+        this.#watch ??= this.#open(newestRevision);
         await Promise.all([...this.#waiters].map(waiter => this.#checkGranted(waiter)));
         return;
       }
@@ -192,8 +192,8 @@ class LockWaitGroup {
   async #checkGranted(waiter: Waiter): Promise<void> {
     while (this.#waiters.has(waiter)) {
       try {
-        const held = await this.#readHeldLock(waiter.entry);
-        if (held !== undefined) waiter.granted(held);
+        const heldLock = await this.#readHeldLock(waiter.entry);
+        if (heldLock !== undefined) waiter.granted(heldLock);
         return;
       } catch {
         await wait(tickMinMs);
@@ -206,8 +206,9 @@ class LockWaitGroup {
     if (token === undefined || lease === undefined) return;
     const lock = lockName(key);
     for (const { entry, granted } of this.#waiters) {
-      const isOurs = entry.lock === lock && encodeUtf8(entry.holder) === value;
-      if (isOurs && revision > entry.revision) granted({ type: 'held', token, lease, revision });
+      const matchesWaiter = entry.lock === lock && encodeUtf8(entry.holder) === value;
+      if (matchesWaiter && revision > entry.revision)
+        granted({ type: 'held', token, lease, revision });
     }
   }
 
@@ -220,9 +221,9 @@ class LockWaitGroup {
 
   /** Polls the ticket's lease until it expires (`lost`) or `signal` aborts (`late`). */
   async #monitorLease(entry: LockTicket, signal: AbortSignal): Promise<LockWaitResult> {
-    const tickMs = Math.min(tickMaxMs, Math.max(tickMinMs, entry.ttlMs / 3));
+    const pollIntervalMs = Math.min(tickMaxMs, Math.max(tickMinMs, entry.ttlMs / 3));
     while (!signal.aborted) {
-      await wait(tickMs, undefined, { signal }).catch(() => undefined);
+      await wait(pollIntervalMs, undefined, { signal }).catch(() => undefined);
       if (signal.aborted) break;
       // Assume that the lease is alive: an unavailable cluster does not expire leases.
       if (!(await this.#isLeaseAlive(entry).catch(() => true))) return { type: 'lost' };

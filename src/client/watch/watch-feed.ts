@@ -31,13 +31,13 @@ export class WatchFeed {
   #bufferBytes = 0;
   /** The buffer has every change after this revision. */
   #bufferedAfter: number;
-  #through: number;
+  #publishedRevision: number;
 
   constructor(routing: WatchRouting<WatchName>, after: number, bufferMaxBytes: number) {
     this.#routing = routing;
     this.#bufferMaxBytes = bufferMaxBytes;
     this.#bufferedAfter = after;
-    this.#through = after;
+    this.#publishedRevision = after;
   }
 
   canJoin({ through }: FeedSubscriber): boolean {
@@ -52,18 +52,18 @@ export class WatchFeed {
   join(subscriber: FeedSubscriber): void {
     this.#subscribers.add(subscriber);
     this.#index.add(this.#routing.topicPrefix(subscriber.spec.filter), subscriber);
-    const lastSeen = this.#buffer.findLastIndex(change => !this.#isNew(subscriber, change));
-    const missed = this.#buffer
-      .slice(lastSeen + 1)
+    const lastSeenIndex = this.#buffer.findLastIndex(change => !this.#isNew(subscriber, change));
+    const missedChanges = this.#buffer
+      .slice(lastSeenIndex + 1)
       .filter(change => this.#shouldDeliver(subscriber, change));
-    deliver(subscriber, missed, this.#through);
+    deliver(subscriber, missedChanges, this.#publishedRevision);
   }
 
   leave(subscriber: FeedSubscriber): void {
     if (!this.#subscribers.delete(subscriber)) return;
     this.#index.delete(this.#routing.topicPrefix(subscriber.spec.filter), subscriber);
     // Otherwise an idle subscriber could resume at a revision that is already compacted.
-    subscriber.through = Math.max(subscriber.through, this.#through);
+    subscriber.through = Math.max(subscriber.through, this.#publishedRevision);
   }
 
   publish(changes: readonly AnyChange[], through: number): void {
@@ -72,7 +72,7 @@ export class WatchFeed {
       if (this.has(subscriber)) deliver(subscriber, batch, through);
     }
     // Advance only now: a subscriber that leaves during the loop has not seen these changes.
-    this.#through = through;
+    this.#publishedRevision = through;
     this.#append(changes);
   }
 
@@ -81,7 +81,7 @@ export class WatchFeed {
     for (const subscriber of [...this.#subscribers].slice(0, progressBatchMax)) {
       if (!this.#subscribers.delete(subscriber)) continue;
       this.#subscribers.add(subscriber);
-      deliver(subscriber, [], this.#through);
+      deliver(subscriber, [], this.#publishedRevision);
     }
   }
 
@@ -113,14 +113,14 @@ export class WatchFeed {
     }
     if (this.#bufferBytes <= this.#bufferMaxBytes) return;
     // Drop half at once to amortize the copy.
-    let dropped = 0;
+    let droppedCount = 0;
     for (const change of this.#buffer) {
       if (this.#bufferBytes <= this.#bufferMaxBytes / 2) break;
-      dropped += 1;
+      droppedCount += 1;
       this.#bufferBytes -= this.#routing.sizeBytes(change);
       this.#bufferedAfter = this.#routing.revision(change);
     }
-    this.#buffer = this.#buffer.slice(dropped);
+    this.#buffer = this.#buffer.slice(droppedCount);
   }
 }
 

@@ -27,8 +27,8 @@ export class WatchGroup {
   readonly #source: Source;
   readonly #limits: WatchGroupLimits;
   readonly #members = new Set<FeedSubscriber>();
-  readonly #catchUps = new Map<FeedSubscriber, WatchControl>();
-  readonly #waiting = new Set<FeedSubscriber>();
+  readonly #catchUpStreams = new Map<FeedSubscriber, WatchControl>();
+  readonly #catchUpQueue = new Set<FeedSubscriber>();
   #stream: WatchControl | undefined;
   /** Undefined until the server has sent the revision at which the stream starts. */
   #feed: WatchFeed | undefined;
@@ -100,19 +100,22 @@ export class WatchGroup {
     if (feed.canJoin(member)) {
       this.#stopCatchUp(member);
       feed.join(member);
-    } else if (!this.#catchUps.has(member)) {
-      this.#waiting.add(member);
+    } else if (!this.#catchUpStreams.has(member)) {
+      this.#catchUpQueue.add(member);
       this.#startCatchUps();
     }
   }
 
   #startCatchUps(): void {
-    for (const member of this.#waiting) {
-      if (this.#catchUps.size >= this.#limits.catchUpsMax) {
-        this.#stallTimer ??= setTimeout(() => this.#endWaiting(), this.#limits.catchUpStallMs);
+    for (const member of this.#catchUpQueue) {
+      if (this.#catchUpStreams.size >= this.#limits.catchUpsMax) {
+        this.#stallTimer ??= setTimeout(
+          () => this.#rejectQueuedWatches(),
+          this.#limits.catchUpStallMs,
+        );
         return;
       }
-      this.#waiting.delete(member);
+      this.#catchUpQueue.delete(member);
       this.#stallTimer?.refresh();
       const stream = this.#openStream({
         ...member.spec,
@@ -123,27 +126,27 @@ export class WatchGroup {
         },
         onEnd: error => this.#end(member, error),
       });
-      this.#catchUps.set(member, stream);
+      this.#catchUpStreams.set(member, stream);
     }
     clearTimeout(this.#stallTimer);
     this.#stallTimer = undefined;
   }
 
   #stopCatchUp(member: FeedSubscriber): void {
-    this.#waiting.delete(member);
-    this.#catchUps.get(member)?.close();
-    this.#catchUps.delete(member);
+    this.#catchUpQueue.delete(member);
+    this.#catchUpStreams.get(member)?.close();
+    this.#catchUpStreams.delete(member);
     this.#startCatchUps();
   }
 
-  #endWaiting(): void {
+  #rejectQueuedWatches(): void {
     const { catchUpsMax, catchUpStallMs } = this.#limits;
     const error = new ClusterError(
       'overloaded',
       `${catchUpsMax} other watches have been replaying history for ${catchUpStallMs} ms; ` +
         'open this watch again later',
     );
-    for (const member of [...this.#waiting]) this.#end(member, error);
+    for (const member of [...this.#catchUpQueue]) this.#end(member, error);
   }
 
   #end(member: FeedSubscriber, error: ClusterError): void {

@@ -41,12 +41,12 @@ export class WatchMultiplexer {
   readonly #openStream: OpenWatchStream;
   readonly #limits: MultiplexerLimits;
   readonly #watches = new Set<WatchControl>();
-  readonly #dedicated = new Set<WatchControl>();
+  readonly #dedicatedWatches = new Set<WatchControl>();
   readonly #groups = new Map<
     string,
     { readonly group: WatchGroup; readonly members: Set<FeedSubscriber> }
   >();
-  readonly #unshared = new Set<WatchControl>();
+  readonly #unsharedWatches = new Set<WatchControl>();
 
   constructor(openStream: OpenWatchStream, limits: Partial<MultiplexerLimits> = {}) {
     this.#openStream = openStream;
@@ -58,7 +58,7 @@ export class WatchMultiplexer {
     const { watchesMax, dedicatedMax } = this.#limits;
     if (this.#watches.size >= watchesMax) return rejectWatch(spec.onEnd, `${watchesMax} watches`);
     const close = (): void => {
-      this.#dedicated.delete(watch);
+      this.#dedicatedWatches.delete(watch);
       if (this.#watches.delete(watch)) watch.close();
     };
     const onEnd = (error: ClusterError): void => {
@@ -66,11 +66,11 @@ export class WatchMultiplexer {
       spec.onEnd(error);
     };
     // A stream yields only changes of `spec.machine`, so the callback's type can be widened.
-    const tracked = { ...spec, onEnd } as unknown as WatchSpec<WatchName>;
-    const isDedicated = this.#dedicated.size < dedicatedMax;
-    const watch = isDedicated ? this.#openStream(tracked) : this.#openShared(tracked);
+    const trackedSpec = { ...spec, onEnd } as unknown as WatchSpec<WatchName>;
+    const isDedicated = this.#dedicatedWatches.size < dedicatedMax;
+    const watch = isDedicated ? this.#openStream(trackedSpec) : this.#openShared(trackedSpec);
     this.#watches.add(watch);
-    if (isDedicated) this.#dedicated.add(watch);
+    if (isDedicated) this.#dedicatedWatches.add(watch);
     return {
       close,
       pause: () => watch.pause(),
@@ -83,7 +83,7 @@ export class WatchMultiplexer {
   close(): void {
     for (const watch of this.#watches) watch.close();
     this.#watches.clear();
-    this.#dedicated.clear();
+    this.#dedicatedWatches.clear();
   }
 
   #openShared(spec: WatchSpec<WatchName>): WatchControl {
@@ -124,13 +124,13 @@ export class WatchMultiplexer {
 
   #openUnshared(spec: WatchSpec<WatchName>): WatchControl {
     const { unsharedMax } = this.#limits;
-    if (this.#unshared.size >= unsharedMax) {
+    if (this.#unsharedWatches.size >= unsharedMax) {
       return rejectWatch(spec.onEnd, `${unsharedMax} watches that cannot share a stream`);
     }
     const stream = this.#openStream(spec);
-    this.#unshared.add(stream);
+    this.#unsharedWatches.add(stream);
     const close = (): void => {
-      this.#unshared.delete(stream);
+      this.#unsharedWatches.delete(stream);
       stream.close();
     };
     return { close, pause: () => stream.pause(), resume: () => stream.resume() };

@@ -55,7 +55,7 @@ const idleTimeoutMs = 5000;
  */
 export class GrpcWatchStream<Name extends WatchName> {
   readonly #options: StreamOptions<Name>;
-  #through: number | undefined;
+  #deliveredRevision: number | undefined;
   #serverIndex: number;
   #stream: ClientReadableStream<WatchReply> | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -66,7 +66,7 @@ export class GrpcWatchStream<Name extends WatchName> {
 
   constructor(options: StreamOptions<Name>) {
     this.#options = options;
-    this.#through = options.after;
+    this.#deliveredRevision = options.after;
     this.#serverIndex = Math.floor(Math.random() * options.directory.connections.length);
     this.#open();
   }
@@ -101,7 +101,12 @@ export class GrpcWatchStream<Name extends WatchName> {
     const { connections } = directory;
     const connection = connections[this.#serverIndex % connections.length];
     if (connection === undefined || this.#isClosed || this.#isPaused || directory.isClosed) return;
-    const stream = connection.watch(machine, encodeFilter(machine, filter), this.#through, token);
+    const stream = connection.watch(
+      machine,
+      encodeFilter(machine, filter),
+      this.#deliveredRevision,
+      token,
+    );
     this.#stream = stream;
     stream.on('data', (reply: WatchReply) => {
       if (this.#stream === stream) this.#onReply(reply);
@@ -135,10 +140,10 @@ export class GrpcWatchStream<Name extends WatchName> {
     this.#wrongClusterCount = 0;
     const decoded = this.#decode(changes, through);
     if (decoded === undefined) return;
-    const previous = this.#through ?? -1;
-    if (decoded.through <= previous && decoded.changes.length === 0) return;
-    this.#through = Math.max(previous, decoded.through);
-    this.#options.onChanges(decoded.changes, this.#through);
+    const previousRevision = this.#deliveredRevision ?? -1;
+    if (decoded.through <= previousRevision && decoded.changes.length === 0) return;
+    this.#deliveredRevision = Math.max(previousRevision, decoded.through);
+    this.#options.onChanges(decoded.changes, this.#deliveredRevision);
   }
 
   /** Decodes a reply. If it is malformed, ends the watch and returns undefined. */

@@ -57,9 +57,9 @@ export class CommandPipeline {
   #sessionCluster = '';
   #lastSequence = 0;
   /** Commands waiting to be sent, in sequence order. */
-  #waiting: PendingCommand[] = [];
+  #queue: PendingCommand[] = [];
   /** Commands sent on the current streams and not yet acknowledged. */
-  readonly #outstanding = new InFlightCommands<PendingCommand>();
+  readonly #inFlight = new InFlightCommands<PendingCommand>();
   #pendingBytes = 0;
   #requestCount = 0;
   #commandCount = 0;
@@ -132,7 +132,7 @@ export class CommandPipeline {
         attempt: undefined,
         blockedBy: 'noLeader',
       };
-      this.#waiting.push(pending);
+      this.#queue.push(pending);
       this.#scheduleFlush();
     });
   }
@@ -142,7 +142,7 @@ export class CommandPipeline {
     this.#stallDetector.stop();
     this.#groupCommit.close();
     this.#streams?.close();
-    for (const pending of [...this.#outstanding.all(), ...this.#waiting]) this.#expire(pending);
+    for (const pending of [...this.#inFlight.all(), ...this.#queue]) this.#expire(pending);
   }
 
   /** Defers sending, so that the commands of one event-loop iteration form one batch. */
@@ -161,8 +161,8 @@ export class CommandPipeline {
       this.#connect().catch(() => undefined);
       return;
     }
-    if (this.#streams.isWriting || this.#isPaused || this.#waiting.length === 0) return;
-    if (!this.#groupCommit.isDue(this.#waiting.length, this.#outstanding)) return;
+    if (this.#streams.isWriting || this.#isPaused || this.#queue.length === 0) return;
+    if (!this.#groupCommit.isDue(this.#queue.length, this.#inFlight)) return;
     const batch = this.#takeBatch();
     this.#groupCommit.markSent();
     this.#requestCount += 1;
@@ -171,7 +171,7 @@ export class CommandPipeline {
     for (const [index, pending] of batch.entries()) {
       pending.attempt = { requestId, index, mayHaveCommitted: pending.mayHaveEffect };
       pending.mayHaveEffect = true;
-      this.#outstanding.add(pending);
+      this.#inFlight.add(pending);
     }
     const commands = groupIntoEntries(batch).map(entry => this.#encode(entry));
     const request = {
@@ -187,10 +187,10 @@ export class CommandPipeline {
   #takeBatch(): PendingCommand[] {
     // Send retried commands in a batch of their own. Otherwise new commands that keep getting the
     // batch rejected would starve the retries.
-    const firstNew = this.#waiting.findIndex(({ sequence }) => sequence === undefined);
-    const countMax = firstNew > 0 ? firstNew : this.#waiting.length;
-    const count = countThatFit(this.#waiting, { bytesMax: messageMaxBytes, countMax });
-    const batch = this.#waiting.splice(0, count);
+    const firstNew = this.#queue.findIndex(({ sequence }) => sequence === undefined);
+    const countMax = firstNew > 0 ? firstNew : this.#queue.length;
+    const count = countThatFit(this.#queue, { bytesMax: messageMaxBytes, countMax });
+    const batch = this.#queue.splice(0, count);
     for (const pending of batch) {
       if (pending.sequence !== undefined) continue;
       this.#lastSequence += 1;
@@ -207,14 +207,14 @@ export class CommandPipeline {
 
   /** Returns the lowest sequence number that still awaits a result. */
   #oldestSequence(sequence: number): number {
-    const waiting = this.#waiting[0]?.sequence ?? sequence;
-    return Math.min(sequence, waiting, this.#outstanding.oldestSequence());
+    const waiting = this.#queue[0]?.sequence ?? sequence;
+    return Math.min(sequence, waiting, this.#inFlight.oldestSequence());
   }
 
   /** Handles refusals. Older servers also confirm accepted messages, which needs no action. */
   #onReply({ requestId, accepted, refused }: PutReply): void {
     if (accepted !== undefined && accepted !== null) return;
-    const commands = this.#outstanding.findByRequest(requestId);
+    const commands = this.#inFlight.findByRequest(requestId);
     if (commands.length > 0) this.#onRefused(commands, refused);
     this.#flush();
   }
@@ -256,7 +256,7 @@ export class CommandPipeline {
 
   #onAck({ acks }: AckReply): void {
     for (const ack of acks) {
-      const pending = this.#outstanding.get(ack.sequence);
+      const pending = this.#inFlight.get(ack.sequence);
       if (pending !== undefined) this.#settle(pending, ack);
     }
     this.#stallDetector.stop();
@@ -294,15 +294,15 @@ export class CommandPipeline {
     clearTimeout(pending.timer);
     this.#pendingBytes -= pending.request.length;
     // A command is either in flight or queued, so the linear search can usually be skipped.
-    if (this.#outstanding.delete(pending)) return;
-    const index = this.#waiting.indexOf(pending);
-    if (index >= 0) this.#waiting.splice(index, 1);
+    if (this.#inFlight.delete(pending)) return;
+    const index = this.#queue.indexOf(pending);
+    if (index >= 0) this.#queue.splice(index, 1);
   }
 
   /** Moves unacknowledged commands back to the queue, in sequence order. */
   #requeue(commands: readonly PendingCommand[]): void {
-    for (const pending of commands) this.#outstanding.delete(pending);
-    this.#waiting = [...commands, ...this.#waiting].sort(
+    for (const pending of commands) this.#inFlight.delete(pending);
+    this.#queue = [...commands, ...this.#queue].sort(
       (a, b) => (a.sequence ?? Number.MAX_VALUE) - (b.sequence ?? Number.MAX_VALUE),
     );
   }
@@ -311,12 +311,12 @@ export class CommandPipeline {
     this.#streams?.close();
     this.#streams = undefined;
     this.#stallDetector.stop();
-    this.#requeue(this.#outstanding.all());
+    this.#requeue(this.#inFlight.all());
     this.#connect(leaderHint).catch(() => undefined);
   }
 
   #expectAck(): void {
-    if (this.#outstanding.size > 0 && this.leader !== undefined)
+    if (this.#inFlight.size > 0 && this.leader !== undefined)
       this.#stallDetector.expect(this.leader);
   }
 
@@ -348,7 +348,7 @@ export class CommandPipeline {
     // The session belongs to another identity, for example after a change of certificate.
     if (refusal?.reason === 'REFUSAL_PERMISSION_DENIED') this.#session = undefined;
     if (refusal?.reason !== 'REFUSAL_UNAUTHENTICATED') return false;
-    this.#reject([...this.#waiting], refusal);
+    this.#reject([...this.#queue], refusal);
     // A gateway keeps trying, because its certificate can be replaced while it runs.
     this.#isConnecting = this.#gateway !== undefined;
     return !this.#isConnecting;
@@ -401,7 +401,7 @@ export class CommandPipeline {
   #beginSession(session: number): void {
     this.#session = session;
     this.#lastSequence = 0;
-    for (const pending of [...this.#waiting]) {
+    for (const pending of [...this.#queue]) {
       if (pending.mayHaveEffect) {
         this.#remove(pending);
         pending.reject(unknownOutcome('the client session has ended'));

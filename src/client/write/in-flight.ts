@@ -18,14 +18,14 @@ type SentCommand = {
 export class InFlightCommands<Command extends SentCommand> {
   #bySequence = new Map<number, Command>();
   /** Number of unacknowledged commands per request ID. */
-  readonly #messages = new Map<number, number>();
+  readonly #countByRequestId = new Map<number, number>();
 
   get size(): number {
     return this.#bySequence.size;
   }
 
   get messageCount(): number {
-    return this.#messages.size;
+    return this.#countByRequestId.size;
   }
 
   all(): readonly Command[] {
@@ -66,8 +66,8 @@ export class InFlightCommands<Command extends SentCommand> {
 
   #adjustCount(attempt: SendAttempt | undefined, delta: number): void {
     if (attempt === undefined) return;
-    const count = (this.#messages.get(attempt.requestId) ?? 0) + delta;
-    if (count > 0) this.#messages.set(attempt.requestId, count);
-    else this.#messages.delete(attempt.requestId);
+    const count = (this.#countByRequestId.get(attempt.requestId) ?? 0) + delta;
+    if (count > 0) this.#countByRequestId.set(attempt.requestId, count);
+    else this.#countByRequestId.delete(attempt.requestId);
   }
 }

@@ -33,10 +33,10 @@ const messageOverheadBytes = 64;
 /** The open streams to the leader: commands go out, acknowledgements come in. */
 export class LeaderStreams {
   readonly server: string;
-  readonly #puts: ClientDuplexStream<PutEntriesRequest, PutReply>;
-  readonly #acks: ClientReadableStream<AckReply>;
+  readonly #putStream: ClientDuplexStream<PutEntriesRequest, PutReply>;
+  readonly #ackStream: ClientReadableStream<AckReply>;
   readonly #writer: CountedWriter<PutEntriesRequest>;
-  #unsent: Iterator<PutEntriesRequest> | undefined;
+  #unsentMessages: Iterator<PutEntriesRequest> | undefined;
   #listener: LeaderListener | undefined;
 
   private constructor(
@@ -45,8 +45,8 @@ export class LeaderStreams {
     puts: ClientDuplexStream<PutEntriesRequest, PutReply>,
   ) {
     this.server = server;
-    this.#acks = acks;
-    this.#puts = puts;
+    this.#ackStream = acks;
+    this.#putStream = puts;
     this.#writer = new CountedWriter(puts);
   }
 
@@ -67,13 +67,13 @@ export class LeaderStreams {
 
   listen(listener: LeaderListener): void {
     this.#listener = listener;
-    this.#acks.on('data', (reply: AckReply) => {
+    this.#ackStream.on('data', (reply: AckReply) => {
       this.#listener?.onAck(reply);
       if (reply.ended !== null) this.#disconnect(reply.ended.leader);
     });
-    this.#acks.resume();
-    this.#puts.on('data', (reply: PutReply) => this.#listener?.onReply(reply));
-    for (const stream of [this.#acks, this.#puts]) {
+    this.#ackStream.resume();
+    this.#putStream.on('data', (reply: PutReply) => this.#listener?.onReply(reply));
+    for (const stream of [this.#ackStream, this.#putStream]) {
       stream.on('error', () => this.#disconnect(undefined));
       stream.on('end', () => this.#disconnect(undefined));
     }
@@ -81,29 +81,29 @@ export class LeaderStreams {
 
   /** Whether messages of the last `write` are still unsent. */
   get isWriting(): boolean {
-    return this.#unsent !== undefined;
+    return this.#unsentMessages !== undefined;
   }
 
   /** Sends the messages in order, respecting the stream's backpressure. */
   write(messages: Iterator<PutEntriesRequest>): void {
-    this.#unsent = messages;
+    this.#unsentMessages = messages;
     this.#flush();
   }
 
   close(): void {
     this.#listener = undefined;
-    this.#unsent = undefined;
-    this.#acks.on('error', () => undefined);
-    this.#puts.on('error', () => undefined);
-    this.#acks.cancel();
-    this.#puts.cancel();
+    this.#unsentMessages = undefined;
+    this.#ackStream.on('error', () => undefined);
+    this.#putStream.on('error', () => undefined);
+    this.#ackStream.cancel();
+    this.#putStream.cancel();
   }
 
   #flush(): void {
     while (this.#writer.isOpen && this.#writer.waitingBytes < bufferedMaxBytes) {
-      const next = this.#unsent?.next();
+      const next = this.#unsentMessages?.next();
       if (next === undefined || next.done === true) {
-        this.#unsent = undefined;
+        this.#unsentMessages = undefined;
         return;
       }
       this.#writer.write(next.value, estimateBytes(next.value), () => {

@@ -115,11 +115,11 @@ export class ByteWriter {
   }
 
   #reserve(sizeBytes: number): void {
-    const needed = this.#length + sizeBytes;
-    if (needed <= this.#bytes.length) return;
-    const larger = Buffer.allocUnsafe(Math.max(needed, 2 * this.#bytes.length));
-    this.#bytes.copy(larger, 0, 0, this.#length);
-    this.#bytes = larger;
+    const requiredBytes = this.#length + sizeBytes;
+    if (requiredBytes <= this.#bytes.length) return;
+    const largerBuffer = Buffer.allocUnsafe(Math.max(requiredBytes, 2 * this.#bytes.length));
+    this.#bytes.copy(largerBuffer, 0, 0, this.#length);
+    this.#bytes = largerBuffer;
   }
 }
 

@@ -18,19 +18,19 @@ export type JsonScan =
  */
 export const scanJson = (bytes: Uint8Array): JsonScan => new Scanner(bytes).scan();
 
-const code = (character: string): number => character.charCodeAt(0);
-const quote = code('"');
-const backslash = code('\\');
-const comma = code(',');
-const colon = code(':');
-const openBrace = code('{');
-const closeBrace = code('}');
-const openBracket = code('[');
-const closeBracket = code(']');
+const charCode = (character: string): number => character.charCodeAt(0);
+const quote = charCode('"');
+const backslash = charCode('\\');
+const comma = charCode(',');
+const colon = charCode(':');
+const openBrace = charCode('{');
+const closeBrace = charCode('}');
+const openBracket = charCode('[');
+const closeBracket = charCode(']');
 const endOfInput = -1;
-const literals = new Map(['true', 'false', 'null'].map(word => [code(word), word]));
-const escapes = new Set([...'"\\/bfnrt'].map(code));
-const hexDigits = new Set([...'0123456789abcdefABCDEF'].map(code));
+const literals = new Map(['true', 'false', 'null'].map(word => [charCode(word), word]));
+const escapes = new Set([...'"\\/bfnrt'].map(charCode));
+const hexDigits = new Set([...'0123456789abcdefABCDEF'].map(charCode));
 
 /**
  * A JSON syntax checker. Each parsing method consumes one grammar element, such as a string or a
@@ -43,9 +43,9 @@ class Scanner {
    * A stack with the expected `]` or `}` of each open array or object. An explicit stack is used
    * because recursion would overflow on deeply nested input.
    */
-  #closers = new Uint8Array(16);
+  #closingBrackets = new Uint8Array(16);
   #depth = 0;
-  #deepest = 0;
+  #maxDepth = 0;
   #elementCount = 0;
   #firstNonObject: number | undefined;
 
@@ -55,21 +55,21 @@ class Scanner {
 
   scan(): JsonScan {
     const isArray = this.#skipSpace() === openBracket;
-    if (!this.#document()) return { isValid: false, errorOffset: this.#offset };
+    if (!this.#scanDocument()) return { isValid: false, errorOffset: this.#offset };
     return {
       isValid: true,
       isArray,
-      depth: this.#deepest,
+      depth: this.#maxDepth,
       elementCount: this.#elementCount,
       firstNonObject: this.#firstNonObject,
     };
   }
 
-  #document(): boolean {
+  #scanDocument(): boolean {
     while (this.#descend()) {
-      while (this.#depth > 0 && this.#token(this.#closer())) this.#depth -= 1;
+      while (this.#depth > 0 && this.#takeToken(this.#closingBracket())) this.#depth -= 1;
       if (this.#depth === 0) return this.#skipSpace() === endOfInput;
-      if (!this.#token(comma)) return false;
+      if (!this.#takeToken(comma)) return false;
     }
     return false;
   }
@@ -77,12 +77,12 @@ class Scanner {
   /** Enters nested arrays and objects until it has consumed a scalar, `[]` or `{}`. */
   #descend(): boolean {
     for (;;) {
-      if (this.#closer() === closeBrace && !this.#memberName()) return false;
+      if (this.#closingBracket() === closeBrace && !this.#scanMemberName()) return false;
       const first = this.#skipSpace();
       this.#countElement(first);
-      if (first !== openBrace && first !== openBracket) return this.#scalar(first);
+      if (first !== openBrace && first !== openBracket) return this.#scanScalar(first);
       this.#open(first);
-      if (this.#skipSpace() === this.#closer()) return true;
+      if (this.#skipSpace() === this.#closingBracket()) return true;
     }
   }
 
@@ -95,56 +95,56 @@ class Scanner {
   #open(opener: number): void {
     this.#offset += 1;
     this.#depth += 1;
-    this.#deepest = Math.max(this.#deepest, this.#depth);
-    if (this.#depth === this.#closers.length) {
-      const larger = new Uint8Array(2 * this.#depth);
-      larger.set(this.#closers);
-      this.#closers = larger;
+    this.#maxDepth = Math.max(this.#maxDepth, this.#depth);
+    if (this.#depth === this.#closingBrackets.length) {
+      const largerStack = new Uint8Array(2 * this.#depth);
+      largerStack.set(this.#closingBrackets);
+      this.#closingBrackets = largerStack;
     }
-    this.#closers[this.#depth] = opener === openBrace ? closeBrace : closeBracket;
+    this.#closingBrackets[this.#depth] = opener === openBrace ? closeBrace : closeBracket;
   }
 
-  #closer(): number {
-    return this.#closers[this.#depth] ?? 0;
+  #closingBracket(): number {
+    return this.#closingBrackets[this.#depth] ?? 0;
   }
 
-  #memberName(): boolean {
-    return this.#token(quote) && this.#stringBody() && this.#token(colon);
+  #scanMemberName(): boolean {
+    return this.#takeToken(quote) && this.#scanStringBody() && this.#takeToken(colon);
   }
 
-  #scalar(first: number): boolean {
-    if (this.#take(quote)) return this.#stringBody();
+  #scanScalar(first: number): boolean {
+    if (this.#take(quote)) return this.#scanStringBody();
     const literal = literals.get(first);
-    if (literal === undefined) return this.#number();
-    for (const character of literal) if (!this.#take(code(character))) return false;
+    if (literal === undefined) return this.#scanNumber();
+    for (const character of literal) if (!this.#take(charCode(character))) return false;
     return true;
   }
 
-  #number(): boolean {
-    this.#take(code('-'));
-    if (!this.#take(code('0')) && !this.#digits()) return false;
-    if (this.#take(code('.')) && !this.#digits()) return false;
-    if (!this.#take(code('e')) && !this.#take(code('E'))) return true;
-    if (!this.#take(code('+'))) this.#take(code('-'));
-    return this.#digits();
+  #scanNumber(): boolean {
+    this.#take(charCode('-'));
+    if (!this.#take(charCode('0')) && !this.#scanDigits()) return false;
+    if (this.#take(charCode('.')) && !this.#scanDigits()) return false;
+    if (!this.#take(charCode('e')) && !this.#take(charCode('E'))) return true;
+    if (!this.#take(charCode('+'))) this.#take(charCode('-'));
+    return this.#scanDigits();
   }
 
-  #digits(): boolean {
+  #scanDigits(): boolean {
     const start = this.#offset;
-    while (this.#peek() >= code('0') && this.#peek() <= code('9')) this.#offset += 1;
+    while (this.#peek() >= charCode('0') && this.#peek() <= charCode('9')) this.#offset += 1;
     return this.#offset > start;
   }
 
-  #stringBody(): boolean {
+  #scanStringBody(): boolean {
     for (;;) {
       this.#offset = skipPlainAscii(this.#bytes, this.#offset);
       if (this.#take(quote)) return true;
-      if (!(this.#take(backslash) ? this.#escape() : this.#multiByteCharacter())) return false;
+      if (!(this.#take(backslash) ? this.#scanEscape() : this.#multiByteCharacter())) return false;
     }
   }
 
-  #escape(): boolean {
-    if (!this.#take(code('u'))) return this.#takeOneOf(escapes);
+  #scanEscape(): boolean {
+    if (!this.#take(charCode('u'))) return this.#takeOneOf(escapes);
     for (let digit = 0; digit < 4; digit += 1) if (!this.#takeOneOf(hexDigits)) return false;
     return true;
   }
@@ -153,25 +153,25 @@ class Scanner {
   #multiByteCharacter(): boolean {
     const lead = this.#peek();
     if (!this.#takeBetween(0xc2, 0xf4)) return false;
-    if (lead < 0xe0) return this.#continuation();
+    if (lead < 0xe0) return this.#takeContinuationByte();
     if (lead < 0xf0) {
       return (
         this.#takeBetween(lead === 0xe0 ? 0xa0 : 0x80, lead === 0xed ? 0x9f : 0xbf) &&
-        this.#continuation()
+        this.#takeContinuationByte()
       );
     }
     return (
       this.#takeBetween(lead === 0xf0 ? 0x90 : 0x80, lead === 0xf4 ? 0x8f : 0xbf) &&
-      this.#continuation() &&
-      this.#continuation()
+      this.#takeContinuationByte() &&
+      this.#takeContinuationByte()
     );
   }
 
-  #continuation(): boolean {
+  #takeContinuationByte(): boolean {
     return this.#takeBetween(0x80, 0xbf);
   }
 
-  #token(byte: number): boolean {
+  #takeToken(byte: number): boolean {
     return this.#advanceIf(this.#skipSpace() === byte);
   }
 

@@ -28,8 +28,11 @@ export function readStoredBatch(data: Uint8Array): Uint8Array[] {
     const offset = offsets[index] ?? 0;
     const start = index === 0 ? 0 : offset;
     const end = offsets[index + 1] ?? data.length;
-    const around = [data.subarray(start, offset), data.subarray(offset + element.length, end)];
-    const isIntact = scanJson(element).isValid && around.every(isArrayPunctuation);
+    const surroundingBytes = [
+      data.subarray(start, offset),
+      data.subarray(offset + element.length, end),
+    ];
+    const isIntact = scanJson(element).isValid && surroundingBytes.every(isArrayPunctuation);
     return isIntact ? element : wrapMalformed(data.subarray(start, end));
   });
 }
@@ -39,7 +42,7 @@ export function readStoredBatch(data: Uint8Array): Uint8Array[] {
  * malformed entries are wrapped, so that no bytes are lost.
  */
 export const storedBatchText = (data: Uint8Array): string =>
-  decodeExactly(data) ?? joinJsonArray(readStoredBatch(data));
+  decodeIfValidUtf8(data) ?? joinJsonArray(readStoredBatch(data));
 
 export const joinJsonArray = (elements: readonly Uint8Array[]): string =>
   `[${elements.map(decodeUtf8Bytes).join(',')}]`;
@@ -49,12 +52,12 @@ export const joinJsonArray = (elements: readonly Uint8Array[]): string =>
  * not UTF-8.
  */
 export function wrapMalformed(bytes: Uint8Array): Uint8Array {
-  const text = decodeExactly(bytes);
+  const text = decodeIfValidUtf8(bytes);
   const member = text === undefined ? 'malformed_base64' : 'malformed';
   return Buffer.from(JSON.stringify({ [member]: text ?? asBuffer(bytes).toString('base64') }));
 }
 
-function decodeExactly(bytes: Uint8Array): string | undefined {
+function decodeIfValidUtf8(bytes: Uint8Array): string | undefined {
   const text = decodeUtf8Bytes(bytes);
   return !text.includes('\uFFFD') || Buffer.from(text).equals(bytes) ? text : undefined;
 }

@@ -3,7 +3,7 @@ import {
   buildParents,
   createLeaf,
   findChildIndex,
-  type Inner,
+  type InnerNode,
   type Leaf,
   lowerBound,
   nodeMax,
@@ -38,7 +38,7 @@ export function insertAll<Value>(
 /** Yields each child of a node with the slice of keys that belongs in it. */
 function* partitionByChild<Value>(
   from: string,
-  node: Inner<Value>,
+  node: InnerNode<Value>,
   { keys, first, end }: KeySlice,
 ): Generator<{ readonly subtree: Branch<Value>; readonly slice: KeySlice }> {
   let begin = first;
@@ -56,16 +56,16 @@ function mergeEntries<Value>(
   { keys, first, end }: KeySlice,
   values: readonly Value[],
 ): TreeEntry<Value>[] {
-  const all: TreeEntry<Value>[] = [];
+  const mergedEntries: TreeEntry<Value>[] = [];
   let index = 0;
   for (let insertIndex = first; insertIndex < end; insertIndex += 1) {
     const key = keys[insertIndex] ?? '';
-    for (; (leaf.keys[index] ?? key) < key; index += 1) all.push(entryAt(leaf, index));
+    for (; (leaf.keys[index] ?? key) < key; index += 1) mergedEntries.push(entryAt(leaf, index));
     if (leaf.keys[index] === key) index += 1;
-    all.push([key, values[insertIndex] as Value]);
+    mergedEntries.push([key, values[insertIndex] as Value]);
   }
-  for (; index < leaf.keys.length; index += 1) all.push(entryAt(leaf, index));
-  return all;
+  for (; index < leaf.keys.length; index += 1) mergedEntries.push(entryAt(leaf, index));
+  return mergedEntries;
 }
 
 const entryAt = <Value>({ keys, values }: Leaf<Value>, index: number): TreeEntry<Value> => [
@@ -78,7 +78,7 @@ export function packLeaves<Value>(entries: Iterable<TreeEntry<Value>>): Branch<V
   const leaves: Branch<Value>[] = [];
   let keys: string[] = [];
   let values: Value[] = [];
-  const close = (): void => {
+  const flushLeaf = (): void => {
     if (keys.length > 0) leaves.push({ from: keys[0] ?? '', node: createLeaf(keys, values) });
     keys = [];
     values = [];
@@ -86,9 +86,9 @@ export function packLeaves<Value>(entries: Iterable<TreeEntry<Value>>): Branch<V
   for (const [key, value] of entries) {
     keys.push(key);
     values.push(value);
-    if (keys.length === nodeMax) close();
+    if (keys.length === nodeMax) flushLeaf();
   }
-  close();
+  flushLeaf();
   return leaves;
 }
 
@@ -129,7 +129,7 @@ function removeFromLeaf<Value>(
   { keys, first, end }: KeySlice,
   removed: TreeEntry<Value>[],
 ): Branch<Value>[] {
-  const rest: string[] = [];
+  const remainingKeys: string[] = [];
   const values: Value[] = [];
   let index = first;
   for (let leafIndex = 0; leafIndex < leaf.keys.length; leafIndex += 1) {
@@ -139,11 +139,11 @@ function removeFromLeaf<Value>(
       removed.push([key, leaf.values[leafIndex] as Value]);
       index += 1;
     } else {
-      rest.push(key);
+      remainingKeys.push(key);
       values.push(leaf.values[leafIndex] as Value);
     }
   }
-  return rest.length === 0 ? [] : [{ from, node: createLeaf(rest, values) }];
+  return remainingKeys.length === 0 ? [] : [{ from, node: createLeaf(remainingKeys, values) }];
 }
 
 /**

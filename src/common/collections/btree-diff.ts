@@ -15,8 +15,8 @@ export function* diffTrees<Value>(
   const newEntries = new Map(findUnsharedEntries(after, before));
   const oldEntries = new Map(findUnsharedEntries(before, after));
   for (const [key, value] of newEntries) {
-    const earlier = oldEntries.get(key);
-    if (earlier !== value) yield { key, before: earlier, after: value };
+    const oldValue = oldEntries.get(key);
+    if (oldValue !== value) yield { key, before: oldValue, after: value };
   }
   for (const [key, value] of oldEntries) {
     if (!newEntries.has(key)) yield { key, before: value, after: undefined };

@@ -1,6 +1,6 @@
-import { findChildIndex, type Inner, type Leaf, lowerBound, type Node } from './btree-node.ts';
+import { findChildIndex, type InnerNode, type Leaf, lowerBound, type Node } from './btree-node.ts';
 
-type PathStep<Value> = { readonly node: Inner<Value>; index: number };
+type PathStep<Value> = { readonly node: InnerNode<Value>; index: number };
 
 /** Yields leaves in ascending order, from the one in which `start` belongs. */
 export function* leavesFrom<Value>(root: Node<Value>, start: string): Generator<Leaf<Value>> {

@@ -9,7 +9,7 @@ export type Leaf<Value> = {
   /** Number of entries in this subtree. */
   readonly size: number;
 };
-export type Inner<Value> = {
+export type InnerNode<Value> = {
   /** `keys[i]` is a lower bound for the keys in `children[i]`. Lookups do not rely on `keys[0]`. */
   readonly keys: readonly string[];
   readonly values: undefined;
@@ -17,7 +17,7 @@ export type Inner<Value> = {
   readonly size: number;
 };
 /** An immutable B+ tree node. An update copies the nodes on the path from the root. */
-export type Node<Value> = Leaf<Value> | Inner<Value>;
+export type Node<Value> = Leaf<Value> | InnerNode<Value>;
 
 /** A node with an inclusive lower bound for its keys. */
 export type Branch<Value> = { readonly from: string; readonly node: Node<Value> };
@@ -35,7 +35,7 @@ export const createLeaf = <Value>(
 export function createInner<Value>(
   keys: readonly string[],
   children: readonly Node<Value>[],
-): Inner<Value> {
+): InnerNode<Value> {
   let size = 0;
   for (const child of children) size += child.size;
   return { keys, values: undefined, children, size };
@@ -62,7 +62,7 @@ export function lowerBound(
 }
 
 /** Returns the index of the child in which `key` belongs. */
-export function findChildIndex<Value>({ keys }: Inner<Value>, key: string): number {
+export function findChildIndex<Value>({ keys }: InnerNode<Value>, key: string): number {
   const index = lowerBound(keys, key);
   return keys[index] === key ? index : Math.max(0, index - 1);
 }

@@ -2,7 +2,7 @@ import {
   createInner,
   createLeaf,
   findChildIndex,
-  type Inner,
+  type InnerNode,
   type Leaf,
   lowerBound,
   type Node,
@@ -105,10 +105,10 @@ export function remove<Value>(node: Node<Value>, key: string): Node<Value> {
 
 /** Replaces a child that lost an entry, merging it with a sibling if it is underfull. */
 function withSmallerChild<Value>(
-  { keys, children, size }: Inner<Value>,
+  { keys, children, size }: InnerNode<Value>,
   index: number,
   child: Node<Value>,
-): Inner<Value> {
+): InnerNode<Value> {
   const length = child.keys.length;
   if (length === 0) return createInner(removeAt(keys, index), removeAt(children, index));
   if (length < nodeMin) {

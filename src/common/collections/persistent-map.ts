@@ -122,15 +122,15 @@ export class PersistentMap<Value extends object> {
 
   /** Returns the values of the keys in `[start, end)`. Faster than iterating `entries`. */
   valuesIn(start: string, end: string): Value[] {
-    const found: Value[] = [];
+    const valuesInRange: Value[] = [];
     for (const { keys, values } of leavesFrom(this.#root, start)) {
       const last = lowerBound(keys, end);
       for (let index = lowerBound(keys, start); index < last; index += 1) {
-        found.push(values[index] as Value);
+        valuesInRange.push(values[index] as Value);
       }
       if (last < keys.length) break;
     }
-    return found;
+    return valuesInRange;
   }
 
   /** Yields the entries with keys below `end` (default: all), in descending order. */

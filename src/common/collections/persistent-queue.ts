@@ -44,16 +44,16 @@ export class PersistentQueue<Item> {
   }
 
   with(item: Item): PersistentQueue<Item> {
-    const used = (this.end - this.#base) % chunkLength;
+    const usedSlots = (this.end - this.#base) % chunkLength;
     const bounds = { first: this.first, end: this.end + 1, base: this.#base };
-    const last = this.#chunks.at(-1);
-    if (used === 0 || last === undefined)
+    const lastChunk = this.#chunks.at(-1);
+    if (usedSlots === 0 || lastChunk === undefined)
       return new PersistentQueue(bounds, [...this.#chunks, [item]]);
-    if (last.length === used) {
-      last.push(item);
+    if (lastChunk.length === usedSlots) {
+      lastChunk.push(item);
       return new PersistentQueue(bounds, this.#chunks);
     }
-    const copy = [...last.slice(0, used), item];
+    const copy = [...lastChunk.slice(0, usedSlots), item];
     return new PersistentQueue(bounds, this.#chunks.with(-1, copy));
   }
 
@@ -65,8 +65,8 @@ export class PersistentQueue<Item> {
     const base = this.#base + droppedChunks * chunkLength;
     const [head = [], ...rest] = this.#chunks.slice(droppedChunks);
     // Clear dropped items in a copy of the first chunk, or it would keep them in memory.
-    const cleared = head.slice().fill(undefined as Item, 0, first - base);
-    return new PersistentQueue({ first, end: this.end, base }, [cleared, ...rest]);
+    const clearedChunk = head.slice().fill(undefined as Item, 0, first - base);
+    return new PersistentQueue({ first, end: this.end, base }, [clearedChunk, ...rest]);
   }
 
   /** Yields the items from `index` (default: the first) to the end. */

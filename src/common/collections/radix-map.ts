@@ -2,11 +2,14 @@ import { assert } from '../assert.ts';
 import type { MemoryCounter } from '../types.ts';
 
 /** Number of slots per node. */
-const width = 64;
+const slotsPerNode = 64;
 /** The maximum tree height, which is sufficient for keys up to 2^53. */
 const heightMax = 8;
 /** Number of keys that one slot covers, indexed by the height of its node. */
-const spans = Array.from({ length: heightMax + 1 }, (_, height) => width ** height);
+const keysPerSlotByHeight = Array.from(
+  { length: heightMax + 1 },
+  (_, height) => slotsPerNode ** height,
+);
 /**
  * Estimated memory use in bytes. `nodeBytes` is the size of one tree node. `mapBytes` is the fixed
  * overhead of a non-empty map, including its root and the index entries that refer to the map.
@@ -27,7 +30,7 @@ type Node = {
 
 const createNode = (owner: object): Node => ({
   owner,
-  slots: new Array<unknown>(width).fill(undefined),
+  slots: new Array<unknown>(slotsPerNode).fill(undefined),
   count: 0,
   first: 0,
 });
@@ -62,7 +65,7 @@ export class RadixMap<Item> {
     let node = this.#root;
     let rest = number;
     for (let height = this.#height; height > 0; height -= 1) {
-      const span = spans[height] ?? 1;
+      const span = keysPerSlotByHeight[height] ?? 1;
       const slot = Math.floor(rest / span);
       const child = node.slots[slot];
       if (child === undefined) return undefined;
@@ -73,14 +76,14 @@ export class RadixMap<Item> {
   }
 
   set(number: number, item: Item): void {
-    while (number >= (spans[this.#height] ?? 1) * width) this.#grow();
+    while (number >= (keysPerSlotByHeight[this.#height] ?? 1) * slotsPerNode) this.#grow();
     const node = this.#mutableLeaf(number);
-    const slot = number - width * Math.floor(number / width);
+    const slot = number - slotsPerNode * Math.floor(number / slotsPerNode);
     if (node.slots[slot] === undefined) {
       node.count += 1;
       node.first = Math.min(node.first, slot);
       this.#size += 1;
-      if (this.#size === 1) this.#charge(mapBytes);
+      if (this.#size === 1) this.#trackMemory(mapBytes);
     }
     node.slots[slot] = item;
   }
@@ -91,7 +94,7 @@ export class RadixMap<Item> {
     if (this.#size === 0) {
       for (let height = this.#height; height > 0; height -= 1)
         this.#chargeChild(number, height, -1);
-      this.#charge(-mapBytes);
+      this.#trackMemory(-mapBytes);
       this.#root = createNode(this.#owner);
       this.#height = 0;
       return;
@@ -107,7 +110,7 @@ export class RadixMap<Item> {
     let number = 0;
     for (let height = this.#height; ; height -= 1) {
       const slot = findFirstSlot(node);
-      number += slot * (spans[height] ?? 1);
+      number += slot * (keysPerSlotByHeight[height] ?? 1);
       if (height === 0) return [number, node.slots[slot] as Item];
       node = node.slots[slot] as Node;
     }
@@ -141,16 +144,16 @@ export class RadixMap<Item> {
     this.#root = node;
     let rest = number;
     for (let height = this.#height; height > 0; height -= 1) {
-      const span = spans[height] ?? 1;
+      const span = keysPerSlotByHeight[height] ?? 1;
       const slot = Math.floor(rest / span);
       rest -= slot * span;
       if (node.slots[slot] === undefined) this.#chargeChild(number, height, 1);
-      node = this.#child(node, slot);
+      node = this.#mutableChild(node, slot);
     }
     return node;
   }
 
-  #child(node: Node, slot: number): Node {
+  #mutableChild(node: Node, slot: number): Node {
     const existing = node.slots[slot] as Node | undefined;
     if (existing === undefined) {
       node.count += 1;
@@ -162,8 +165,8 @@ export class RadixMap<Item> {
   }
 
   #remove(node: Node, height: number, number: number): void {
-    const span = spans[height] ?? 1;
-    const slot = Math.floor(number / span) % width;
+    const span = keysPerSlotByHeight[height] ?? 1;
+    const slot = Math.floor(number / span) % slotsPerNode;
     if (height > 0) {
       const child = this.#makeMutable(node.slots[slot] as Node);
       node.slots[slot] = child;
@@ -181,10 +184,10 @@ export class RadixMap<Item> {
    * keys deleted earlier, so a replica restored from a snapshot would compute a different total.
    */
   #chargeChild(number: number, height: number, sign: 1 | -1): void {
-    if (number >= (spans[height] ?? 1)) this.#charge(sign * nodeBytes);
+    if (number >= (keysPerSlotByHeight[height] ?? 1)) this.#trackMemory(sign * nodeBytes);
   }
 
-  #charge(bytes: number): void {
+  #trackMemory(bytes: number): void {
     if (this.#memory !== undefined) this.#memory.bytes += bytes;
   }
 
@@ -206,15 +209,19 @@ function* iterateEntries<Item>(
   height: number,
   from: number,
 ): Generator<readonly [number: number, item: Item]> {
-  const span = spans[height] ?? 1;
-  for (let slot = Math.floor(from / span); slot < width; slot += 1) {
+  const span = keysPerSlotByHeight[height] ?? 1;
+  for (let slot = Math.floor(from / span); slot < slotsPerNode; slot += 1) {
     const child = node.slots[slot];
     if (child === undefined) continue;
     const base = slot * span;
     if (height === 0) yield [slot, child as Item];
     else {
-      const inner = iterateEntries<Item>(child as Node, height - 1, Math.max(0, from - base));
-      for (const [number, item] of inner) yield [base + number, item];
+      const childEntries = iterateEntries<Item>(
+        child as Node,
+        height - 1,
+        Math.max(0, from - base),
+      );
+      for (const [number, item] of childEntries) yield [base + number, item];
     }
   }
 }

@@ -31,12 +31,13 @@ export function optionsSchema<Fields extends z.ZodRawShape>(
   fields: Fields,
   advice: Readonly<Record<string, string>> = {},
 ) {
-  const known = Object.keys(fields);
+  const knownNames = Object.keys(fields);
   return z.strictObject(fields, {
     error: issue => {
-      if (issue.code !== 'unrecognized_keys') return `expected an object { ${known.join(', ')} }`;
+      if (issue.code !== 'unrecognized_keys')
+        return `expected an object { ${knownNames.join(', ')} }`;
       const [name = ''] = issue.keys;
-      const hint = Object.hasOwn(advice, name) ? advice[name] : suggestName(name, known);
+      const hint = Object.hasOwn(advice, name) ? advice[name] : suggestName(name, knownNames);
       return `unknown option ${describeValue(name)}; ${hint}`;
     },
   });
@@ -46,14 +47,14 @@ export function optionsSchema<Fields extends z.ZodRawShape>(
  * Returns a hint for an unknown name: the closest valid name (`ttlMs` for `ttl`), or the list of
  * valid names if none is close.
  */
-export function suggestName(name: string, known: readonly string[]): string {
+export function suggestName(name: string, knownNames: readonly string[]): string {
   const normalized = name.toLowerCase().replaceAll(/[_-]/g, '');
-  const nearest =
-    nearestName(name, known) ??
-    known.find(other => other.endsWith(`.${name}`)) ??
-    known.find(other => normalized.length > 2 && other.toLowerCase().includes(normalized));
-  if (nearest !== undefined) return `did you mean "${nearest}"?`;
-  return known.length === 0 ? 'expected none' : `expected one of ${known.join(', ')}`;
+  const suggestion =
+    nearestName(name, knownNames) ??
+    knownNames.find(other => other.endsWith(`.${name}`)) ??
+    knownNames.find(other => normalized.length > 2 && other.toLowerCase().includes(normalized));
+  if (suggestion !== undefined) return `did you mean "${suggestion}"?`;
+  return knownNames.length === 0 ? 'expected none' : `expected one of ${knownNames.join(', ')}`;
 }
 
 export const stringSchema = z.string({ error: 'expected a string' });

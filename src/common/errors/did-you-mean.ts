@@ -2,21 +2,21 @@
 const editsMax = 2;
 
 /** Returns the known name with the smallest edit distance, or undefined if none is close. */
-export function nearestName(input: string, known: readonly string[]): string | undefined {
+export function nearestName(input: string, knownNames: readonly string[]): string | undefined {
   // Allow fewer edits for short names, which would otherwise match unrelated ones.
-  const allowed = Math.min(editsMax, Math.floor(input.length / 2));
+  const allowedEdits = Math.min(editsMax, Math.floor(input.length / 2));
   const name = input.toLowerCase();
-  for (let edits = 0; edits <= allowed; edits += 1) {
-    const nearest = known.find(other => isWithinEdits(name, other.toLowerCase(), edits));
-    if (nearest !== undefined) return nearest;
+  for (let edits = 0; edits <= allowedEdits; edits += 1) {
+    const closestName = knownNames.find(other => isWithinEdits(name, other.toLowerCase(), edits));
+    if (closestName !== undefined) return closestName;
   }
   return undefined;
 }
 
 /** Returns a message suffix such as `; did you mean "ttl"?`, or '' if no name is close. */
-export function didYouMean(input: string, known: readonly string[]): string {
-  const nearest = nearestName(input, known);
-  return nearest === undefined ? '' : `; did you mean "${nearest}"?`;
+export function didYouMean(input: string, knownNames: readonly string[]): string {
+  const closestName = nearestName(input, knownNames);
+  return closestName === undefined ? '' : `; did you mean "${closestName}"?`;
 }
 
 /** Whether the strings differ by at most `edits` insertions, deletions, substitutions or swaps. */

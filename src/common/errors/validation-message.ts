@@ -33,7 +33,7 @@ export function validateValue<Schema extends z.ZodType>(
   const { issues } = result.error;
   // Report a misspelled field first, because it usually explains a missing one.
   const issue = issues.find(({ code }) => code === 'unrecognized_keys') ?? issues[0];
-  const { path, found } = findValueAt(value, issue?.path ?? []);
+  const { path, found: currentValue } = findValueAt(value, issue?.path ?? []);
   const location = describePath(path.join('.'));
   const message = issue?.message ?? 'which is invalid';
   return issue?.code === 'unrecognized_keys'
@@ -42,7 +42,7 @@ export function validateValue<Schema extends z.ZodType>(
         path: [...path, ...issue.keys.slice(0, 1)],
         problem: `${location} has an ${message}`,
       }
-    : { type: 'wrong', path, problem: `${location} is ${describeValue(found)}, ${message}` };
+    : { type: 'wrong', path, problem: `${location} is ${describeValue(currentValue)}, ${message}` };
 }
 
 /**
@@ -50,15 +50,15 @@ export function validateValue<Schema extends z.ZodType>(
  * because a schema may expand a shorthand string into an object.
  */
 function findValueAt(value: unknown, path: Path): { readonly path: Path; readonly found: unknown } {
-  let found = value;
+  let currentValue = value;
   for (const [depth, name] of path.entries()) {
-    const isObject = typeof found === 'object' && found !== null;
-    if (!isObject || (Array.isArray(found) && found[Number(name)] === undefined)) {
-      return { path: path.slice(0, depth), found };
+    const isObject = typeof currentValue === 'object' && currentValue !== null;
+    if (!isObject || (Array.isArray(currentValue) && currentValue[Number(name)] === undefined)) {
+      return { path: path.slice(0, depth), found: currentValue };
     }
-    found = (found as Record<PropertyKey, unknown>)[name];
+    currentValue = (currentValue as Record<PropertyKey, unknown>)[name];
   }
-  return { path, found };
+  return { path, found: currentValue };
 }
 
 /** A short description of any value, for error messages. */

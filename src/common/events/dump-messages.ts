@@ -53,21 +53,21 @@ function toDumpLines(event: ClusterEvent, self: string): readonly string[] {
  * the winner leads immediately and only delays commits, so "became the leader" is deferred.
  */
 export class DumpFormatter {
-  readonly #self: string;
+  readonly #serverId: string;
   /** The "became the leader" line, deferred until the old lease is known to have expired. */
-  #deferred: readonly string[] = [];
+  #deferredLines: readonly string[] = [];
   #isWaiting = false;
 
   constructor(self: string) {
-    this.#self = self;
+    this.#serverId = self;
   }
 
   /** Returns the lines to write for this event, including deferred lines that are now due. */
   format(event: ClusterEvent): readonly string[] {
-    const lines = toDumpLines(event, this.#self);
+    const lines = toDumpLines(event, this.#serverId);
     switch (event.type) {
       case 'electionWon':
-        this.#deferred = lines;
+        this.#deferredLines = lines;
         return [];
       case 'waitingForOldLease':
         this.#isWaiting = true;
@@ -79,7 +79,7 @@ export class DumpFormatter {
         return this.#isWaiting ? [] : [...this.flush(), ...lines];
       case 'steppedDown':
         this.#isWaiting = false;
-        this.#deferred = [];
+        this.#deferredLines = [];
         return lines;
       default:
         return [...this.flush(), ...lines];
@@ -91,8 +91,8 @@ export class DumpFormatter {
    */
   flush(): readonly string[] {
     if (this.#isWaiting) return [];
-    const deferred = this.#deferred;
-    this.#deferred = [];
-    return deferred;
+    const deferredLines = this.#deferredLines;
+    this.#deferredLines = [];
+    return deferredLines;
   }
 }

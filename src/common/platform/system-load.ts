@@ -9,7 +9,7 @@ const sampleEveryMs = 250;
  * Weight of the previous value in the moving average of CPU usage. A sample's influence falls to a
  * third after two seconds.
  */
-const smoothing = 0.87;
+const smoothingFactor = 0.87;
 const milli = 1000;
 
 export type MachineLoad = {
@@ -45,7 +45,7 @@ export const toLoadLevel = (cpuMille: number, memoryMille: number): number =>
 export class LoadSampler {
   readonly #levelFile: string | undefined;
   readonly #timer: NodeJS.Timeout;
-  #times: CpuTimes = read(parseCpuTimes, '/proc/stat') ?? { busy: 0, all: 0 };
+  #cpuTimes: CpuTimes = readAndParse(parseCpuTimes, '/proc/stat') ?? { busy: 0, all: 0 };
   #cpuMille = 0;
 
   /** A number in `levelFile` overrides the measured load level, for tests and demonstrations. */
@@ -60,8 +60,8 @@ export class LoadSampler {
 
   get load(): MachineLoad {
     const cpuMille = Math.round(this.#cpuMille);
-    const memoryMille = read(parseMemoryMille, '/proc/meminfo') ?? 0;
-    const forcedLevel = read(Number, this.#levelFile);
+    const memoryMille = readAndParse(parseMemoryMille, '/proc/meminfo') ?? 0;
+    const forcedLevel = readAndParse(Number, this.#levelFile);
     const isForced = forcedLevel !== undefined && forcedLevel >= 1 && forcedLevel <= loadLevelMax;
     return {
       level: isForced ? Math.floor(forcedLevel) : toLoadLevel(cpuMille, memoryMille),
@@ -75,15 +75,19 @@ export class LoadSampler {
   }
 
   #sample(): void {
-    const times = read(parseCpuTimes, '/proc/stat');
-    if (times === undefined || times.all <= this.#times.all) return;
-    const share = (times.busy - this.#times.busy) / (times.all - this.#times.all);
-    this.#cpuMille = smoothing * this.#cpuMille + (1 - smoothing) * milli * share;
-    this.#times = times;
+    const times = readAndParse(parseCpuTimes, '/proc/stat');
+    if (times === undefined || times.all <= this.#cpuTimes.all) return;
+    const busyFraction = (times.busy - this.#cpuTimes.busy) / (times.all - this.#cpuTimes.all);
+    this.#cpuMille =
+      smoothingFactor * this.#cpuMille + (1 - smoothingFactor) * milli * busyFraction;
+    this.#cpuTimes = times;
   }
 }
 
-function read<Value>(parse: (text: string) => Value, path: string | undefined): Value | undefined {
+function readAndParse<Value>(
+  parse: (text: string) => Value,
+  path: string | undefined,
+): Value | undefined {
   try {
     return path === undefined ? undefined : parse(readFileSync(path, 'utf8'));
   } catch {

@@ -39,7 +39,7 @@ export function startPreVote(replica: Replica, step: StepContext): void {
   replica.election.tally.add(replica.identity.id);
   restartElectionTimer(replica, step.now);
   // Reconsider pre-vote requests that arrived while we still had a leader.
-  for (const known of replica.facts.values()) considerCandidacy(replica, step, known);
+  for (const peerGossip of replica.facts.values()) considerCandidacy(replica, step, peerGossip);
   requestVotes(replica, step);
   countVotes(replica, step);
 }
@@ -108,9 +108,13 @@ const isStale = ({ timings }: Replica, now: MonotonicMs, { writtenAt }: KnownFac
   now - writtenAt >= timings.electionTimeoutMs;
 
 /** Grants or denies a vote or pre-vote if a peer's gossiped state shows that it is campaigning. */
-export function considerCandidacy(replica: Replica, step: StepContext, known: KnownFact): void {
-  const { fact } = known;
-  if (!mayVote(replica) || isStale(replica, step.now, known)) return;
+export function considerCandidacy(
+  replica: Replica,
+  step: StepContext,
+  peerGossip: KnownFact,
+): void {
+  const { fact } = peerGossip;
+  if (!mayVote(replica) || isStale(replica, step.now, peerGossip)) return;
   if (fact.role === 'preCandidate') considerPreVote(replica, step, fact);
   if (fact.role === 'candidate') considerVote(replica, step, fact);
 }
@@ -143,14 +147,14 @@ function logVoteDenied(replica: Replica, step: StepContext, candidate: Fact): vo
 }
 
 /** Counts the vote or pre-vote in a peer's gossiped state, if it is for our current campaign. */
-export function recordVote(replica: Replica, step: StepContext, known: KnownFact): void {
-  const voter = known.fact;
+export function recordVote(replica: Replica, step: StepContext, peerGossip: KnownFact): void {
+  const voter = peerGossip.fact;
   const selfId = replica.identity.id;
   const isPreVote =
     replica.role === 'preCandidate' &&
     voter.support === selfId &&
     voter.term <= replica.term &&
-    !isStale(replica, step.now, known);
+    !isStale(replica, step.now, peerGossip);
   const isVote =
     replica.role === 'candidate' && voter.term === replica.term && voter.vote === selfId;
   if (!isPreVote && !isVote) return;

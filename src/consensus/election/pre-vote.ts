@@ -69,10 +69,11 @@ function getPreVoteHolder(replica: Replica, now: MonotonicMs): Candidate | undef
   if (election.preVote === identity.id) {
     return role === 'preCandidate' && !disk.isStalled ? ownCandidacy(replica) : undefined;
   }
-  const known = facts.get(election.preVote);
+  const holderGossip = facts.get(election.preVote);
   const isPreCandidate =
-    known?.fact.role === 'preCandidate' && now - known.writtenAt < timings.electionTimeoutMs;
-  return isPreCandidate ? known.fact : undefined;
+    holderGossip?.fact.role === 'preCandidate' &&
+    now - holderGossip.writtenAt < timings.electionTimeoutMs;
+  return isPreCandidate ? holderGossip.fact : undefined;
 }
 
 /**

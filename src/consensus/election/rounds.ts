@@ -30,14 +30,14 @@ export function startRound(replica: Replica, step: StepContext): boolean {
  * peer's claim that X is the leader is not enough: followers could keep repeating it to each other
  * after X has died. The timer runs from the round's start, so relaying does not delay an election.
  */
-export function observeRound(replica: Replica, step: StepContext, known: KnownFact): void {
-  const { fact } = known;
+export function observeRound(replica: Replica, step: StepContext, peerGossip: KnownFact): void {
+  const { fact } = peerGossip;
   if (fact.seen.term !== replica.term || fact.leader === undefined) return;
   if (compareRounds(fact.seen, replica.evidence.seen) <= 0) return;
   if (replica.role === 'leader') return;
 
   replica.evidence.seen = fact.seen;
-  const seenAt = addMs(known.writtenAt, -fact.seenAgeMs);
+  const seenAt = addMs(peerGossip.writtenAt, -fact.seenAgeMs);
   replica.evidence.seenAt = Math.min(
     step.now,
     Math.max(replica.evidence.seenAt, seenAt),
@@ -63,7 +63,7 @@ export function observeRound(replica: Replica, step: StepContext, known: KnownFa
  * How many heartbeat intervals to wait for a leader that refuses connections or has stepped down,
  * before starting an election.
  */
-const deadAfterRounds = 2;
+const suspectTimeoutHeartbeats = 2;
 
 const isLeaderSuspected = ({ evidence }: Replica): boolean =>
   evidence.suspectedAt >= evidence.seenAt;
@@ -75,7 +75,7 @@ const isLeaderSuspected = ({ evidence }: Replica): boolean =>
  */
 const leaderTimeoutMs = (replica: Replica): number =>
   isLeaderSuspected(replica)
-    ? deadAfterRounds * replica.timings.heartbeatIntervalMs
+    ? suspectTimeoutHeartbeats * replica.timings.heartbeatIntervalMs
     : replica.timings.electionTimeoutMs;
 
 /**
@@ -124,17 +124,17 @@ function getAckedRound(replica: Replica, voter: Member): number {
 export function confirmRounds(replica: Replica): void {
   const leadership = replica.leadership;
   assert(leadership !== undefined, 'a server must be the leader to confirm heartbeat rounds');
-  const confirmed = reachedByQuorum(replica.config, voter => getAckedRound(replica, voter));
-  if (confirmed <= leadership.confirmedRound) return;
-  leadership.confirmedRound = confirmed;
+  const confirmedRound = reachedByQuorum(replica.config, voter => getAckedRound(replica, voter));
+  if (confirmedRound <= leadership.confirmedRound) return;
+  leadership.confirmedRound = confirmedRound;
   pruneConfirmedRounds(leadership);
 }
 
 function pruneConfirmedRounds(leadership: Leadership): void {
   const index = leadership.rounds.findIndex(({ round }) => round === leadership.confirmedRound);
-  const confirmed = leadership.rounds[index];
-  if (confirmed === undefined) return;
-  leadership.confirmedAt = confirmed.startedAt;
+  const confirmedRound = leadership.rounds[index];
+  if (confirmedRound === undefined) return;
+  leadership.confirmedAt = confirmedRound.startedAt;
   leadership.rounds.splice(0, index);
 }
 

@@ -27,11 +27,11 @@ const roundTripsPerPull = 4;
 export function stepDownIfStalled(replica: Replica, step: StepContext): void {
   const { leadership, timings, leases, election } = replica;
   if (leadership === undefined) return;
-  const others = getLiveVoters(replica, step.now);
+  const otherVoters = getLiveVoters(replica, step.now);
   // A voter that is catching up counts as progress, even though new entries cannot commit yet.
-  const durableIndexSum = others.reduce((sum, { durable }) => sum + durable.index, 0);
-  const [oldest] = leadership.uncommitted;
-  const isWaiting = oldest !== undefined && leases.deferCommitUntil === undefined;
+  const durableIndexSum = otherVoters.reduce((sum, { durable }) => sum + durable.index, 0);
+  const [oldestBatch] = leadership.uncommitted;
+  const isWaiting = oldestBatch !== undefined && leases.deferCommitUntil === undefined;
   if (!isWaiting || durableIndexSum !== leadership.durableIndexSum) {
     leadership.durableIndexSum = durableIndexSum;
     leadership.progressAt = step.now;
@@ -41,11 +41,11 @@ export function stepDownIfStalled(replica: Replica, step: StepContext): void {
   const batchBytes = Math.min(leadership.uncommittedBytes, replica.limits.batchMaxBytes);
   const timeoutMs =
     timings.electionTimeoutMs +
-    estimatePullMs(replica, others, step.now) +
-    Math.max(oldest.bytes, batchBytes) / slowestBytesPerMs;
+    estimatePullMs(replica, otherVoters, step.now) +
+    Math.max(oldestBatch.bytes, batchBytes) / slowestBytesPerMs;
   const isNeededForQuorum = !isQuorum(
     replica.config,
-    new Set<NodeId>(others.map(({ owner }) => owner)),
+    new Set<NodeId>(otherVoters.map(({ owner }) => owner)),
   );
   if (isNeededForQuorum || step.now - leadership.progressAt <= timeoutMs) return;
   becomeFollower(replica, step, 'fruitless');

@@ -27,7 +27,7 @@ import {
   applyDigest,
   buildDigest,
   isFromMemberOrJoiner,
-  isKnownOwner,
+  isKnownServer,
   isNewer,
   mergeFact,
   takeUnsentFacts,
@@ -60,7 +60,7 @@ export function onEnvelope(replica: Replica, step: StepContext, message: Message
     adoptConfig(replica, step, envelope.config, sender);
   }
 
-  const isKnown = isKnownOwner(replica, envelope.from, envelope.fromDirectoryId);
+  const isKnown = isKnownServer(replica, envelope.from, envelope.fromDirectoryId);
   const peer = replica.peers.get(envelope.from);
   if (peer !== undefined) peer.isOutsider = !isKnown;
   if (!isKnown) {
@@ -110,7 +110,7 @@ function receiveFact(replica: Replica, step: StepContext, entry: GossipEntry, fr
   if (fact.owner === replica.identity.id) return;
   const { config } = replica;
   const isAccepted =
-    isKnownOwner(replica, fact.owner, fact.directoryId) ||
+    isKnownServer(replica, fact.owner, fact.directoryId) ||
     (config !== undefined && isFromMemberOrJoiner(config, fact.owner, fact));
   // Ignore gossip from a server whose data directory was restored from an older copy. That server
   // will detect the rollback from our messages.
@@ -119,20 +119,20 @@ function receiveFact(replica: Replica, step: StepContext, entry: GossipEntry, fr
   // A joining server's fact is only relayed to the leader. It affects no election or commit.
   if (replica.role === 'fresh' || fact.role === 'fresh') return;
   recordIncarnation(replica, step, fact);
-  const known = replica.facts.get(fact.owner);
-  if (known !== undefined) processFact(replica, step, known);
+  const peerGossip = replica.facts.get(fact.owner);
+  if (peerGossip !== undefined) processFact(replica, step, peerGossip);
 }
 
-function processFact(replica: Replica, step: StepContext, known: KnownFact): void {
-  const { fact } = known;
+function processFact(replica: Replica, step: StepContext, peerGossip: KnownFact): void {
+  const { fact } = peerGossip;
   compareTiming(replica, step, fact);
   observeTerm(replica, step, fact.term);
-  observeRound(replica, step, known);
+  observeRound(replica, step, peerGossip);
   detectLeaderStepDown(replica, step, fact);
   if (replica.role !== 'leader') adoptCommit(replica, step, fact.commit);
-  considerCandidacy(replica, step, known);
-  recordVote(replica, step, known);
-  campaignIfTransferee(replica, step, known);
+  considerCandidacy(replica, step, peerGossip);
+  recordVote(replica, step, peerGossip);
+  campaignIfTransferee(replica, step, peerGossip);
 }
 
 /** Warns once if a peer's timing settings differ from ours. That is safe, but usually a mistake. */
@@ -143,14 +143,14 @@ function compareTiming(
 ): void {
   const peer = peers.get(owner);
   if (peer === undefined) return;
-  const differs =
+  const timingDiffers =
     timing.heartbeatIntervalMs !== timings.heartbeatIntervalMs ||
     timing.electionTimeoutMs !== timings.electionTimeoutMs ||
     timing.leaseMs !== timings.leaseMs;
-  if (differs && !peer.hasOtherTiming) {
+  if (timingDiffers && !peer.hasOtherTiming) {
     emit(step, { type: 'timingDiffers', peer: owner, theirs: timing, ours: timings });
   }
-  peer.hasOtherTiming = differs;
+  peer.hasOtherTiming = timingDiffers;
 }
 
 /**
@@ -158,10 +158,10 @@ function compareTiming(
  * seen the same gossip earlier through another server, but our state may have changed since.
  */
 export function reconsiderVotes(replica: Replica, step: StepContext, peer: Peer): void {
-  const known = replica.facts.get(peer.id);
-  if (known === undefined) return;
-  considerCandidacy(replica, step, known);
-  recordVote(replica, step, known);
+  const peerGossip = replica.facts.get(peer.id);
+  if (peerGossip === undefined) return;
+  considerCandidacy(replica, step, peerGossip);
+  recordVote(replica, step, peerGossip);
 }
 
 /**
@@ -189,12 +189,12 @@ function updateRollbackCheck(
   peer: Peer,
   [senderEntry]: readonly GossipEntry[],
 ): void {
-  const known = replica.facts.get(peer.id)?.fact;
-  if (senderEntry?.fact.owner !== peer.id || known === undefined) return;
+  const storedFact = replica.facts.get(peer.id)?.fact;
+  if (senderEntry?.fact.owner !== peer.id || storedFact === undefined) return;
   // Comparing versions is not enough: a restored copy of the data directory can repeat a boot count
   // and still look newer, because each boot's ID ends in a random number.
   peer.isRollbackChecked =
-    !isNewer(known, senderEntry.fact) && !isFromSupersededBoot(replica, senderEntry.fact);
+    !isNewer(storedFact, senderEntry.fact) && !isFromSupersededBoot(replica, senderEntry.fact);
 }
 
 /**
@@ -244,6 +244,8 @@ function getConfigToSend({ config, facts, peers }: Replica, to: NodeId): Config 
   // Always send the configuration to a non-member. Any configuration ID that we have recorded under
   // its server ID came from a different data directory.
   if (config === undefined || peers.get(to)?.isOutsider === true) return config;
-  const known = facts.get(to)?.fact.configId;
-  return known !== undefined && compareConfigIds(known, config.id) >= 0 ? undefined : config;
+  const peerConfigId = facts.get(to)?.fact.configId;
+  return peerConfigId !== undefined && compareConfigIds(peerConfigId, config.id) >= 0
+    ? undefined
+    : config;
 }

@@ -41,11 +41,11 @@ export function mergeFact(
   now: MonotonicMs,
   isFromOwner = false,
 ): boolean {
-  const known = replica.facts.get(fact.owner)?.fact;
+  const storedFact = replica.facts.get(fact.owner)?.fact;
   // A server that is not yet a member can return with a new data directory. Incarnations of
   // different directories are not comparable, so accept the change only from the server itself.
-  const isOtherDirectory = known !== undefined && known.directoryId !== fact.directoryId;
-  const isNew = isOtherDirectory ? isFromOwner : isNewer(fact, known);
+  const isOtherDirectory = storedFact !== undefined && storedFact.directoryId !== fact.directoryId;
+  const isNew = isOtherDirectory ? isFromOwner : isNewer(fact, storedFact);
   if (isNew) replica.facts.set(fact.owner, { fact, writtenAt: (now - ageMs) as MonotonicMs });
   return isNew;
 }
@@ -54,7 +54,7 @@ export function mergeFact(
  * Whether the server is a member, by ID and data directory; a wiped server is a different server.
  * Without a configuration, any server in the configuration file qualifies.
  */
-export function isKnownOwner(
+export function isKnownServer(
   { config, identity }: Replica,
   owner: NodeId,
   directoryId: DirectoryId,
@@ -89,8 +89,13 @@ export function expireJoinerFacts({ config, facts, timings }: Replica, now: Mono
 export function publishOwnFact(replica: Replica, now: MonotonicMs): void {
   const { facts, identity } = replica;
   const fact = buildOwnFact(replica, now, replica.ownFact.sequence + 1);
-  const last = facts.get(identity.id)?.fact;
-  if (last !== undefined && !replica.ownFact.mustRepublish && hasSameContent(fact, last)) return;
+  const lastPublished = facts.get(identity.id)?.fact;
+  if (
+    lastPublished !== undefined &&
+    !replica.ownFact.mustRepublish &&
+    hasSameContent(fact, lastPublished)
+  )
+    return;
   replica.ownFact.mustRepublish = false;
   replica.ownFact.sequence = fact.sequence;
   facts.set(identity.id, { fact, writtenAt: now });
@@ -157,9 +162,11 @@ export const toGossipEntry = ({ fact, writtenAt }: KnownFact, now: MonotonicMs):
  * do not track what they have already received.
  */
 export function allFacts({ facts, identity }: Replica, now: MonotonicMs): GossipEntry[] {
-  const own = facts.get(identity.id);
-  const others = [...facts.values()].filter(known => known !== own);
-  return [...(own === undefined ? [] : [own]), ...others].map(known => toGossipEntry(known, now));
+  const ownFact = facts.get(identity.id);
+  const peerFacts = [...facts.values()].filter(known => known !== ownFact);
+  return [...(ownFact === undefined ? [] : [ownFact]), ...peerFacts].map(known =>
+    toGossipEntry(known, now),
+  );
 }
 
 /**
@@ -170,25 +177,25 @@ export function allFacts({ facts, identity }: Replica, now: MonotonicMs): Gossip
  * the rollback before it votes a second time.
  */
 export function takeUnsentFacts(replica: Replica, peer: Peer, now: MonotonicMs): GossipEntry[] {
-  const unsent: GossipEntry[] = [];
-  const own = replica.facts.get(replica.identity.id);
-  if (own !== undefined) {
-    peer.sentFacts.set(replica.identity.id, own.fact);
-    unsent.push(toGossipEntry(own, now));
+  const unsentFacts: GossipEntry[] = [];
+  const ownFact = replica.facts.get(replica.identity.id);
+  if (ownFact !== undefined) {
+    peer.sentFacts.set(replica.identity.id, ownFact.fact);
+    unsentFacts.push(toGossipEntry(ownFact, now));
   }
-  if (!replica.facts.has(peer.id)) unsent.push(...buildIncarnationFact(replica, peer.id));
-  for (const known of replica.facts.values()) {
-    const { owner } = known.fact;
+  if (!replica.facts.has(peer.id)) unsentFacts.push(...buildIncarnationFact(replica, peer.id));
+  for (const storedFact of replica.facts.values()) {
+    const { owner } = storedFact.fact;
     if (owner === replica.identity.id) continue;
     if (owner === peer.id) {
-      if (!peer.isRollbackChecked) unsent.push(toGossipEntry(known, now));
+      if (!peer.isRollbackChecked) unsentFacts.push(toGossipEntry(storedFact, now));
       continue;
     }
-    if (peer.sentFacts.get(owner) === known.fact) continue;
-    peer.sentFacts.set(owner, known.fact);
-    unsent.push(toGossipEntry(known, now));
+    if (peer.sentFacts.get(owner) === storedFact.fact) continue;
+    peer.sentFacts.set(owner, storedFact.fact);
+    unsentFacts.push(toGossipEntry(storedFact, now));
   }
-  return unsent;
+  return unsentFacts;
 }
 
 export function buildDigest(replica: Replica): DigestEntry[] {

@@ -6,7 +6,7 @@ import { emit, type StepContext, send } from '../state/step-context.ts';
 import type { Heartbeat, HeartbeatReply, NodeId } from '../state/types.ts';
 
 /** Weight of a new sample in the moving average of the round-trip time. */
-const smoothing = 0.2;
+const rttSmoothingFactor = 0.2;
 
 /** Sends a heartbeat. Its envelope carries the gossip. */
 export function sendHeartbeat(step: StepContext, peer: NodeId): void {
@@ -38,7 +38,7 @@ export function onHeartbeatReply(step: StepContext, peer: Peer, { probeMs }: Hea
   const roundTripMs = step.now - probeMs;
   if (!(roundTripMs >= 0)) return;
   peer.roundTripMs = peer.isReachable
-    ? peer.roundTripMs + smoothing * (roundTripMs - peer.roundTripMs)
+    ? peer.roundTripMs + rttSmoothingFactor * (roundTripMs - peer.roundTripMs)
     : roundTripMs;
   peer.confirmedAt = step.now;
   setReachable(step, peer, true);

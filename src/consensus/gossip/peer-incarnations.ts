@@ -12,10 +12,11 @@ import type { Fact, GossipEntry, NodeId, Term } from '../state/types.ts';
  * later boot of the same data directory, or of a different boot with the same boot count.
  */
 export function isFromSupersededBoot({ knownBoots }: Replica, fact: Fact): boolean {
-  const known = knownBoots.get(fact.owner);
-  if (known?.directoryId !== fact.directoryId) return false;
+  const knownBoot = knownBoots.get(fact.owner);
+  if (knownBoot?.directoryId !== fact.directoryId) return false;
   return (
-    fact.incarnation < known.incarnation || isDuplicateBoot(fact.incarnation, known.incarnation)
+    fact.incarnation < knownBoot.incarnation ||
+    isDuplicateBoot(fact.incarnation, knownBoot.incarnation)
   );
 }
 
@@ -23,12 +24,12 @@ export function isFromSupersededBoot({ knownBoots }: Replica, fact: Fact): boole
 export function recordIncarnation(replica: Replica, step: StepContext, fact: Fact): void {
   const { knownBoots, config } = replica;
   const { owner: id, directoryId, incarnation } = fact;
-  const known = knownBoots.get(id);
-  const isKnown = known?.directoryId === directoryId && known.incarnation === incarnation;
+  const knownBoot = knownBoots.get(id);
+  const isKnown = knownBoot?.directoryId === directoryId && knownBoot.incarnation === incarnation;
   if (isKnown || !isMember(config, { id, directoryId })) return;
   knownBoots.set(id, { id, directoryId, incarnation });
-  for (const other of knownBoots.keys()) {
-    if (findMember(config, other) === undefined) knownBoots.delete(other);
+  for (const serverId of knownBoots.keys()) {
+    if (findMember(config, serverId) === undefined) knownBoots.delete(serverId);
   }
   step.effects.push({ type: 'remember', what: { knownBoots: [...knownBoots.values()] } });
 }
@@ -41,12 +42,12 @@ export function buildIncarnationFact(
   { knownBoots, config, timings }: Replica,
   id: NodeId,
 ): GossipEntry[] {
-  const known = knownBoots.get(id);
-  if (known === undefined || !isMember(config, known)) return [];
+  const knownBoot = knownBoots.get(id);
+  if (knownBoot === undefined || !isMember(config, knownBoot)) return [];
   const fact: Fact = {
     owner: id,
-    directoryId: known.directoryId,
-    incarnation: known.incarnation,
+    directoryId: knownBoot.directoryId,
+    incarnation: knownBoot.incarnation,
     sequence: 0,
     term: 0 as Term,
     role: 'follower',

@@ -17,9 +17,9 @@ export function tryBootstrap(replica: Replica, step: StepContext): void {
     replica.departure.state === 'done';
   if (replica.role !== 'fresh' || clusterExists) return;
   const { identity } = replica;
-  const listed = identity.listedServers.map(({ id }) => id);
-  const bootstrapServer = chooseBootstrapServer(listed);
-  if (bootstrapServer === undefined || !listed.includes(identity.id)) return;
+  const listedIds = identity.listedServers.map(({ id }) => id);
+  const bootstrapServer = chooseBootstrapServer(listedIds);
+  if (bootstrapServer === undefined || !listedIds.includes(identity.id)) return;
   acceptBootstrapServer(replica, bootstrapServer);
   reportMissingServers(replica, step);
   if (bootstrapServer !== identity.id) return;
@@ -69,8 +69,8 @@ function reportMissingServers(replica: Replica, step: StepContext): void {
   const missing = identity.listedServers
     .map(({ id }) => id)
     .filter(id => id !== identity.id && !replica.facts.has(id));
-  const text = missing.join(' ');
-  if (text === replica.newcomer.reportedMissing) return;
-  replica.newcomer.reportedMissing = text;
+  const missingList = missing.join(' ');
+  if (missingList === replica.newcomer.reportedMissing) return;
+  replica.newcomer.reportedMissing = missingList;
   if (missing.length > 0) emit(step, { type: 'waitingForServers', missing });
 }

@@ -18,12 +18,12 @@ export function applyMemberChanges(
 ): MemberChangeResult {
   const problem = checkReplacement(members, changes, leader);
   if (problem !== undefined) return { type: 'refused', problem };
-  let changed = members;
-  for (const change of changes) changed = applyChange(changed, change);
-  const invalid = changed === members ? undefined : checkMemberList(changed);
-  return invalid === undefined
-    ? { type: 'changed', members: changed }
-    : { type: 'refused', problem: invalid };
+  let newMembers = members;
+  for (const change of changes) newMembers = applyChange(newMembers, change);
+  const listError = newMembers === members ? undefined : checkMemberList(newMembers);
+  return listError === undefined
+    ? { type: 'changed', members: newMembers }
+    : { type: 'refused', problem: listError };
 }
 
 function checkReplacement(
@@ -31,8 +31,8 @@ function checkReplacement(
   changes: readonly MemberChange[],
   leader: NodeId,
 ): string | undefined {
-  const replaced = changes.filter(({ type }) => type === 'replace');
-  const [first] = replaced;
+  const replacements = changes.filter(({ type }) => type === 'replace');
+  const [first] = replacements;
   if (first === undefined) return undefined;
   if (changes.length > 1)
     return 'a replacement removes a voter and cannot be combined with other changes';

@@ -84,14 +84,14 @@ function completeInstalledRequests(
   step: StepContext,
   config: Config,
 ): void {
-  const waiting: MemberRequest[] = [];
+  const pendingRequests: MemberRequest[] = [];
   for (const request of leadership.memberRequests) {
     const { configId } = request;
     const isDone = configId !== undefined && compareConfigIds(configId, config.id) <= 0;
     if (isDone) respond(step, request.id, { type: 'membersAccepted' });
-    else waiting.push(request);
+    else pendingRequests.push(request);
   }
-  leadership.memberRequests = waiting;
+  leadership.memberRequests = pendingRequests;
 }
 
 function processRequest(
@@ -101,16 +101,16 @@ function processRequest(
   leadership: Leadership,
   request: MemberRequest,
 ): void {
-  const rest = leadership.memberRequests.filter(other => other !== request);
+  const otherRequests = leadership.memberRequests.filter(other => other !== request);
   const decision = evaluateRequest(replica, config, request, step.now);
   if (decision.type !== 'changed') {
-    leadership.memberRequests = rest;
+    leadership.memberRequests = otherRequests;
     respond(step, request.id, decision);
     return;
   }
   for (const change of request.changes) emit(step, { type: 'memberChangeAccepted', change });
   const { id } = installNextConfig(replica, step, config, decision.members);
-  leadership.memberRequests = [...rest, { ...request, configId: id }];
+  leadership.memberRequests = [...otherRequests, { ...request, configId: id }];
 }
 
 /** Returns the new member list, or the response if the request is refused or changes nothing. */
@@ -120,11 +120,11 @@ function evaluateRequest(
   { changes }: MemberRequest,
   now: MonotonicMs,
 ): Extract<MemberChangeResult, { type: 'changed' }> | RequestResult {
-  const changed = applyMemberChanges(config, changes, replica.identity.id);
-  if (changed.type === 'refused') return refuseUnsafe(changed.problem);
-  if (changed.members === config.members) return { type: 'membersAccepted' };
-  const problem = checkMajority(replica, changed.members, now);
-  return problem === undefined ? changed : refuseUnsafe(problem);
+  const result = applyMemberChanges(config, changes, replica.identity.id);
+  if (result.type === 'refused') return refuseUnsafe(result.problem);
+  if (result.members === config.members) return { type: 'membersAccepted' };
+  const problem = checkMajority(replica, result.members, now);
+  return problem === undefined ? result : refuseUnsafe(problem);
 }
 
 /** Returns an error message unless a majority is alive both now and after all pending changes. */
@@ -133,17 +133,21 @@ function checkMajority(
   members: readonly Member[],
   now: MonotonicMs,
 ): string | undefined {
-  const staying = members.filter(({ isLeaving }) => !isLeaving);
+  const remainingMembers = members.filter(({ isLeaving }) => !isLeaving);
   // Count non-voters as alive, because they are promoted only after they catch up.
-  const alive = staying.filter(member => !member.isVoter || isAlive(replica, member, now));
+  const liveMembers = remainingMembers.filter(
+    member => !member.isVoter || isAlive(replica, member, now),
+  );
   const voters = members.filter(({ isVoter }) => isVoter);
   const liveVoters = voters.filter(member => isAlive(replica, member, now));
   const isSafe =
-    alive.length >= quorumSize(staying.length) && liveVoters.length >= quorumSize(voters.length);
+    liveMembers.length >= quorumSize(remainingMembers.length) &&
+    liveVoters.length >= quorumSize(voters.length);
   if (isSafe) return undefined;
-  const names = (list: readonly Member[]): string => list.map(({ id }) => id).join(', ') || 'none';
+  const formatIds = (list: readonly Member[]): string =>
+    list.map(({ id }) => id).join(', ') || 'none';
   return (
-    `there would be no majority: of ${names(staying)}, only ${names(alive.filter(isVoterNow))} ` +
+    `there would be no majority: of ${formatIds(remainingMembers)}, only ${formatIds(liveMembers.filter(isVoterNow))} ` +
     'can be reached; start the others first'
   );
 }
@@ -152,9 +156,9 @@ const isVoterNow = ({ isVoter }: Member): boolean => isVoter;
 
 function isAlive(replica: Replica, { id, directoryId }: Member, now: MonotonicMs): boolean {
   if (id === replica.identity.id) return true;
-  const known = replica.facts.get(id);
-  if (known === undefined || known.fact.directoryId !== directoryId) return false;
-  return now - known.writtenAt < replica.timings.electionTimeoutMs;
+  const memberGossip = replica.facts.get(id);
+  if (memberGossip === undefined || memberGossip.fact.directoryId !== directoryId) return false;
+  return now - memberGossip.writtenAt < replica.timings.electionTimeoutMs;
 }
 
 /** Makes at most one configuration change. Voters are removed only after all new members vote. */
@@ -178,7 +182,11 @@ function admitLearner(replica: Replica, step: StepContext, config: Config): bool
     const fact = replica.facts.get(member.id)?.fact;
     const isReadyToJoin =
       fact?.role === 'fresh' && compareConfigIds(fact.configId, config.id) === 0;
-    if (!isReadyToJoin || !isLevelKnown(replica, config) || !supportsFeatureLevel(replica, fact))
+    if (
+      !isReadyToJoin ||
+      !isFeatureLevelKnown(replica, config) ||
+      !supportsFeatureLevel(replica, fact)
+    )
       continue;
     const { directoryId } = fact;
     installNextConfig(
@@ -197,7 +205,7 @@ function admitLearner(replica: Replica, step: StepContext, config: Config): bool
  * Whether the leader has applied all entries appended before a joining server appeared. Those
  * entries may raise the cluster's feature level, which the new server must support.
  */
-function isLevelKnown({ leadership, log, appliedIndex }: Replica, { id }: Config): boolean {
+function isFeatureLevelKnown({ leadership, log, appliedIndex }: Replica, { id }: Config): boolean {
   if (leadership === undefined) return false;
   if (leadership.joinerSeenAt?.version !== id.version) {
     leadership.joinerSeenAt = { version: id.version, index: log.lastIndex };
@@ -219,8 +227,12 @@ function promoteLearner(replica: Replica, step: StepContext, config: Config): bo
   if (learner === undefined) return false;
   const members = replaceMember(config, learner, { ...learner, isVoter: true });
   if (!hasHealthyMajority(replica, members, step.now)) return false;
-  const next = installNextConfig(replica, step, config, members);
-  emit(step, { type: 'voterAdded', id: learner.id, voters: getVoters(next).map(({ id }) => id) });
+  const nextConfig = installNextConfig(replica, step, config, members);
+  emit(step, {
+    type: 'voterAdded',
+    id: learner.id,
+    voters: getVoters(nextConfig).map(({ id }) => id),
+  });
   return true;
 }
 
@@ -252,29 +264,34 @@ function hasHealthyMajority(
   now: MonotonicMs,
 ): boolean {
   const voters = members.filter(isVoterNow);
-  const healthy = voters.filter(
+  const healthyVoters = voters.filter(
     member =>
       member.id === replica.identity.id ||
       (isAlive(replica, member, now) && hasCaughtUp(replica, member)),
   );
-  return healthy.length >= quorumSize(voters.length);
+  return healthyVoters.length >= quorumSize(voters.length);
 }
 
 function removeVoter(replica: Replica, step: StepContext, config: Config): void {
-  const leaving = config.members.filter(({ isLeaving }) => isLeaving);
-  const other = leaving.find(({ id }) => id !== replica.identity.id);
-  if (other === undefined) {
-    if (leaving.length > 0) transferBeforeRemoval(replica, step);
+  const leavingMembers = config.members.filter(({ isLeaving }) => isLeaving);
+  const leavingPeer = leavingMembers.find(({ id }) => id !== replica.identity.id);
+  if (leavingPeer === undefined) {
+    if (leavingMembers.length > 0) transferBeforeRemoval(replica, step);
     return;
   }
-  const rest = config.members.filter(member => member !== other);
-  if (hasHealthyMajority(replica, rest, step.now)) removeMember(replica, step, config, other);
+  const remainingMembers = config.members.filter(member => member !== leavingPeer);
+  if (hasHealthyMajority(replica, remainingMembers, step.now))
+    removeMember(replica, step, config, leavingPeer);
 }
 
 function removeMember(replica: Replica, step: StepContext, config: Config, member: Member): void {
-  const rest = config.members.filter(other => other !== member);
-  const next = installNextConfig(replica, step, config, rest);
-  emit(step, { type: 'memberGone', id: member.id, voters: getVoters(next).map(({ id }) => id) });
+  const remainingMembers = config.members.filter(other => other !== member);
+  const nextConfig = installNextConfig(replica, step, config, remainingMembers);
+  emit(step, {
+    type: 'memberGone',
+    id: member.id,
+    voters: getVoters(nextConfig).map(({ id }) => id),
+  });
 }
 
 const replaceMember = ({ members }: Config, member: Member, replacement: Member): Member[] =>
@@ -288,13 +305,16 @@ function installNextConfig(
   members: readonly Member[],
 ): Config {
   const { term } = replica;
-  const next: Config = { ...config, id: { term, version: config.id.version + 1 }, members };
+  const nextConfig: Config = { ...config, id: { term, version: config.id.version + 1 }, members };
   // Otherwise quorums of the old and the new configuration might not overlap.
-  assert(diffVoters(config, next).length <= 1, 'I12: a configuration change must not add or remove more than one voter');
-  installConfig(replica, step, next);
+  assert(
+    diffVoters(config, nextConfig).length <= 1,
+    'I12: a configuration change must not add or remove more than one voter',
+  );
+  installConfig(replica, step, nextConfig);
   // Heartbeats acknowledged by the old voters do not give a lease under the new configuration.
   invalidateLease(replica);
   startRound(replica, step);
   broadcastHeartbeat(replica, step);
-  return next;
+  return nextConfig;
 }

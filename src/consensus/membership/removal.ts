@@ -60,12 +60,12 @@ export function clearRemoval(replica: Replica, step: StepContext): void {
  */
 function canStopSafely({ facts, log }: Replica, config: Config): boolean {
   const last = lastPosition(log);
-  const confirmed = getVoters(config).filter(({ id, directoryId }) => {
+  const upToDateVoters = getVoters(config).filter(({ id, directoryId }) => {
     const fact = facts.get(id)?.fact;
     if (fact === undefined || fact.directoryId !== directoryId) return false;
     return hasConfigInTerm(config, fact) && coversLog(config, fact.durable, last);
   });
-  return isQuorum(config, new Set(confirmed.map(({ id }) => id)));
+  return isQuorum(config, new Set(upToDateVoters.map(({ id }) => id)));
 }
 
 /** Whether a server's gossip shows that it has this configuration and is in the same term as it. */

@@ -54,8 +54,8 @@ export function advanceRecovery(replica: Replica, step: StepContext): void {
   const { log } = replica;
   const { target } = replica.recovery;
   if (!replica.recovery.isRecovering || target === undefined) return;
-  const isHeld = target.index <= log.base.index || hasPosition(log, target);
-  if (!isHeld || replica.durableIndex < target.index) return;
+  const hasTargetEntry = target.index <= log.base.index || hasPosition(log, target);
+  if (!hasTargetEntry || replica.durableIndex < target.index) return;
   assert(replica.role !== 'leader', 'a recovering server must not be the leader');
   replica.recovery.isRecovering = false;
   replica.recovery.target = undefined;
@@ -86,15 +86,15 @@ export function detectLogLoss(replica: Replica, step: StepContext, { durable }: 
 export function recordTruncation(replica: Replica, step: StepContext, fromIndex: LogIndex): void {
   const { term } = lastPosition(replica.log);
   const lastRetained = positionAt(replica.log, fromIndex - 1);
-  const earlier = replica.recovery.removedFrom;
+  const lastTruncation = replica.recovery.removedFrom;
   // Merge with the previous truncation record only if that truncation removed a later term than the
   // log now ends in. Peers may still remember those entries, which would look like log loss. Always
   // merging would make the recorded range grow until it hides real losses.
   replica.recovery.removedFrom =
-    earlier !== undefined && earlier.term > lastRetained.term
+    lastTruncation !== undefined && lastTruncation.term > lastRetained.term
       ? {
-          term: Math.max(earlier.term, term) as Term,
-          index: Math.min(earlier.index, fromIndex) as LogIndex,
+          term: Math.max(lastTruncation.term, term) as Term,
+          index: Math.min(lastTruncation.index, fromIndex) as LogIndex,
         }
       : { term, index: fromIndex };
   step.effects.push({ type: 'remember', what: { removedFrom: replica.recovery.removedFrom } });
@@ -103,13 +103,14 @@ export function recordTruncation(replica: Replica, step: StepContext, fromIndex:
 /** Reports once if so many voters have lost log entries that the rest cannot form a quorum. */
 export function detectMajorityLoss(replica: Replica, step: StepContext): void {
   const { config, facts, identity } = replica;
-  const isLost = (id: NodeId): boolean =>
+  const hasLostLog = (id: NodeId): boolean =>
     id === identity.id ? replica.recovery.isRecovering : facts.get(id)?.fact.isRecovering === true;
   const lost = getVoters(config)
     .map(({ id }) => id)
-    .filter(isLost);
-  const intact = getVoters(config).filter(({ id }) => !isLost(id));
-  const isMajorityLost = lost.length > 0 && !isQuorum(config, new Set(intact.map(({ id }) => id)));
+    .filter(hasLostLog);
+  const intactVoters = getVoters(config).filter(({ id }) => !hasLostLog(id));
+  const isMajorityLost =
+    lost.length > 0 && !isQuorum(config, new Set(intactVoters.map(({ id }) => id)));
   if (isMajorityLost && !replica.recovery.isMajorityLossReported)
     emit(step, { type: 'majorityLost', lost });
   replica.recovery.isMajorityLossReported = isMajorityLost;

@@ -6,8 +6,8 @@ import type { Replica } from '../state/replica.ts';
 import { emit, type StepContext } from '../state/step-context.ts';
 import type { Entry, Event, LogIndex, NodeId, WallMs } from '../state/types.ts';
 
-type Persisted = Extract<Event, { type: 'persisted' }>;
-type Content = Pick<Entry, 'kind' | 'payload'>;
+type PersistedEvent = Extract<Event, { type: 'persisted' }>;
+type EntryContent = Pick<Entry, 'kind' | 'payload'>;
 
 /**
  * Appends entries and queues them for the disk. Followers can pull them before they are durable.
@@ -30,11 +30,14 @@ export function append(replica: Replica, step: StepContext, received: readonly E
 export function appendAsLeader(
   replica: Replica,
   step: StepContext,
-  contents: readonly Content[],
+  contents: readonly EntryContent[],
   timestamp: WallMs,
 ): void {
   const { leadership, log, term } = replica;
-  assert(replica.role === 'leader' && leadership !== undefined, 'a server must be the leader to create log entries');
+  assert(
+    replica.role === 'leader' && leadership !== undefined,
+    'a server must be the leader to create log entries',
+  );
   // Not `{ ...content, index }`: V8 would give every entry of the log a hidden class of its own.
   const entries = contents.map(({ kind, payload }, offset) => ({
     index: (log.lastIndex + 1 + offset) as LogIndex,
@@ -63,10 +66,10 @@ export function truncate(
 
   recordTruncation(replica, step, fromIndex);
   truncateLog(log, fromIndex);
-  const lastKept = log.lastIndex;
-  replica.durableIndex = Math.min(replica.durableIndex, lastKept) as LogIndex;
+  const lastKeptIndex = log.lastIndex;
+  replica.durableIndex = Math.min(replica.durableIndex, lastKeptIndex) as LogIndex;
   replica.disk.unpersisted = replica.disk.unpersisted.filter(
-    ({ lastIndex }) => lastIndex <= lastKept,
+    ({ lastIndex }) => lastIndex <= lastKeptIndex,
   );
   step.effects.push({ type: 'truncate', fromIndex, logGeneration: log.generation });
   emit(step, { type: 'truncated', fromIndex, source });
@@ -101,7 +104,7 @@ export function dropPullers(replica: Replica, step: StepContext, fromIndex: numb
  * 7): if entry 7 is written, truncated and replaced, the first write's completion would mark the
  * replacement durable too early, and a power failure could lose an acknowledged entry.
  */
-export function onPersisted(replica: Replica, event: Persisted): void {
+export function onPersisted(replica: Replica, event: PersistedEvent): void {
   if (event.logGeneration !== replica.log.generation) return;
   if (event.index <= replica.durableIndex) return;
   assert(event.index <= replica.log.lastIndex, 'the durable index must not exceed the last index');

@@ -46,13 +46,13 @@ export function advanceCommit(replica: Replica, step: StepContext): void {
 function releaseUncommitted(replica: Replica): void {
   const { leadership, commit } = replica;
   if (leadership === undefined) return;
-  let released = 0;
+  let releasedCount = 0;
   for (const { lastIndex, bytes } of leadership.uncommitted) {
     if (lastIndex > commit.index) break;
     leadership.uncommittedBytes -= bytes;
-    released += 1;
+    releasedCount += 1;
   }
-  leadership.uncommitted.splice(0, released);
+  leadership.uncommitted.splice(0, releasedCount);
 }
 
 /**
@@ -62,24 +62,24 @@ function releaseUncommitted(replica: Replica): void {
  * which makes it a prefix of that leader's log. The index alone is not enough: a server with entry
  * 5 of term 1 would apply it on learning that entry 5 of term 2 is committed.
  */
-export function adoptCommit(replica: Replica, step: StepContext, reported: Position): void {
-  if (reported.index <= replica.commit.index) return;
+export function adoptCommit(replica: Replica, step: StepContext, peerCommit: Position): void {
+  if (peerCommit.index <= replica.commit.index) return;
   const { log } = replica;
-  if (reported.index <= log.lastIndex) {
-    if (hasPosition(log, reported)) setCommit(replica, step, reported);
-    else setPendingCommit(replica, reported);
+  if (peerCommit.index <= log.lastIndex) {
+    if (hasPosition(log, peerCommit)) setCommit(replica, step, peerCommit);
+    else setPendingCommit(replica, peerCommit);
     return;
   }
   const last = lastPosition(log);
-  if (last.term === reported.term && last.index > replica.commit.index) {
+  if (last.term === peerCommit.term && last.index > replica.commit.index) {
     setCommit(replica, step, last);
   }
-  setPendingCommit(replica, reported);
+  setPendingCommit(replica, peerCommit);
 }
 
 /** Keeps a commit position for later, when the matching entries have arrived. */
-function setPendingCommit(replica: Replica, reported: Position): void {
-  if (comparePositions(reported, replica.pendingCommit) > 0) replica.pendingCommit = reported;
+function setPendingCommit(replica: Replica, peerCommit: Position): void {
+  if (comparePositions(peerCommit, replica.pendingCommit) > 0) replica.pendingCommit = peerCommit;
 }
 
 function setCommit(replica: Replica, step: StepContext, position: Position): void {

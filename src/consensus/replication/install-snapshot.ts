@@ -16,7 +16,7 @@ import { denySource, dropSource } from './sync-source.ts';
  * core only tracks that one is in progress.
  */
 
-type Fetched = Extract<Event, { type: 'snapshotFetched' }>;
+type SnapshotFetchedEvent = Extract<Event, { type: 'snapshotFetched' }>;
 
 /** Records that the host has compacted the log up to and including `baseIndex`. */
 export function onCompacted(replica: Replica, baseIndex: LogIndex): void {
@@ -41,7 +41,7 @@ export function startFetch(replica: Replica, step: StepContext, source: NodeId):
 export function onSnapshotFetched(
   replica: Replica,
   step: StepContext,
-  { position }: Fetched,
+  { position }: SnapshotFetchedEvent,
 ): void {
   const source = replica.pulling.fetchingFrom;
   replica.pulling.fetchingFrom = undefined;
@@ -53,13 +53,13 @@ export function onSnapshotFetched(
   if (position.index <= replica.commit.index || replica.role === 'leader') return;
   // Sanity check: we have already adopted the source's term, which is at least the snapshot's.
   if (position.term > replica.term + counterJumpMax || position.index > countMax) return;
-  install(replica, step, position);
+  installSnapshot(replica, step, position);
 }
 
 /**
  * Installs a snapshot. It covers only committed entries, so conflicting entries can be discarded.
  */
-function install(replica: Replica, step: StepContext, position: Position): void {
+function installSnapshot(replica: Replica, step: StepContext, position: Position): void {
   const { log } = replica;
   // Rule 3: the snapshot contains entries of that term.
   observeTerm(replica, step, position.term);
@@ -67,8 +67,8 @@ function install(replica: Replica, step: StepContext, position: Position): void 
   const isCandidacy = replica.role === 'candidate' || replica.role === 'preCandidate';
   if (isCandidacy) becomeFollower(replica, step, 'anotherLeader');
   if (replica.pulling.stream !== undefined) dropSource(replica, step, 'logCut');
-  const isHeld = hasPosition(log, position) && replica.durableIndex >= position.index;
-  if (!isHeld) {
+  const hasSnapshotEntry = hasPosition(log, position) && replica.durableIndex >= position.index;
+  if (!hasSnapshotEntry) {
     if (log.lastIndex > position.index) {
       recordTruncation(replica, step, (position.index + 1) as LogIndex);
     }

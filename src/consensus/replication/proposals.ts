@@ -5,7 +5,7 @@ import type { Event, Proposal, RefusalReason } from '../state/types.ts';
 import { appendAsLeader } from './append.ts';
 import { assignTimestamp } from './timestamps.ts';
 
-type Propose = Extract<Event, { type: 'propose' }>;
+type ProposeEvent = Extract<Event, { type: 'propose' }>;
 
 /**
  * Appends proposals and responds with their log positions. Clients are acknowledged later, on
@@ -14,7 +14,7 @@ type Propose = Extract<Event, { type: 'propose' }>;
 export function onPropose(
   replica: Replica,
   step: StepContext,
-  { proposals, wallMs }: Propose,
+  { proposals, wallMs }: ProposeEvent,
 ): void {
   const reason = checkProposals(replica, proposals);
   if (reason !== undefined) {
@@ -44,6 +44,6 @@ function checkProposals(
   if (leadership.transfer !== undefined) return 'transferring';
   if (leadership.uncommittedBytes === 0) return undefined;
   const bytes = proposals.reduce((sum, { payload }) => sum + payload.length, 0);
-  const total = leadership.uncommittedBytes + bytes;
-  return total > limits.uncommittedMaxBytes ? 'overloaded' : undefined;
+  const totalBytes = leadership.uncommittedBytes + bytes;
+  return totalBytes > limits.uncommittedMaxBytes ? 'overloaded' : undefined;
 }

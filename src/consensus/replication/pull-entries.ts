@@ -87,10 +87,10 @@ export function keepPullAlive(replica: Replica, step: StepContext): void {
     return;
   }
   const isWindowUpdateDue = pull.ackedBytes < pull.consumedBytes;
-  const isQuiet = step.now - pull.requestedAt >= timings.electionTimeoutMs / 2;
+  const isKeepaliveDue = step.now - pull.requestedAt >= timings.electionTimeoutMs / 2;
   const isUnanswered =
     !pull.isMatched && step.now - pull.requestedAt >= 2 * timings.heartbeatIntervalMs;
-  if (isWindowUpdateDue || isQuiet || isUnanswered) sendPullRequest(replica, step, pull);
+  if (isWindowUpdateDue || isKeepaliveDue || isUnanswered) sendPullRequest(replica, step, pull);
 }
 
 /** Returns the current pull stream if the reply belongs to it. */
@@ -150,9 +150,9 @@ function acceptBatch(
 ): void {
   pull.consumedBytes += sizeOfAll(batch.entries);
   const offset = batch.entries.findIndex(({ index, term }) => termAt(replica.log, index) !== term);
-  const firstNew = batch.entries[offset];
-  if (firstNew !== undefined) {
-    if (!truncateConflicts(replica, step, firstNew, batch.sourceLast)) return;
+  const firstNewEntry = batch.entries[offset];
+  if (firstNewEntry !== undefined) {
+    if (!truncateConflicts(replica, step, firstNewEntry, batch.sourceLast)) return;
     appendPulled(replica, step, batch.entries.slice(offset));
   }
   const isWindowUsed = pull.consumedBytes - pull.ackedBytes >= replica.limits.pullWindowBytes / 4;
@@ -170,21 +170,21 @@ function acceptBatch(
 function truncateConflicts(
   replica: Replica,
   step: StepContext,
-  firstNew: Entry,
+  firstNewEntry: Entry,
   sourceLast: Position,
 ): boolean {
   const { log } = replica;
   const pull = replica.pulling.stream;
   if (pull === undefined) return false;
-  if (firstNew.index > log.lastIndex) return true;
+  if (firstNewEntry.index > log.lastIndex) return true;
   const isNewerLog = sourceLast.term > lastPosition(log).term;
-  if (!isNewerLog || firstNew.index <= replica.commit.index) {
-    if (isNewerLog) haltOnDataLoss(step, pull.source, firstNew.index);
-    emit(step, { type: 'truncationRefused', fromIndex: firstNew.index, source: pull.source });
+  if (!isNewerLog || firstNewEntry.index <= replica.commit.index) {
+    if (isNewerLog) haltOnDataLoss(step, pull.source, firstNewEntry.index);
+    emit(step, { type: 'truncationRefused', fromIndex: firstNewEntry.index, source: pull.source });
     dropSource(replica, step, 'sourceBehind');
     return false;
   }
-  truncate(replica, step, firstNew.index, pull.source);
+  truncate(replica, step, firstNewEntry.index, pull.source);
   return true;
 }
 
@@ -228,13 +228,13 @@ export function onPullRefused(
   replica: Replica,
   step: StepContext,
   from: NodeId,
-  refused: PullRefused,
+  refusal: PullRefused,
 ): void {
-  const pull = findPullStream(replica, from, refused.pullId);
+  const pull = findPullStream(replica, from, refusal.pullId);
   if (pull === undefined) return;
   pull.heardAt = step.now;
   emit(step, { type: 'pullRefused', source: from });
-  switch (refused.reason) {
+  switch (refusal.reason) {
     case 'truncated':
       openPull(replica, step, from, lastPosition(replica.log));
       break;
@@ -242,7 +242,7 @@ export function onPullRefused(
       startFetch(replica, step, from);
       break;
     case 'diverged':
-      onDiverged(replica, step, pull, refused);
+      onDiverged(replica, step, pull, refusal);
       break;
     default:
       dropSource(replica, step, 'sourceBehind');
@@ -256,29 +256,29 @@ function onDiverged(
   replica: Replica,
   step: StepContext,
   pull: PullStream,
-  refused: PullRefused,
+  refusal: PullRefused,
 ): void {
   const { log, commit } = replica;
   const last = lastPosition(log);
-  const isAnswerToThisLog =
-    isSamePosition(refused.prev, pull.requestedPrev) &&
+  const isReplyCurrent =
+    isSamePosition(refusal.prev, pull.requestedPrev) &&
     isSamePosition(last, pull.lastAtRequest) &&
-    refused.logGeneration === log.generation;
-  if (!isAnswerToThisLog) {
+    refusal.logGeneration === log.generation;
+  if (!isReplyCurrent) {
     openPull(replica, step, pull.source, last);
     return;
   }
   // Backtrack only if the source's log ends in a later term than ours. Otherwise the source is the
   // one that is behind or has obsolete entries.
-  const isNewerLog = refused.sourceLast.term > last.term;
-  if (!isNewerLog || refused.prev.index <= commit.index) {
-    if (isNewerLog) haltOnDataLoss(step, pull.source, refused.prev.index);
+  const isNewerLog = refusal.sourceLast.term > last.term;
+  if (!isNewerLog || refusal.prev.index <= commit.index) {
+    if (isNewerLog) haltOnDataLoss(step, pull.source, refusal.prev.index);
     dropSource(replica, step, 'sourceBehind');
     return;
   }
   // Backtracking counts as progress, however many round trips it takes.
   pull.stalledAt = undefined;
-  const common = findMatchHint(log, refused.hint);
-  const nextIndex = Math.max(commit.index, Math.min(common.index, refused.prev.index - 1));
+  const matchHint = findMatchHint(log, refusal.hint);
+  const nextIndex = Math.max(commit.index, Math.min(matchHint.index, refusal.prev.index - 1));
   openPull(replica, step, pull.source, positionAt(log, nextIndex as LogIndex));
 }

@@ -14,10 +14,10 @@ import type {
   PullRefusedReason,
 } from '../state/types.ts';
 
-type EntriesRead = Extract<Event, { type: 'entriesRead' }>;
+type EntriesReadEvent = Extract<Event, { type: 'entriesRead' }>;
 
 /** A follower's pull stream is closed after this many election timeouts without a request. */
-const pullerTimeouts = 4;
+const maxIdleElectionTimeouts = 4;
 
 /** Handles PullEntries on the sync source: opens a stream or updates its flow-control window. */
 export function onPullEntries(
@@ -34,8 +34,8 @@ export function onPullEntries(
     puller.heardAt = step.now;
     return;
   }
-  const early = replica.earlyPullers.get(from)?.request;
-  if (early !== undefined && request.pullId <= early.pullId) return;
+  const deferredRequest = replica.earlyPullers.get(from)?.request;
+  if (deferredRequest !== undefined && request.pullId <= deferredRequest.pullId) return;
   replica.earlyPullers.delete(from);
   if (isPullerAhead(replica, from, request.prev)) {
     const until = addMs(step.now, replica.timings.heartbeatIntervalMs);
@@ -57,7 +57,7 @@ function isPullerAhead({ log, leader, pulling }: Replica, from: NodeId, prev: Po
 }
 
 /** Serves pull requests that were waiting for our log to catch up, and refuses expired ones. */
-function serveEarlyPullers(replica: Replica, step: StepContext): void {
+function serveDeferredPulls(replica: Replica, step: StepContext): void {
   for (const [id, { request, until }] of replica.earlyPullers) {
     if (request.prev.index > replica.log.lastIndex && step.now < until) continue;
     replica.earlyPullers.delete(id);
@@ -118,17 +118,17 @@ export function refusePull(
  * are acknowledged (rule 8).
  */
 export function servePullers(replica: Replica, step: StepContext): void {
-  serveEarlyPullers(replica, step);
+  serveDeferredPulls(replica, step);
   for (const puller of replica.pullers.values()) {
-    if (step.now - puller.heardAt > pullerTimeouts * replica.timings.electionTimeoutMs) {
+    if (step.now - puller.heardAt > maxIdleElectionTimeouts * replica.timings.electionTimeoutMs) {
       replica.pullers.delete(puller.id);
       continue;
     }
-    serve(replica, step, puller);
+    servePuller(replica, step, puller);
   }
 }
 
-function serve(replica: Replica, step: StepContext, puller: Puller): void {
+function servePuller(replica: Replica, step: StepContext, puller: Puller): void {
   if (puller.sent.index < replica.log.base.index) {
     refuseCompacted(replica, step, puller);
     return;
@@ -142,10 +142,10 @@ function serve(replica: Replica, step: StepContext, puller: Puller): void {
     }
     sendBatch(replica, step, puller, entries);
   }
-  const isSilent = step.now - puller.sentAt >= replica.timings.heartbeatIntervalMs;
+  const isKeepaliveDue = step.now - puller.sentAt >= replica.timings.heartbeatIntervalMs;
   // Batches carry the commit position, so an empty one is needed only when no entries are flowing.
   const isCommitUpdateDue = step.now >= commitUpdateDeadline(replica, puller);
-  if (isCommitUpdateDue || isSilent) sendBatch(replica, step, puller, []);
+  if (isCommitUpdateDue || isKeepaliveDue) sendBatch(replica, step, puller, []);
 }
 
 /** Returns when the puller must be sent the new commit position, even without new entries. */
@@ -158,10 +158,10 @@ function commitUpdateDeadline(
 }
 
 export function nextCommitUpdateDeadline(replica: Replica): number {
-  let next = Number.POSITIVE_INFINITY;
+  let earliestDeadline = Number.POSITIVE_INFINITY;
   for (const puller of replica.pullers.values())
-    next = Math.min(next, commitUpdateDeadline(replica, puller));
-  return next;
+    earliestDeadline = Math.min(earliestDeadline, commitUpdateDeadline(replica, puller));
+  return earliestDeadline;
 }
 
 /** Closes a stream whose next entries have been compacted. */
@@ -185,7 +185,7 @@ function readFromDisk(replica: Replica, step: StepContext, puller: Puller): void
 }
 
 /** Sends entries that were read from disk, unless the log changed during the read. */
-export function onEntriesRead(replica: Replica, step: StepContext, event: EntriesRead): void {
+export function onEntriesRead(replica: Replica, step: StepContext, event: EntriesReadEvent): void {
   const puller = replica.pullers.get(event.puller);
   if (puller === undefined || puller.pullId !== event.pullId) return;
   puller.isReading = false;

@@ -25,7 +25,7 @@ const changeIntervalMs = 5000;
 /** Weights for ranking sources, in milliseconds added to the round-trip time. */
 const hopCostMs = 2;
 const pullerCostMs = 1;
-const freePullers = 4;
+const pullersWithoutPenalty = 4;
 const leaderBonusMs = 20;
 const tooDeepCostMs = 1000;
 
@@ -38,15 +38,18 @@ export const mayPull = (replica: Replica): boolean =>
 
 /** Returns the eligible sync source with the lowest cost, if any. */
 export function chooseSource(replica: Replica, now: MonotonicMs): SourceChoice | undefined {
-  let best: Fact | undefined;
+  let bestSource: Fact | undefined;
   for (const { fact } of replica.facts.values()) {
     if (!isEligible(replica, fact, now)) continue;
-    if (best === undefined || getSourceCost(replica, fact) < getSourceCost(replica, best))
-      best = fact;
+    if (
+      bestSource === undefined ||
+      getSourceCost(replica, fact) < getSourceCost(replica, bestSource)
+    )
+      bestSource = fact;
   }
-  return best === undefined
+  return bestSource === undefined
     ? undefined
-    : { source: best.owner, reason: getChoiceReason(replica, best, now) };
+    : { source: bestSource.owner, reason: getChoiceReason(replica, bestSource, now) };
 }
 
 /** Whether the link to the source is up and the source is not temporarily denied. */
@@ -61,9 +64,9 @@ function isEligible(replica: Replica, fact: Fact, now: MonotonicMs): boolean {
   if (pullsThroughUs(replica, fact)) return false;
   // A gossiped log position is already stale, so compare it with ours from one or two heartbeats
   // ago.
-  const [earlierLast] = replica.pulling.lastAtHeartbeats;
+  const [earlierLogEnd] = replica.pulling.lastAtHeartbeats;
   return receivesEntries(replica, fact)
-    ? comparePositions(fact.last, earlierLast) >= 0
+    ? comparePositions(fact.last, earlierLogEnd) >= 0
     : comparePositions(fact.last, lastPosition(replica.log)) > 0;
 }
 
@@ -91,13 +94,13 @@ const receivesEntries = (replica: Replica, fact: Fact): boolean =>
 
 function getSourceCost(replica: Replica, fact: Fact): number {
   const roundTripMs = replica.peers.get(fact.owner)?.roundTripMs ?? 0;
-  const loadCost = Math.max(0, fact.pullerCount - freePullers) * pullerCostMs;
-  const depth = fact.depth * hopCostMs;
-  const tooDeep = fact.depth >= replica.limits.depthMax ? tooDeepCostMs : 0;
+  const loadCost = Math.max(0, fact.pullerCount - pullersWithoutPenalty) * pullerCostMs;
+  const hopCost = fact.depth * hopCostMs;
+  const depthPenalty = fact.depth >= replica.limits.depthMax ? tooDeepCostMs : 0;
   // Prefer a source that still has the entries we need over one that would send a snapshot.
   const snapshotCost = fact.firstIndex > replica.log.lastIndex + 1 ? tooDeepCostMs : 0;
   const bonus = fact.owner === replica.leader ? leaderBonusMs : 0;
-  return roundTripMs + depth + loadCost + tooDeep + snapshotCost - bonus;
+  return roundTripMs + hopCost + loadCost + depthPenalty + snapshotCost - bonus;
 }
 
 function getChoiceReason(replica: Replica, fact: Fact, now: MonotonicMs): SourceReason {
@@ -138,13 +141,17 @@ export function reviewSource(replica: Replica, step: StepContext): void {
   const fact = replica.facts.get(pull.source)?.fact;
   const choice = chooseSource(replica, step.now);
   if (choice === undefined || choice.source === pull.source || fact === undefined) return;
-  const better = replica.facts.get(choice.source)?.fact;
-  if (better === undefined) return;
-  const isSourceCutOff = !receivesEntries(replica, fact) && receivesEntries(replica, better);
+  const betterSource = replica.facts.get(choice.source)?.fact;
+  if (betterSource === undefined) return;
+  const isSourceCutOff = !receivesEntries(replica, fact) && receivesEntries(replica, betterSource);
   // If we pull from a follower only because the leader was unreachable, switch back as soon as
   // possible. Otherwise both followers would depend on a single link to the leader.
-  const isDetourOver = replica.pulling.isDetour && choice.reason === 'leader';
-  if (isSourceCutOff || isDetourOver || isWorthSwitching(replica, fact, better, step.now)) {
+  const canReturnToLeader = replica.pulling.isDetour && choice.reason === 'leader';
+  if (
+    isSourceCutOff ||
+    canReturnToLeader ||
+    isWorthSwitching(replica, fact, betterSource, step.now)
+  ) {
     dropSource(replica, step, choice.reason === 'leader' ? 'leader' : 'closer');
   }
 }
@@ -157,8 +164,8 @@ export function dropIdleSource(replica: Replica, step: StepContext): void {
   const { leader, facts, log, timings } = replica;
   const pull = replica.pulling.stream;
   if (pull === undefined || leader === undefined || pull.source === leader) return;
-  const known = facts.get(leader)?.fact;
-  if (known === undefined || comparePositions(known.last, lastPosition(log)) <= 0) return;
+  const leaderFact = facts.get(leader)?.fact;
+  if (leaderFact === undefined || comparePositions(leaderFact.last, lastPosition(log)) <= 0) return;
   expectEntries(replica, pull.source, step.now);
   pull.stalledAt ??= step.now;
   const waitMs = getPullTimeoutMs(replica, pull.source, timings.heartbeatIntervalMs, step.now);
@@ -170,13 +177,13 @@ export function dropIdleSource(replica: Replica, step: StepContext): void {
 function isWorthSwitching(
   replica: Replica,
   current: Fact,
-  better: Fact,
+  betterSource: Fact,
   now: MonotonicMs,
 ): boolean {
-  const waitMs = (shouldDelaySwitch(replica, better) ? 2 : 1) * changeIntervalMs;
+  const waitMs = (shouldDelaySwitch(replica, betterSource) ? 2 : 1) * changeIntervalMs;
   if (now - replica.pulling.sourceChangedAt < waitMs) return false;
   const currentMs = getSourceCost(replica, current);
-  const gainMs = currentMs - getSourceCost(replica, better);
+  const gainMs = currentMs - getSourceCost(replica, betterSource);
   return gainMs > Math.max(hysteresisMs, hysteresisFraction * Math.abs(currentMs));
 }
 

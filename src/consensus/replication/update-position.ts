@@ -38,8 +38,8 @@ function hasUnsentPositions(replica: Replica, peer: Peer): boolean {
   if (!isOwnSent && !replica.recovery.isRecovering) return true;
   return [...replica.facts.values()].some(({ fact: { owner, durable } }) => {
     if (owner === peer.id || owner === replica.identity.id) return false;
-    const sent = peer.sentFacts.get(owner)?.durable;
-    return sent === undefined || comparePositions(sent, durable) !== 0;
+    const sentPosition = peer.sentFacts.get(owner)?.durable;
+    return sentPosition === undefined || comparePositions(sentPosition, durable) !== 0;
   });
 }
 

@@ -22,6 +22,8 @@ export const isSameCluster = (a: ClusterReference, b: ClusterReference): boolean
  */
 export function deriveClusterId({ clusterId, members }: Config): ClusterId | undefined {
   if (clusterId !== undefined) return clusterId;
-  const oldest = members.find(({ directoryId }) => directoryId !== undefined)?.directoryId;
-  return oldest === undefined ? undefined : (`of-${oldest}` as ClusterId);
+  const firstDirectoryId = members.find(
+    ({ directoryId }) => directoryId !== undefined,
+  )?.directoryId;
+  return firstDirectoryId === undefined ? undefined : (`of-${firstDirectoryId}` as ClusterId);
 }

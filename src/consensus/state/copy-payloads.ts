@@ -12,13 +12,15 @@ const usedFractionMin = 0.8;
  */
 export function compactPayloads(entries: readonly Entry[]): readonly Entry[] {
   if (areTightlyPacked(entries)) return entries;
-  const packed = new Uint8Array(entries.reduce((sum, { payload }) => sum + payload.length, 0));
+  const packedPayloads = new Uint8Array(
+    entries.reduce((sum, { payload }) => sum + payload.length, 0),
+  );
   let offset = 0;
   return entries.map(({ index, term, wallMs, kind, payload }) => {
     const begin = offset;
-    packed.set(payload, begin);
+    packedPayloads.set(payload, begin);
     offset += payload.length;
-    return { index, term, wallMs, kind, payload: packed.subarray(begin, offset) };
+    return { index, term, wallMs, kind, payload: packedPayloads.subarray(begin, offset) };
   });
 }
 
@@ -26,11 +28,11 @@ export function compactPayloads(entries: readonly Entry[]): readonly Entry[] {
 function areTightlyPacked(entries: readonly Entry[]): boolean {
   let usedBytes = 0;
   let retainedBytes = 0;
-  let last: ArrayBufferLike | undefined;
+  let lastBuffer: ArrayBufferLike | undefined;
   for (const { payload } of entries) {
     usedBytes += payload.length;
-    if (payload.buffer !== last) retainedBytes += payload.buffer.byteLength;
-    last = payload.buffer;
+    if (payload.buffer !== lastBuffer) retainedBytes += payload.buffer.byteLength;
+    lastBuffer = payload.buffer;
   }
   return usedBytes >= usedFractionMin * retainedBytes;
 }

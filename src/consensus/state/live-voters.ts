@@ -9,11 +9,11 @@ import type { Fact, MonotonicMs } from './types.ts';
 export function getLiveVoters(replica: Replica, now: MonotonicMs): Fact[] {
   const { config, facts, identity, timings, log } = replica;
   return getVoters(config).flatMap(({ id }) => {
-    const known = facts.get(id);
-    if (known === undefined || id === identity.id) return [];
-    const { isDiskStalled, isRecovering, last } = known.fact;
-    const isRecent = now - known.writtenAt < timings.electionTimeoutMs;
+    const voterGossip = facts.get(id);
+    if (voterGossip === undefined || id === identity.id) return [];
+    const { isDiskStalled, isRecovering, last } = voterGossip.fact;
+    const isRecent = now - voterGossip.writtenAt < timings.electionTimeoutMs;
     const isHealthy = !isDiskStalled && !isRecovering && last.index >= log.base.index;
-    return isRecent && isHealthy ? [known.fact] : [];
+    return isRecent && isHealthy ? [voterGossip.fact] : [];
   });
 }

@@ -130,8 +130,8 @@ function trimTail(log: Log, tailMaxBytes: number): void {
 /** Discards the entries up to and including `base`. */
 export function compactLog(log: Log, base: Position): void {
   const first = (base.index + 1) as LogIndex;
-  const retained = log.runs.slice(Math.max(0, runAt(log, first)));
-  log.runs = first > log.lastIndex ? [] : retained.map(run => clampRun(run, first));
+  const retainedRuns = log.runs.slice(Math.max(0, runAt(log, first)));
+  log.runs = first > log.lastIndex ? [] : retainedRuns.map(run => clampRun(run, first));
   log.base = base;
   const offset = log.tail.findIndex(({ index }) => index >= first);
   const removed = log.tail.splice(0, offset < 0 ? log.tail.length : offset);

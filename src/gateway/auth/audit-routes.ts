@@ -5,7 +5,7 @@ import { setReadHeaders } from '../http/read-headers.ts';
 import { type Route, route } from '../http/route.ts';
 import { formatTime, leaseRead } from './fields.ts';
 
-const list = route({
+const listRoute = route({
   method: 'get',
   path: '/v1/auth/audit',
   permission: 'cluster:admin',
@@ -23,4 +23,4 @@ const list = route({
 });
 
 /** The route that lists recent admin actions and their authors, oldest first. */
-export const auditRoutes: readonly Route[] = [list];
+export const auditRoutes: readonly Route[] = [listRoute];

@@ -9,7 +9,7 @@ import { changeSchema, grants, leaseRead, nameParams } from './fields.ts';
 const path = '/v1/auth/roles';
 const retryHint = 'Check GET /v1/auth/roles before retrying.';
 
-const list = route({
+const listRoute = route({
   method: 'get',
   path,
   permission: 'cluster:admin',
@@ -26,7 +26,7 @@ const list = route({
   },
 });
 
-const put = route({
+const putRoute = route({
   method: 'put',
   path: `${path}/:name`,
   permission: 'cluster:admin',
@@ -42,7 +42,7 @@ const put = route({
   },
 });
 
-const change = route({
+const updateRoute = route({
   method: 'patch',
   path: `${path}/:name`,
   permission: 'cluster:admin',
@@ -57,7 +57,7 @@ const change = route({
   },
 });
 
-const remove = route({
+const removeRoute = route({
   method: 'delete',
   path: `${path}/:name`,
   permission: 'cluster:admin',
@@ -72,4 +72,4 @@ const remove = route({
 });
 
 /** Routes for roles, which are named lists of grants. */
-export const roleRoutes: readonly Route[] = [list, put, change, remove];
+export const roleRoutes: readonly Route[] = [listRoute, putRoute, updateRoute, removeRoute];

@@ -13,7 +13,7 @@ import { authName, formatTime, leaseRead } from './fields.ts';
 
 const path = '/v1/auth/tokens';
 
-const list = route({
+const listRoute = route({
   method: 'get',
   path,
   permission: 'cluster:admin',
@@ -54,7 +54,7 @@ const newTokenSchema = z.strictObject({
  * Creates a token. The route accepts no Idempotency-Key, because the secret is not stored and the
  * response cannot be replayed.
  */
-const create = route({
+const createRoute = route({
   method: 'post',
   path,
   permission: 'cluster:admin',
@@ -70,7 +70,7 @@ const create = route({
   },
 });
 
-const revoke = route({
+const revokeRoute = route({
   method: 'delete',
   path: `${path}/:id`,
   permission: 'cluster:admin',
@@ -114,4 +114,4 @@ const whoami = route({
 });
 
 /** Routes to list, create and revoke tokens, and to inspect the caller's own. */
-export const tokenRoutes: readonly Route[] = [list, create, revoke, whoami];
+export const tokenRoutes: readonly Route[] = [listRoute, createRoute, revokeRoute, whoami];

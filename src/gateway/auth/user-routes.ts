@@ -8,7 +8,7 @@ import { authName, changeSchema, formatTime, leaseRead, nameParams, roleNames } 
 const path = '/v1/auth/users';
 const retryHint = 'Check GET /v1/auth/users before retrying.';
 
-const list = route({
+const listRoute = route({
   method: 'get',
   path,
   permission: 'cluster:admin',
@@ -25,7 +25,7 @@ const list = route({
   },
 });
 
-const add = route({
+const addRoute = route({
   method: 'post',
   path,
   permission: 'cluster:admin',
@@ -43,7 +43,7 @@ const add = route({
   },
 });
 
-const change = route({
+const updateRoute = route({
   method: 'patch',
   path: `${path}/:name`,
   permission: 'cluster:admin',
@@ -60,7 +60,7 @@ const change = route({
   },
 });
 
-const remove = route({
+const removeRoute = route({
   method: 'delete',
   path: `${path}/:name`,
   permission: 'cluster:admin',
@@ -75,4 +75,4 @@ const remove = route({
 });
 
 /** Routes for users. Removing a user revokes its tokens. */
-export const userRoutes: readonly Route[] = [list, add, change, remove];
+export const userRoutes: readonly Route[] = [listRoute, addRoute, updateRoute, removeRoute];

@@ -114,9 +114,11 @@ function toPutChange(
   other: NodeId,
   address: string | undefined,
 ): MemberChange {
-  const configured = nodes[other];
-  const resolved = address ?? (configured === undefined ? undefined : encodeAddress(configured));
-  if (resolved !== undefined && other !== id) return { type: 'put', id: other, address: resolved };
+  const configuredNode = nodes[other];
+  const resolvedAddress =
+    address ?? (configuredNode === undefined ? undefined : encodeAddress(configuredNode));
+  if (resolvedAddress !== undefined && other !== id)
+    return { type: 'put', id: other, address: resolvedAddress };
   const detail =
     other === id
       ? `"with" is "${id}", but a server cannot replace itself`

@@ -10,16 +10,16 @@ export function assertReady(view: ClusterView, ownServer: string | undefined): v
   if (view.hasUpgradeOutage) throw new ClusterError('level', view.reason);
   if (view.health === 'RED') throw new ClusterError('noLeader', view.reason);
   if (ownServer === undefined) return;
-  const own = view.members.find(({ id }) => id === ownServer);
-  if (own === undefined || own.standing === 'outside') {
+  const localMember = view.members.find(({ id }) => id === ownServer);
+  if (localMember === undefined || localMember.standing === 'outside') {
     const detail = `${ownServer} is not a member of the cluster`;
     throw new RequestProblem('notMember', detail, `Run "gossip-raft member add ${ownServer}".`);
   }
-  if (own.standing === 'awaited') {
+  if (localMember.standing === 'awaited') {
     const detail = `${ownServer} was added to the cluster but has not joined yet`;
     throw new RequestProblem('notMember', detail, 'GET /v1/cluster shows the progress.');
   }
-  if (own.fact?.role === 'fresh') {
+  if (localMember.fact?.role === 'fresh') {
     const detail = `the data directory of ${ownServer} is not part of the cluster`;
     const hint = `If its old directory is lost, run "gossip-raft member replace ${ownServer}".`;
     throw new RequestProblem('notMember', detail, hint);

@@ -39,8 +39,8 @@ const showGossip = route({
   async handle(ctx, { client }, { query, deadlineMs }) {
     const { server } = query;
     if (server === undefined || server === '') {
-      const known = client.servers.map(({ id }) => id).join(', ');
-      const hint = `Specify one of ${known}: /v1/gossip?server=${client.servers[0]?.id}`;
+      const knownIds = client.servers.map(({ id }) => id).join(', ');
+      const hint = `Specify one of ${knownIds}: /v1/gossip?server=${client.servers[0]?.id}`;
       throw new RequestProblem('badParameter', 'the parameter "server" is missing', hint);
     }
     const { facts, leader, connectedPeers } = await client.describe(server, deadlineMs);

@@ -16,13 +16,13 @@ export type RoutePermission =
   | 'perOperation'
   | { [Of in Resource]: `${Of}:${Action<Of>}` }[Resource];
 
-type Need = Parameters<ClusterClient['authorize']>[0];
+type RequiredPermission = Parameters<ClusterClient['authorize']>[0];
 
 /**
  * Permissions that a server must confirm before the handler runs, because these routes also reveal
  * the gateway's own data: its metrics, member list and configuration.
  */
-export const upfrontNeeds: Readonly<Partial<Record<RoutePermission, Need>>> = {
+export const upfrontNeeds: Readonly<Partial<Record<RoutePermission, RequiredPermission>>> = {
   authenticated: 'authenticated',
   'cluster:monitor': 'monitor',
   'cluster:admin': 'admin',

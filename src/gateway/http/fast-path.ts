@@ -28,9 +28,9 @@ export function createFastPath(
   routes: readonly Route[],
   context: GatewayContext,
 ): (request: IncomingMessage, response: ServerResponse) => boolean {
-  const find = createRouteMatcher(routes);
+  const matchRoute = createRouteMatcher(routes);
   return (request, response) => {
-    const match = find(request);
+    const match = matchRoute(request);
     if (match === undefined) return false;
     const exchange = new FastExchange(request, response, match.captures);
     serveRequest(exchange, context, {
@@ -50,8 +50,10 @@ export function createFastPath(
 export function createRouteMatcher(
   routes: readonly Route[],
 ): (request: Pick<IncomingMessage, 'method' | 'url'>) => RouteMatch | undefined {
-  const eligible = routes.filter(({ method, path }) => fastRoutes.includes(`${method} ${path}`));
-  const patterns = eligible.map(route => {
+  const eligibleRoutes = routes.filter(({ method, path }) =>
+    fastRoutes.includes(`${method} ${path}`),
+  );
+  const patterns = eligibleRoutes.map(route => {
     const [start = '', name] = route.path.split('*');
     return { route, method: route.method.toUpperCase(), start, hasName: name !== undefined };
   });

@@ -8,13 +8,13 @@ type Layers = Router['stack'];
 
 /** Rejects an unmatched request: 404 for an unknown path, or 405 for an unsupported method. */
 export function rejectUnmatched(ctx: Context, layers: Layers): never {
-  const matching = layers.filter(layer => layer.match(ctx.path));
-  if (matching.length === 0) {
+  const matchingLayers = layers.filter(layer => layer.match(ctx.path));
+  if (matchingLayers.length === 0) {
     const paths = layers.map(({ path }) => formatRoutePath(String(path)));
     const detail = `no endpoint matches ${ctx.path}${didYouMean(ctx.path, paths)}`;
     throw new RequestProblem('notFound', detail, `Endpoints: ${listEndpoints(layers)}.`);
   }
-  const methods = listMethods(matching);
+  const methods = listMethods(matchingLayers);
   ctx.set('Allow', methods);
   throw new RequestProblem(
     'methodNotAllowed',

@@ -28,7 +28,7 @@ export function requireTimeLeftMs({
 }: {
   readonly state: GatewayState;
 }): number {
-  const left = endsAtMs - performance.now();
-  if (left > 0) return Math.ceil(left);
+  const timeLeftMs = endsAtMs - performance.now();
+  if (timeLeftMs > 0) return Math.ceil(timeLeftMs);
   throw new ClusterError('overloaded', 'the request timed out before the gateway could start it');
 }

@@ -77,14 +77,18 @@ export function route<
   const headers = (fields.headers ?? emptySchema) as Headers;
   const body = (fields.body ?? noBody) as BodyReader<Body>;
   const headerNames = Object.keys(headers.shape);
-  const read = {
+  const readers = {
     params: paramsReader(params),
     query: queryReader(query),
     headers: headersReader(headers, { takesIdempotencyKey: isWrite }),
   };
   const run = async (ctx: Exchange, context: GatewayContext): Promise<void> => {
     if (retryHint !== undefined) ctx.state.retryHint = retryHint;
-    const [params, query, headers] = [read.params(ctx), read.query(ctx), read.headers(ctx)];
+    const [params, query, headers] = [
+      readers.params(ctx),
+      readers.query(ctx),
+      readers.headers(ctx),
+    ];
     const { value, bytes } = await body.read(ctx, context.bodyMaxBytes);
     const idempotency = isWrite ? readIdempotency(ctx, headerNames, bytes) : undefined;
     if (idempotency !== undefined) ctx.state.retryHint = idempotentRetryHint;
@@ -118,18 +122,18 @@ function withAdmission(
   { permission, isWrite }: Omit<Route, 'run'>,
   run: Route['run'],
 ): Route['run'] {
-  const need = upfrontNeeds[permission];
+  const requiredPermission = upfrontNeeds[permission];
   const runWithLimit: Route['run'] = isWrite
     ? (ctx, context) => context.limiter.run(ctx, () => run(ctx, context))
     : run;
   return (ctx, shared) => {
     const context = permission === 'public' ? shared : identifyCaller(ctx, shared);
     ctx.state.endsAtMs = arrivedAtMs(ctx.req) + readDeadlineMs(ctx);
-    if (need === undefined) return runWithLimit(ctx, context);
-    const confirmed = confirmAccess(context, caller =>
-      caller.authorize(need, requireTimeLeftMs(ctx)),
+    if (requiredPermission === undefined) return runWithLimit(ctx, context);
+    const accessCheck = confirmAccess(context, caller =>
+      caller.authorize(requiredPermission, requireTimeLeftMs(ctx)),
     );
-    return confirmed.then(() => runWithLimit(ctx, context));
+    return accessCheck.then(() => runWithLimit(ctx, context));
   };
 }
 

@@ -78,10 +78,14 @@ export async function streamEventsFrom<Name extends WatchName>(
   // status and buffered events would have been sent.
   await confirmAccess(context, caller => runProbe(caller, probe, deadlineMs));
   context.streams.admit(ctx);
-  const newest = context.watches.newestRevision(context.client, stream.subject.machine, deadlineMs);
+  const newestRevision = context.watches.newestRevision(
+    context.client,
+    stream.subject.machine,
+    deadlineMs,
+  );
   // A resuming client does not need the current revision, so it can reconnect without a leader.
-  const newestIfKnown = newest.catch(() => undefined);
-  const after = seen ?? (await newest);
+  const newestIfKnown = newestRevision.catch(() => undefined);
+  const after = seen ?? (await newestRevision);
   const reader = await streamEvents(ctx, context, { ...stream, after });
   endIfFutureRevision(reader, seen, await newestIfKnown);
 }
@@ -110,8 +114,8 @@ async function runProbe(
 function endIfFutureRevision(
   reader: SseResponse,
   seen: number | undefined,
-  newest: number | undefined,
+  newestRevision: number | undefined,
 ): void {
-  if (seen === undefined || newest === undefined || seen <= newest) return;
-  reader.end('future', `revision ${seen} does not exist yet; the latest is ${newest}`);
+  if (seen === undefined || newestRevision === undefined || seen <= newestRevision) return;
+  reader.end('future', `revision ${seen} does not exist yet; the latest is ${newestRevision}`);
 }

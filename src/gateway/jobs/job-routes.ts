@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { integerParam, pageLimit } from '../../api/core/fields.ts';
+import { integerParam, pageLimitParam } from '../../api/core/fields.ts';
 import { serializeJob, serializeParents, toJobSummary } from '../../api/jobs/job-body.ts';
 import {
   formatJobCursor,
@@ -33,7 +33,7 @@ const state = z.enum(jobStates);
 const waitMaxSeconds = 600;
 const firstPosition: JobCursor = { line: 0, place: 0 };
 
-const add = route({
+const addRoute = route({
   method: 'post',
   path,
   permission: 'queues:submit',
@@ -48,7 +48,7 @@ const add = route({
   },
 });
 
-const list = route({
+const listRoute = route({
   method: 'get',
   path,
   permission: 'queues:read',
@@ -58,7 +58,7 @@ const list = route({
       state: state.optional(),
       type: jobType.optional(),
       worker: workerName.optional(),
-      limit: pageLimit(),
+      limit: pageLimitParam(),
       cursor: jobCursor.default(firstPosition),
       ...readOptionFields,
     })
@@ -73,7 +73,7 @@ const list = route({
   },
 });
 
-const show = route({
+const getRoute = route({
   method: 'get',
   path: jobPath,
   permission: 'queues:read',
@@ -220,10 +220,10 @@ async function processChunk(
 
 /** Routes to add, inspect, cancel, retry and promote jobs. */
 export const jobRoutes: readonly Route[] = [
-  add,
-  list,
+  addRoute,
+  listRoute,
   bulkAction,
-  show,
+  getRoute,
   parents,
   jobActionRoute('delete', jobPath, 'cancel'),
   jobActionRoute('post', `${jobPath}/retry`, 'retry'),

@@ -27,8 +27,8 @@ const queues = route({
   permission: 'queues:read',
   query,
   async handle(ctx, { client, gatewayClient }, { query, deadlineMs }) {
-    const all = { queue: undefined };
-    const { answer, view } = await client.query('jobs.queues', all, query, deadlineMs);
+    const allQueuesQuery = { queue: undefined };
+    const { answer, view } = await client.query('jobs.queues', allQueuesQuery, query, deadlineMs);
     setReadHeaders(ctx, view);
     // Job rates are best-effort: the queues are still listed if this call fails. Using the
     // gateway's own credentials is safe, because the query above proved that the caller may read
@@ -88,7 +88,7 @@ const showQueue = route({
   },
 });
 
-const configure = route({
+const configureRoute = route({
   method: 'patch',
   path: '/v1/queues/:queue',
   permission: 'queues:manage',
@@ -108,7 +108,7 @@ const configure = route({
 });
 
 /** Streams job state changes as server-sent events. */
-const events = route({
+const eventsRoute = route({
   method: 'get',
   path: '/v1/jobs/events',
   permission: 'queues:read',
@@ -143,4 +143,10 @@ const events = route({
  * Routes for queues, workers and job events. They must be registered before `jobRoutes`, whose
  * `/v1/jobs/:id` would also match `/v1/jobs/events`.
  */
-export const jobQueueRoutes: readonly Route[] = [queues, showQueue, configure, workers, events];
+export const jobQueueRoutes: readonly Route[] = [
+  queues,
+  showQueue,
+  configureRoute,
+  workers,
+  eventsRoute,
+];

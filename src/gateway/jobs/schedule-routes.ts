@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { pageLimit } from '../../api/core/fields.ts';
+import { pageLimitParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { serializeSchedule } from '../../api/jobs/schedule-body.ts';
 import { scheduleName, scheduleSchema, toPutSchedule } from '../../api/jobs/schedule-fields.ts';
@@ -13,7 +13,7 @@ const path = '/v1/schedules';
 const schedulePath = `${path}/:id`;
 const params = z.strictObject({ id: scheduleName });
 
-const put = route({
+const putRoute = route({
   method: 'put',
   path: schedulePath,
   permission: 'queues:manage',
@@ -31,7 +31,7 @@ const put = route({
   },
 });
 
-const show = route({
+const getRoute = route({
   method: 'get',
   path: schedulePath,
   permission: 'queues:read',
@@ -46,14 +46,14 @@ const show = route({
   },
 });
 
-const list = route({
+const listRoute = route({
   method: 'get',
   path,
   permission: 'queues:read',
   query: z
     .strictObject({
       start: scheduleName.optional(),
-      limit: pageLimit(),
+      limit: pageLimitParam(),
       ...readOptionFields,
     })
     .superRefine(checkReadOptions),
@@ -62,13 +62,13 @@ const list = route({
     const { answer, view } = await client.query('schedules.list', args, readOptions, deadlineMs);
     setReadHeaders(ctx, view);
     const { schedules, count, next = null } = answer;
-    const texts = schedules.map(serializeSchedule).join(',');
+    const schedulesJson = schedules.map(serializeSchedule).join(',');
     ctx.type = 'application/json';
-    ctx.body = `{"schedules":[${texts}],"count":${count},"next":${JSON.stringify(next)}}`;
+    ctx.body = `{"schedules":[${schedulesJson}],"count":${count},"next":${JSON.stringify(next)}}`;
   },
 });
 
-const remove = route({
+const removeRoute = route({
   method: 'delete',
   path: schedulePath,
   permission: 'queues:manage',
@@ -91,4 +91,4 @@ const scheduleNotFound = (id: string): RequestProblem =>
   );
 
 /** Routes for schedules, which create recurring jobs. */
-export const scheduleRoutes: readonly Route[] = [put, list, show, remove];
+export const scheduleRoutes: readonly Route[] = [putRoute, listRoute, getRoute, removeRoute];

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { flag } from '../../api/core/fields.ts';
+import { booleanParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { extractRawMember } from '../../api/core/raw-json.ts';
 import { anyJson, boundedName } from '../../api/jobs/job-fields.ts';
@@ -25,7 +25,7 @@ const submit = route({
   method: 'post',
   path: '/submit',
   permission: 'queues:submit',
-  headers: z.strictObject({ 'X-No-Forward': flag().optional() }),
+  headers: z.strictObject({ 'X-No-Forward': booleanParam().optional() }),
   body: jsonBody(z.strictObject({ id, command }), '{"id":1,"command":"SET x 1"}', {
     isLarge: true,
   }),

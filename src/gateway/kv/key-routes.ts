@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { flag, integerParam, seconds } from '../../api/core/fields.ts';
+import { booleanParam, integerParam, secondsParam } from '../../api/core/fields.ts';
 import { expectResult } from '../../api/core/operation-result.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { toItemBody, toKeyField, toVersionFields } from '../../api/kv/item-body.ts';
@@ -86,7 +86,7 @@ function setItemHeaders(ctx: Exchange, item: Item): void {
   if (item.ttlMs !== undefined) ctx.set('X-TTL-Ms', String(item.ttlMs));
 }
 
-const previousField = { prev: flag().default(false) };
+const previousField = { prev: booleanParam().default(false) };
 /** Returns the `prev` field if the client requested the previous value. */
 const toPrevField = (isRequested: boolean, previous: Item | undefined): object =>
   isRequested ? { prev: previous === undefined ? null : toItemBody(previous) } : {};
@@ -98,7 +98,7 @@ const putKey = route({
   params: writeParams,
   query: z
     .strictObject({
-      ttl: seconds().optional(),
+      ttl: secondsParam().optional(),
       lease: integerParam({ min: 1, max: Number.MAX_SAFE_INTEGER }).optional(),
       ...previousField,
     })
@@ -154,8 +154,8 @@ const deleteKey = route({
       operation,
     );
     const { deleted, revision, previous } = expectResult('keys.delete', answers.at(-1));
-    const before = toPrevField(wantsPrevious, previous[0]);
-    ctx.body = { ...toKeyField(key), deleted: deleted > 0, revision, leader, ...before };
+    const prevField = toPrevField(wantsPrevious, previous[0]);
+    ctx.body = { ...toKeyField(key), deleted: deleted > 0, revision, leader, ...prevField };
   },
 });
 

@@ -25,7 +25,7 @@ const limit = integerParam({ min: 1, max: limitMax }).default(defaultLimit);
  */
 const leaseRead = { consistency: 'lease' } as const;
 
-const grant = route({
+const grantRoute = route({
   method: 'post',
   path: '/v1/leases',
   permission: 'keys:write',
@@ -62,12 +62,12 @@ const keepAliveMany = route({
   async handle(ctx, { client }, { body: { leases }, deadlineMs }) {
     const { answer, view } = await keepLeasesAlive(client, leases, deadlineMs);
     setReadHeaders(ctx, view);
-    const renewed = getRenewedTtls(answer);
+    const renewedTtls = getRenewedTtls(answer);
     ctx.body = {
       leases: leases.map(lease => ({
         lease,
-        alive: renewed.has(lease),
-        ttl_ms: renewed.get(lease) ?? 0,
+        alive: renewedTtls.has(lease),
+        ttl_ms: renewedTtls.get(lease) ?? 0,
       })),
       leader: view.server,
     };
@@ -101,7 +101,7 @@ const toLeaseBody = ({ lease, ttlMs, remainingMs, isPrivate }: LeaseInfo) => ({
   private: isPrivate,
 });
 
-const list = route({
+const listRoute = route({
   method: 'get',
   path: '/v1/leases',
   permission: 'keys:read',
@@ -116,7 +116,7 @@ const list = route({
 
 const firstPage = '' as ByteString;
 
-const show = route({
+const getRoute = route({
   method: 'get',
   path: '/v1/leases/:id',
   permission: 'keys:read',
@@ -131,9 +131,9 @@ const show = route({
     const { answer, view } = await client.query('leases.get', { lease }, leaseRead, deadlineMs);
     if (answer.found === undefined) throw abortProblem('leaseNotFound');
     const args = { lease, start: query.cursor, limit: query.limit };
-    const attached = await client.query('keys.attached', args, leaseRead, deadlineMs);
-    setReadHeaders(ctx, pickNewerView(view, attached.view));
-    const { keys, locks, next, count } = attached.answer;
+    const attachedKeys = await client.query('keys.attached', args, leaseRead, deadlineMs);
+    setReadHeaders(ctx, pickNewerView(view, attachedKeys.view));
+    const { keys, locks, next, count } = attachedKeys.answer;
     ctx.body = {
       ...toLeaseBody(answer.found),
       keys: keys.map(toKeyField),
@@ -147,7 +147,7 @@ const show = route({
 const pickNewerView = (first: ReadView, second: ReadView): ReadView =>
   first.appliedIndex > second.appliedIndex ? first : second;
 
-const revoke = route({
+const revokeRoute = route({
   method: 'delete',
   path: '/v1/leases/:id',
   permission: 'keys:write',
@@ -162,4 +162,11 @@ const revoke = route({
 });
 
 /** Routes for leases. When a lease expires, the keys and locks attached to it are deleted. */
-export const leaseRoutes: readonly Route[] = [grant, keepAliveMany, keepAlive, list, show, revoke];
+export const leaseRoutes: readonly Route[] = [
+  grantRoute,
+  keepAliveMany,
+  keepAlive,
+  listRoute,
+  getRoute,
+  revokeRoute,
+];

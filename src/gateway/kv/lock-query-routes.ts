@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { integerParam, pageLimit } from '../../api/core/fields.ts';
+import { integerParam, pageLimitParam } from '../../api/core/fields.ts';
 import { formatEvent, serializeLockEvent } from '../../api/watch-events.ts';
 import { endOfKey } from '../../common/codec/byte-string.ts';
 import { lockKey } from '../../machines/kv/reserved.ts';
@@ -9,7 +9,7 @@ import { type Route, route } from '../http/route.ts';
 import { streamEvents } from '../http/sse.ts';
 import { lockName } from './key-parameters.ts';
 
-const limit = pageLimit();
+const limit = pageLimitParam();
 const params = z.strictObject({ name: lockName });
 const leaseRead = { consistency: 'lease' } as const;
 
@@ -24,7 +24,7 @@ const toLockBody = ({ holder, token, lease, remainingMs, revision, waiting }: He
   waiting,
 });
 
-const list = route({
+const listRoute = route({
   method: 'get',
   path: '/v1/locks',
   permission: 'locks:read',
@@ -41,7 +41,7 @@ const list = route({
   },
 });
 
-const show = route({
+const getRoute = route({
   method: 'get',
   path: '/v1/locks/:name',
   permission: 'locks:read',
@@ -66,7 +66,7 @@ const show = route({
 });
 
 /** Streams the current holder and every change of holder, for example to observe an election. */
-const watch = route({
+const watchRoute = route({
   method: 'get',
   path: '/v1/locks/:name/watch',
   permission: 'locks:read',
@@ -77,14 +77,14 @@ const watch = route({
   async handle(ctx, context, { params: { name: lock }, headers, deadlineMs }) {
     context.streams.admit(ctx);
     // Read the revision first, so a change between the two reads is sent twice rather than lost.
-    const newest = await context.watches.newestRevision(context.client, 'keys', deadlineMs);
+    const newestRevision = await context.watches.newestRevision(context.client, 'keys', deadlineMs);
     const args = { lock, limit: 1 };
     const { answer } = await context.client.query('keys.lock', args, leaseRead, deadlineMs);
     const { found } = answer;
     const initialEvents =
       found === undefined
-        ? formatEvent('free', newest, { lock, revision: newest })
-        : formatEvent('held', newest, {
+        ? formatEvent('free', newestRevision, { lock, revision: newestRevision })
+        : formatEvent('held', newestRevision, {
             lock,
             holder: found.holder,
             token: found.token,
@@ -95,10 +95,10 @@ const watch = route({
     const eventOptions = { puts: true, deletes: true, withPrevious: false };
     const filter = { start: key, end: endOfKey(key), ...eventOptions };
     const subject = { machine: 'keys', filter, serialize: serializeLockEvent } as const;
-    const after = Math.min(newest, headers['Last-Event-ID'] ?? newest);
+    const after = Math.min(newestRevision, headers['Last-Event-ID'] ?? newestRevision);
     await streamEvents(ctx, context, { subject, after, sendsProgress: false, initialEvents });
   },
 });
 
 /** Routes to list, inspect and watch locks. */
-export const lockQueryRoutes: readonly Route[] = [list, show, watch];
+export const lockQueryRoutes: readonly Route[] = [listRoute, getRoute, watchRoute];

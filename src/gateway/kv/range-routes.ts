@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { customParam, flag, integerParam } from '../../api/core/fields.ts';
+import { booleanParam, customParam, integerParam } from '../../api/core/fields.ts';
 import { expectResult } from '../../api/core/operation-result.ts';
 import { toItemBody } from '../../api/kv/item-body.ts';
 import { type KeyRangeQuery, keyRange } from '../../machines/kv/key-range.ts';
@@ -36,8 +36,8 @@ const listSchema = z
     ...rangeFields,
     revision: revisionField().optional(),
     limit: integerParam({ min: 1, max: limitMax }).default(defaultLimit),
-    keys_only: flag().default(false),
-    count_only: flag().default(false),
+    keys_only: booleanParam().default(false),
+    count_only: booleanParam().default(false),
     sort: z.enum(sortNames).default('key'),
     order: z.enum(['ascend', 'descend']).default('ascend'),
     min_mod_revision: revisionField().optional(),
@@ -113,7 +113,7 @@ const deleteRange = route({
   path: '/v1/kv',
   permission: 'keys:write',
   query: z
-    .strictObject({ ...rangeFields, prev: flag().default(false) })
+    .strictObject({ ...rangeFields, prev: booleanParam().default(false) })
     .superRefine(checkRange)
     .superRefine(({ prefix, start, end }, context) => {
       const reject = (field: string, message: string): void =>

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { flag, integerParam } from '../../api/core/fields.ts';
+import { booleanParam, integerParam } from '../../api/core/fields.ts';
 import { createKeySerializer } from '../../api/watch-events.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
 import { type Route, route } from '../http/route.ts';
@@ -16,9 +16,9 @@ const watchSchema = z
     ...rangeFields,
     after: revision.optional(),
     from: revision.optional(),
-    prev: flag().default(false),
+    prev: booleanParam().default(false),
     filter: z.enum(['put', 'delete']).optional(),
-    progress: flag().default(false),
+    progress: booleanParam().default(false),
   })
   .superRefine(checkRange)
   .superRefine(({ after, from }, context) => {
@@ -38,9 +38,10 @@ export const watchRoutes: readonly Route[] = [
     headers,
     async handle(ctx, context, { query, headers, deadlineMs }) {
       const { from, filter, prev: withPrevious } = query;
-      const requested = query.after ?? (from === undefined ? undefined : Math.max(0, from - 1));
+      const requestedRevision =
+        query.after ?? (from === undefined ? undefined : Math.max(0, from - 1));
       // EventSource reconnects with the original URL, so Last-Event-ID takes precedence.
-      const seen = headers['Last-Event-ID'] ?? requested;
+      const seenRevision = headers['Last-Event-ID'] ?? requestedRevision;
       const eventOptions = { puts: filter !== 'delete', deletes: filter !== 'put', withPrevious };
       const subject = {
         machine: 'keys',
@@ -51,7 +52,7 @@ export const watchRoutes: readonly Route[] = [
       const probe: AccessProbe = (caller, ...options) =>
         caller.query('keys.range', range, ...options);
       const stream = { subject, probe, sendsProgress: query.progress };
-      await streamEventsFrom(ctx, context, stream, { seen, deadlineMs });
+      await streamEventsFrom(ctx, context, stream, { seen: seenRevision, deadlineMs });
     },
   }),
 ];

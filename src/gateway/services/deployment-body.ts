@@ -43,14 +43,14 @@ export const toPublishedPorts = ({ plan }: Deployment, nodes: readonly ServiceNo
   plan.units
     .flatMap(({ unit }) => unit.publishes)
     .map(({ host, port, service, target }) => {
-      const listening = nodes.filter(
+      const listeningNodes = nodes.filter(
         ({ isLost, standing }) => !isLost && standing?.listensOn.includes(port),
       );
       const message =
-        listening.length > 0 ? '' : 'no node is listening on this port; it may be in use';
+        listeningNodes.length > 0 ? '' : 'no node is listening on this port; it may be in use';
       return {
         ...{ host, port, service, target },
-        nodes: listening.map(({ name }) => name),
+        nodes: listeningNodes.map(({ name }) => name),
         message,
       };
     });

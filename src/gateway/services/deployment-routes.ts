@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { flag, pageLimit } from '../../api/core/fields.ts';
+import { booleanParam, pageLimitParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody, optionalJsonBody } from '../http/request/bodies.ts';
@@ -29,7 +29,7 @@ const deploy = route({
   method: 'post',
   path,
   permission: 'services:deploy',
-  query: z.strictObject({ plan: flag().default(false), name: z.string().optional() }),
+  query: z.strictObject({ plan: booleanParam().default(false), name: z.string().optional() }),
   body: composeBody,
   isWrite: true,
   retryHint,
@@ -58,14 +58,14 @@ const deploy = route({
   },
 });
 
-const list = route({
+const listRoute = route({
   method: 'get',
   path,
   permission: 'services:read',
   query: z
     .strictObject({
       start: deploymentName.optional(),
-      limit: pageLimit(),
+      limit: pageLimitParam(),
       ...readOptionFields,
     })
     .superRefine(checkReadOptions),
@@ -82,7 +82,7 @@ const list = route({
   },
 });
 
-const show = route({
+const getRoute = route({
   method: 'get',
   path: deploymentPath,
   permission: 'services:read',
@@ -124,7 +124,7 @@ const scale = route({
   },
 });
 
-const remove = route({
+const removeRoute = route({
   method: 'delete',
   path: deploymentPath,
   permission: 'services:deploy',
@@ -195,6 +195,6 @@ const deploymentNotFound = (name: string): RequestProblem =>
 
 /** Routes to create, inspect, change and remove deployments. */
 export const deploymentRoutes: readonly Route[] = [
-  ...[deploy, list, show, scale, remove],
+  ...[deploy, listRoute, getRoute, scale, removeRoute],
   ...[restart, rollBack, migrate],
 ];

@@ -9,13 +9,13 @@ import { formatEndEvent } from '../http/sse-response.ts';
  * when the caller loses access.
  */
 export function toLogEvents(text: Readable, keepAliveMs = pingMs): Readable {
-  let partial = '';
+  let partialLine = '';
   let endEvent: string | undefined;
   const events = new Transform({
     decodeStrings: false,
     transform(chunk: string, _, done) {
-      const lines = `${partial}${chunk}`.split('\n');
-      partial = lines.pop() ?? '';
+      const lines = `${partialLine}${chunk}`.split('\n');
+      partialLine = lines.pop() ?? '';
       done(null, lines.map(line => `event:log\ndata:${JSON.stringify({ line })}\n\n`).join(''));
     },
     flush: done => done(null, endEvent),

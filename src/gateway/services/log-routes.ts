@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { flag, integerParam } from '../../api/core/fields.ts';
+import { booleanParam, integerParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { readLogs } from '../../orchestrator/proxy/log-client.ts';
 import { type Route, route } from '../http/route.ts';
@@ -18,7 +18,7 @@ export const serviceLogRoutes: readonly Route[] = [
       service: serviceName.optional(),
       instance: instanceName.optional(),
       tail: integerParam({ min: 0, max: 10_000 }).default(100),
-      follow: flag().default(false),
+      follow: booleanParam().default(false),
     }),
     async handle(ctx, { client, streams }, { params: { name }, query }) {
       const { follow, ...filter } = query;
@@ -29,17 +29,17 @@ export const serviceLogRoutes: readonly Route[] = [
       }
       const request = { deployment: name, ...filter, follows: follow };
       const { text, count, silent } = await readLogs(client, request);
-      const missing = silent.join(', ');
+      const unreachableNames = silent.join(', ');
       if (count === 0) {
         text.destroy();
-        const suffix = missing === '' ? '' : ` (could not reach ${missing})`;
+        const suffix = unreachableNames === '' ? '' : ` (could not reach ${unreachableNames})`;
         throw new RequestProblem(
           'deploymentNotFound',
           `no logs found for deployment ${JSON.stringify(name)}${suffix}`,
           'GET /v1/deployments/{name} shows its services and instances.',
         );
       }
-      if (missing !== '') ctx.set('X-Raft-Missing', missing);
+      if (unreachableNames !== '') ctx.set('X-Raft-Missing', unreachableNames);
       const wantsEvents = ctx.get('Accept').includes('text/event-stream');
       ctx.type = wantsEvents ? 'text/event-stream' : 'text/plain; charset=utf-8';
       ctx.set(streamHeaders);

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { pageLimit } from '../../api/core/fields.ts';
+import { pageLimitParam } from '../../api/core/fields.ts';
 import type { GatewayContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
@@ -9,7 +9,7 @@ import { checkReadOptions, readOptionFields } from '../kv/key-parameters.ts';
 import { toDecisionBody, toNodeBody } from './deployment-body.ts';
 import { deploymentName, instanceName, serviceName } from './deployment-fields.ts';
 
-const list = route({
+const listRoute = route({
   method: 'get',
   path: '/v1/nodes',
   permission: 'services:read',
@@ -25,27 +25,33 @@ const list = route({
   },
 });
 
-const states = { drain: 'draining', cordon: 'cordoned', uncordon: 'open' } as const;
-const nodeActionRoutes = (Object.keys(states) as (keyof typeof states)[]).map(action =>
-  route({
-    method: 'post',
-    path: `/v1/nodes/:node/${action}`,
-    permission: 'cluster:admin',
-    params: z.strictObject({ node: serviceName }),
-    isWrite: true,
-    retryHint: 'Check GET /v1/nodes. The request is safe to retry.',
-    async handle(ctx, context, { params: { node }, ...options }) {
-      const operation = { op: 'services.mark', node, as: states[action], by: ctx.ip } as const;
-      const { leader } = await runOperation(ctx, context, operation, options);
-      ctx.body = { node, state: states[action], leader };
-    },
-  }),
+const stateByAction = { drain: 'draining', cordon: 'cordoned', uncordon: 'open' } as const;
+const nodeActionRoutes = (Object.keys(stateByAction) as (keyof typeof stateByAction)[]).map(
+  action =>
+    route({
+      method: 'post',
+      path: `/v1/nodes/:node/${action}`,
+      permission: 'cluster:admin',
+      params: z.strictObject({ node: serviceName }),
+      isWrite: true,
+      retryHint: 'Check GET /v1/nodes. The request is safe to retry.',
+      async handle(ctx, context, { params: { node }, ...options }) {
+        const operation = {
+          op: 'services.mark',
+          node,
+          as: stateByAction[action],
+          by: ctx.ip,
+        } as const;
+        const { leader } = await runOperation(ctx, context, operation, options);
+        ctx.body = { node, state: stateByAction[action], leader };
+      },
+    }),
 );
 
 const decisionsQuery = z
   .strictObject({
     instance: instanceName.optional(),
-    limit: pageLimit(),
+    limit: pageLimitParam(),
     ...readOptionFields,
   })
   .superRefine(checkReadOptions);
@@ -86,7 +92,7 @@ const deploymentPlacements = route({
 
 /** Routes to list, cordon and drain nodes and to inspect placement decisions. */
 export const nodeRoutes: readonly Route[] = [
-  list,
+  listRoute,
   ...nodeActionRoutes,
   placements,
   deploymentPlacements,

@@ -4,7 +4,7 @@ import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { OperationResult } from '../../machines/runtime/registry.ts';
 import type { Unit } from '../../machines/services/unit.ts';
 
-type Placed = Extract<OperationResult, { readonly op: 'services.deploy' }>['placed'];
+type PlacedInstances = Extract<OperationResult, { readonly op: 'services.deploy' }>['placed'];
 export type PlacedService = {
   readonly service: string;
   readonly instance: string;
@@ -21,7 +21,7 @@ export type PlacedService = {
  */
 export const listPlacedServices = (
   units: readonly Unit[],
-  placed: Placed,
+  placed: PlacedInstances,
 ): readonly PlacedService[] =>
   units.flatMap(({ name, services }) =>
     services.flatMap(service =>

@@ -15,7 +15,7 @@ const weight = integerBetween(0, 1000);
 
 const toPolicyBody = ({ settlesAtMs: _, ...settings }: Policy): object => settings;
 
-const show = route({
+const getRoute = route({
   method: 'get',
   path,
   permission: 'services:read',
@@ -65,4 +65,4 @@ const change = route({
 });
 
 /** Routes for the placement policy: scoring weights, rebalancing and node failure timeouts. */
-export const placementRoutes: readonly Route[] = [show, change];
+export const placementRoutes: readonly Route[] = [getRoute, change];

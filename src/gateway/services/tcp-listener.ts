@@ -48,7 +48,7 @@ const idleTimeoutMs = 1000;
 /** How long the client has to read the response before it is disconnected. */
 const lingerMs = 2000;
 
-type Received = Pick<DocumentSender, 'wentIdle'> & { readonly text: Uint8Array };
+type ReceivedDocument = Pick<DocumentSender, 'wentIdle'> & { readonly text: Uint8Array };
 
 /** Accepts deployments over TCP or TLS: `nc 127.0.0.1 9093 < app.yaml`. */
 export class DeploymentListener {
@@ -147,12 +147,12 @@ export class DeploymentListener {
   }
 
   /** Resolves to the document, or to the reason for rejecting it. */
-  #receive(socket: Socket): Promise<Received | string> {
+  #receive(socket: Socket): Promise<ReceivedDocument | string> {
     const { receiveTimeoutMs: timeoutMs = receiveTimeoutMs, isComplete } = this.#options;
     const received = new DocumentBuffer();
     let idleTimer: NodeJS.Timeout | undefined;
     return new Promise(resolve => {
-      const finish = (result: Received | string): void => {
+      const finish = (result: ReceivedDocument | string): void => {
         clearTimeout(idleTimer);
         clearTimeout(deadlineTimer);
         socket.off('data', onData);

@@ -86,8 +86,8 @@ const endHint = 'An empty "end" means no upper bound.';
 
 /** Returns the bounds of a single key, a prefix or a range. */
 function parseBounds({ key, prefix, start, end }: KeyFields): KeyBounds {
-  const given = [key, prefix, start].filter(field => field !== undefined);
-  if (given.length !== 1 || (start === undefined) !== (end === undefined)) {
+  const givenSelectors = [key, prefix, start].filter(field => field !== undefined);
+  if (givenSelectors.length !== 1 || (start === undefined) !== (end === undefined)) {
     const detail = 'expected a "key", or a "prefix", or "start" and "end"';
     throw new RequestProblem('wrongShape', detail, endHint);
   }

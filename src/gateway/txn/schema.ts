@@ -23,7 +23,7 @@ const itemsMax = 10_000;
 const key = z.string({ error: 'expected a key' });
 const text = z.string({ error: 'expected a string' });
 const nonNegativeInt = z.number({ error: 'expected an integer' }).int().nonnegative();
-const relation = z.enum(['=', '!=', '<', '>']);
+const operatorSchema = z.enum(['=', '!=', '<', '>']);
 const value = text.refine(value => !hasLoneSurrogate(value), {
   error: 'which contains an unpaired surrogate: use "value_base64" for binary data',
 });
@@ -31,7 +31,7 @@ const valueFields = { value: value.optional(), value_base64: z.base64().optional
 const rangeFields = { prefix: key.optional(), start: key.optional(), end: key.optional() };
 
 /** Each comparison must test exactly one of these fields. */
-const comparable = [
+const comparableFields = [
   'exists',
   'version',
   'create_revision',
@@ -59,7 +59,7 @@ const comparisonSchema = z
     token: nonNegativeInt.optional(),
     lease: nonNegativeInt.optional(),
     alive: z.literal(true, { error: 'expected true; for the opposite use "else"' }).optional(),
-    is: relation.optional(),
+    is: operatorSchema.optional(),
   })
   .superRefine((body, context) => {
     const problem = validateComparison(body);
@@ -68,18 +68,20 @@ const comparisonSchema = z
 
 function validateComparison(body: Fields): string | undefined {
   const isLeaseCheck = body['alive'] !== undefined;
-  const values = comparable.filter(
+  const values = comparableFields.filter(
     name => body[name] !== undefined && !(isLeaseCheck && name === 'lease'),
   );
   if (values.length !== 1) {
-    const found = values.length === 0 ? 'none' : values.join(' and ');
-    return `expected one of ${comparable.join(', ')}, got ${found}`;
+    const foundFields = values.length === 0 ? 'none' : values.join(' and ');
+    return `expected one of ${comparableFields.join(', ')}, got ${foundFields}`;
   }
   const [compared = ''] = values;
   const targets = getTargetFields(compared);
-  const others = ['key', 'prefix', 'start', 'lock', 'job'].filter(name => !targets.includes(name));
-  const found = targets.filter(name => body[name] !== undefined);
-  if (found.length !== 1 || others.some(name => body[name] !== undefined)) {
+  const otherFields = ['key', 'prefix', 'start', 'lock', 'job'].filter(
+    name => !targets.includes(name),
+  );
+  const foundFields = targets.filter(name => body[name] !== undefined);
+  if (foundFields.length !== 1 || otherFields.some(name => body[name] !== undefined)) {
     const other = targets.includes('lock') ? 'key' : 'lock';
     return `expected a "${targets[0]}" with "${compared}", and no "${other}"`;
   }
@@ -97,11 +99,11 @@ function getTargetFields(compared: string): readonly string[] {
   return compared === 'alive' ? ['lease'] : ['key', 'prefix', 'start'];
 }
 
-const seconds = z
+const secondsSchema = z
   .number({ error: 'expected seconds' })
   .positive()
   .max(ttlMaxMs / msPerSecond);
-const flag = z.boolean({ error: 'expected true or false' });
+const booleanSchema = z.boolean({ error: 'expected true or false' });
 /** Creates a cross-field check that reports its error on `field`. */
 const refineField =
   <Body>(field: string, validate: (body: Body) => string | undefined) =>
@@ -117,9 +119,9 @@ const operationSchema = z.discriminatedUnion('op', [
       key,
       ...valueFields,
       type: contentType.optional(),
-      ttl: seconds.optional(),
+      ttl: secondsSchema.optional(),
       lease: lease.optional(),
-      prev: flag.optional(),
+      prev: booleanSchema.optional(),
     })
     .superRefine(
       refineField('lease', body => (body.ttl === undefined ? undefined : validateTtlOrLease(body))),
@@ -131,14 +133,14 @@ const operationSchema = z.discriminatedUnion('op', [
     prefix: key
       .min(1, 'expected a non-empty prefix; to delete all keys, send "start":"","end":""')
       .optional(),
-    prev: flag.optional(),
+    prev: booleanSchema.optional(),
   }),
   z.strictObject({ op: z.literal('get'), key }),
   z.strictObject({
     op: z.literal('range'),
     ...rangeFields,
     limit: z.number().int().min(0).max(itemsMax).default(100),
-    keys_only: flag.default(false),
+    keys_only: booleanSchema.default(false),
   }),
   z.strictObject({
     op: z.literal('incr'),

@@ -63,7 +63,7 @@ const drainTimeoutMs = 10_000;
  * caught up.
  */
 export class SharedWatch<Name extends WatchName> {
-  readonly #open: OpenWatch<Name>;
+  readonly #openWatch: OpenWatch<Name>;
   readonly #subject: WatchSubject<Name>;
   readonly #upstream: Upstream;
   readonly #onClose: () => void;
@@ -88,7 +88,7 @@ export class SharedWatch<Name extends WatchName> {
     readonly onClose: () => void;
   }) {
     const { open, subject, after, onClose } = options;
-    this.#open = open;
+    this.#openWatch = open;
     this.#subject = subject;
     this.#bufferStart = after;
     this.#lastRevision = after;
@@ -149,12 +149,12 @@ export class SharedWatch<Name extends WatchName> {
 
   /** Evicts old messages. The newest always stays, because the readers have not received it yet. */
   #evictOldest(): void {
-    const share = Math.min(1, this.#bufferShare(this.#readers.size + this.#catchUps.size));
+    const bufferFraction = Math.min(1, this.#bufferShare(this.#readers.size + this.#catchUps.size));
     let count = 0;
     for (const { through, bytes } of this.#buffer.slice(0, -1)) {
       const fits =
-        this.#bufferBytes <= share * bufferMaxBytes &&
-        this.#buffer.length - count <= share * bufferMaxMessages;
+        this.#bufferBytes <= bufferFraction * bufferMaxBytes &&
+        this.#buffer.length - count <= bufferFraction * bufferMaxMessages;
       if (fits) break;
       count += 1;
       this.#bufferBytes -= bytes.length;
@@ -229,7 +229,7 @@ export class SharedWatch<Name extends WatchName> {
   /** Replays missed events with backpressure: the upstream watch pauses while the reader lags. */
   #catchUp(reader: WatchReader): void {
     const { machine, filter } = this.#subject;
-    const watch = this.#open({
+    const watch = this.#openWatch({
       machine,
       filter,
       after: reader.seen,

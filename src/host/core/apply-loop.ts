@@ -31,7 +31,7 @@ export class ApplyLoop {
   readonly #log: LogStore;
   readonly #timers: Timers;
   readonly #listener: ApplyListener;
-  #target = 0;
+  #targetIndex = 0;
   /**
    * Whether the apply loop is running. It is cleared as soon as the loop exits, not when its
    * promise resolves, so that an `applyUpTo` call in between starts a new loop.
@@ -49,7 +49,7 @@ export class ApplyLoop {
 
   /** Applies all entries up to `index`, which must be committed and durable. */
   applyUpTo(index: LogIndex): void {
-    this.#target = Math.max(this.#target, index);
+    this.#targetIndex = Math.max(this.#targetIndex, index);
     if (this.#isRunning) return;
     this.#isRunning = true;
     this.#lastRun = this.#run().catch((error: Error) => this.#listener.failed(error));
@@ -69,10 +69,10 @@ export class ApplyLoop {
   async #run(): Promise<void> {
     try {
       let emptyReads = 0;
-      while (this.state.appliedIndex < this.#target && !this.#isStopped) {
+      while (this.state.appliedIndex < this.#targetIndex && !this.#isStopped) {
         const entries = await this.#log.read({
           fromIndex: (this.state.appliedIndex + 1) as LogIndex,
-          throughIndex: this.#target as LogIndex,
+          throughIndex: this.#targetIndex as LogIndex,
           maxBytes: readMaxBytes,
         });
         // A concurrent truncation of later entries can make a read return nothing, but only
@@ -93,7 +93,7 @@ export class ApplyLoop {
       this.#listener.advanced(this.state.appliedIndex as LogIndex);
       // Reads from the in-memory tail resolve immediately, so yield to avoid starving peer
       // messages.
-      if (this.state.appliedIndex < this.#target) await this.#timers.yieldToEventLoop();
+      if (this.state.appliedIndex < this.#targetIndex) await this.#timers.yieldToEventLoop();
     }
   }
 

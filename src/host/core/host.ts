@@ -29,7 +29,7 @@ export class Host {
    * Executes the effects of each consensus step. Undefined until `start` is called; events before
    * that are queued.
    */
-  #run: StepRunner | undefined;
+  #stepRunner: StepRunner | undefined;
   #isBusy = false;
   #isStopped = false;
   #cancelTimer: (() => void) | undefined;
@@ -74,17 +74,17 @@ export class Host {
   }
 
   start(run: StepRunner): void {
-    this.#run = run;
+    this.#stepRunner = run;
     this.dispatch({ type: 'tick' });
   }
 
   /** Handles the event synchronously, or queues it if another event is being handled. */
   dispatch(event: Event): void {
     this.#inbox.push(event);
-    if (this.#isBusy || this.#run === undefined) return;
+    if (this.#isBusy || this.#stepRunner === undefined) return;
     this.#isBusy = true;
     try {
-      this.#drainInbox(this.#run);
+      this.#drainInbox(this.#stepRunner);
     } catch (error) {
       this.#fail(error);
     }

@@ -19,7 +19,7 @@ export class InternalSession {
   #session: number | undefined;
   #isOpening = false;
   #lastSequence = 0;
-  #waiting: {
+  #queuedCommands: {
     readonly transaction: Transaction;
     readonly principal: Principal;
     readonly callback: ResultCallback;
@@ -39,13 +39,13 @@ export class InternalSession {
     principal: Principal = { kind: 'anonymous' },
   ): Promise<Result | undefined> {
     return new Promise(resolve => {
-      this.#waiting.push({ transaction, principal, callback: resolve });
+      this.#queuedCommands.push({ transaction, principal, callback: resolve });
       if (this.#session !== undefined) this.#send(this.#session);
-      else this.#open();
+      else this.#openSession();
     });
   }
 
-  #open(): void {
+  #openSession(): void {
     if (this.#isOpening) return;
     this.#isOpening = true;
     const { requests } = this.#context;
@@ -82,15 +82,17 @@ export class InternalSession {
   }
 
   #send(session: number): void {
-    const waiting = this.#waiting;
-    this.#waiting = [];
-    for (const { transaction, principal, callback } of waiting) {
+    const queuedCommands = this.#queuedCommands;
+    this.#queuedCommands = [];
+    for (const { transaction, principal, callback } of queuedCommands) {
       this.#lastSequence += 1;
       const sequence = this.#lastSequence;
       this.#inFlight.set(sequence, callback);
-      const [oldest = sequence] = this.#inFlight.keys();
+      const [oldestSequence = sequence] = this.#inFlight.keys();
       const request = encodeRequest({ transaction, idempotency: undefined });
-      const command = encodeTransact({ session, ackedBelow: oldest }, [{ sequence, request }]);
+      const command = encodeTransact({ session, ackedBelow: oldestSequence }, [
+        { sequence, request },
+      ]);
       this.#context.requests.propose([this.#attribute(command, [principal])], outcome => {
         if (outcome.type === 'appended') return;
         this.#inFlight.delete(sequence);
@@ -105,10 +107,10 @@ export class InternalSession {
     this.#session = undefined;
     const callbacks = [
       ...this.#inFlight.values(),
-      ...this.#waiting.map(({ callback }) => callback),
+      ...this.#queuedCommands.map(({ callback }) => callback),
     ];
     this.#inFlight.clear();
-    this.#waiting = [];
+    this.#queuedCommands = [];
     for (const callback of callbacks) callback(undefined);
   }
 }

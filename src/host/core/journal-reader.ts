@@ -94,7 +94,7 @@ export async function* readBatches(
   try {
     let next = from;
     while (next <= throughSeq) {
-      const before = next;
+      const previousSeq = next;
       for await (const batch of readArchiveOrLog(sources, next)) {
         requireContiguous(batch, next, { from, throughSeq });
         yield batch;
@@ -102,7 +102,7 @@ export async function* readBatches(
         if (next > throughSeq) return;
       }
       // Reaching the end of the archive is normal. Only a pass without progress means a gap.
-      if (next === before)
+      if (next === previousSeq)
         throw new UnreadableJournalError(next, 'it is in neither the log nor the archive');
     }
   } finally {
@@ -239,12 +239,12 @@ function createAppendLookup({ payload }: Entry): (position: JournalPosition) => 
   const command: Command = decodeCommand(payload);
   const items = command.type === 'transact' ? command.items : [];
   /** Number of appends already returned for each transaction, which may contain several. */
-  const consumed = new Map<number, number>();
+  const consumedCounts = new Map<number, number>();
   return ({ item, isOfFailure }) => {
     const { success = [], failure = [] } = items[item]?.transaction ?? {};
     const appends = (isOfFailure ? failure : success).filter(({ op }) => op === 'journal.append');
-    const position = consumed.get(item) ?? 0;
-    consumed.set(item, position + 1);
+    const position = consumedCounts.get(item) ?? 0;
+    consumedCounts.set(item, position + 1);
     const append = appends[position];
     return append?.op === 'journal.append' ? append : undefined;
   };

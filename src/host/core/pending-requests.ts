@@ -141,9 +141,9 @@ export class PendingRequests {
       for (const subscriber of subscribers) subscriber.ended(leader);
     }
     this.#subscribers.clear();
-    const awaited = [...this.#entryWaiters.values()];
+    const entryWaiters = [...this.#entryWaiters.values()];
     this.#entryWaiters.clear();
-    for (const { callback } of awaited) callback(false);
+    for (const { callback } of entryWaiters) callback(false);
     for (const run of this.#deposedListeners) run(leader);
   }
 

@@ -18,7 +18,7 @@ export type ConsistencyOptions = {
 };
 
 export type Reply<T> = (
-  answer:
+  respond:
     | { readonly value: T; readonly guarantee: ReadGuarantee }
     | { readonly refused: ReadRejection },
 ) => void;
@@ -84,12 +84,12 @@ export class ReadBarrier {
 
   #readByQuorum<T>(read: () => T, reply: Reply<T>): void {
     const { requests, host, counters } = this.#context;
-    requests.confirmLeadership(answer => {
-      if (answer.type !== 'readable') {
+    requests.confirmLeadership(respond => {
+      if (respond.type !== 'readable') {
         this.#reject(notLeader(host.view().leader), reply);
         return;
       }
-      this.#whenApplied(answer.index, reply, () => {
+      this.#whenApplied(respond.index, reply, () => {
         counters.quorumReads += 1;
         reply({ value: read(), guarantee: { consistency: 'quorum' } });
       });
@@ -113,7 +113,7 @@ export class ReadBarrier {
       reject();
       return;
     }
-    const answer = (): void => {
+    const respond = (): void => {
       const value = read();
       host.checkClock();
       // If the machine was suspended while the read waited, the data is older than the clock shows.
@@ -126,7 +126,7 @@ export class ReadBarrier {
       counters.boundedReads += 1;
       reply({ value, guarantee: { consistency: 'bounded', staleMs } });
     };
-    this.#whenApplied(horizon.upTo.index, reply, answer, remainingMs);
+    this.#whenApplied(horizon.upTo.index, reply, respond, remainingMs);
   }
 
   #reject<T>(refused: ReadRejection, reply: Reply<T>): void {

@@ -14,8 +14,8 @@ export type SnapshotInstallerOptions = {
 /** Fetches and installs a peer's snapshot when the entries this server needs were compacted. */
 export class SnapshotInstaller {
   readonly #options: SnapshotInstallerOptions;
-  #ready: FetchedSnapshot | undefined;
-  #running: Promise<void> | undefined;
+  #fetchedSnapshot: FetchedSnapshot | undefined;
+  #activeFetch: Promise<void> | undefined;
   #isStopped = false;
 
   constructor(options: SnapshotInstallerOptions) {
@@ -23,27 +23,27 @@ export class SnapshotInstaller {
   }
 
   fetch(source: NodeId): void {
-    this.#running = this.#fetch(source).catch(this.#options.failed);
+    this.#activeFetch = this.#fetch(source).catch(this.#options.failed);
   }
 
   /** Installs the fetched snapshot after the consensus core has accepted it. */
   load(position: Position): void {
-    const ready = this.#ready;
-    this.#ready = undefined;
-    if (ready?.position.index !== position.index)
+    const fetchedSnapshot = this.#fetchedSnapshot;
+    this.#fetchedSnapshot = undefined;
+    if (fetchedSnapshot?.position.index !== position.index)
       throw new Error(`cannot install the snapshot at index ${position.index}: it was not fetched`);
-    this.#options.install(ready.state);
+    this.#options.install(fetchedSnapshot.state);
   }
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    await this.#running;
+    await this.#activeFetch;
   }
 
   async #fetch(source: NodeId): Promise<void> {
-    this.#ready = await this.#options.store.fetch(source);
-    if (!this.#isStopped) this.#options.fetched(this.#ready?.position);
+    this.#fetchedSnapshot = await this.#options.store.fetch(source);
+    if (!this.#isStopped) this.#options.fetched(this.#fetchedSnapshot?.position);
     // If the core has not loaded the snapshot by now, it no longer needs it.
-    this.#ready = undefined;
+    this.#fetchedSnapshot = undefined;
   }
 }

@@ -11,7 +11,11 @@ export type SnapshotterOptions = {
   /** Size of the snapshot loaded at startup. */
   readonly lastSizeBytes: number;
   /** Called after each snapshot. The next one does not start until the promise settles. */
-  readonly onSaved: (position: Position, saved: SavedSnapshot, durationMs: number) => Promise<void>;
+  readonly onSaved: (
+    position: Position,
+    savedSnapshot: SavedSnapshot,
+    durationMs: number,
+  ) => Promise<void>;
   readonly onFailure: (error: Error) => void;
 };
 
@@ -21,11 +25,11 @@ export type SnapshotterOptions = {
  */
 export class Snapshotter {
   readonly #options: SnapshotterOptions;
-  #bytes = 0;
+  #bytesSinceSnapshot = 0;
   /** Forces a snapshot right after an upgrade. State in the 0.1 format is never snapshotted. */
   #isDue = false;
   #lastSizeBytes: number;
-  #running: Promise<void> | undefined;
+  #activeSave: Promise<void> | undefined;
   #isStopped = false;
 
   constructor(options: SnapshotterOptions) {
@@ -35,36 +39,41 @@ export class Snapshotter {
 
   /** Counts an applied entry, and starts a snapshot of the resulting `state` if one is due. */
   onApplied(state: ReplicatedState, entry: Entry): void {
-    this.#bytes += entry.payload.length;
+    this.#bytesSinceSnapshot += entry.payload.length;
     if (state.legacy !== undefined) {
       this.#isDue = true;
       return;
     }
     const intervalBytes = Math.max(this.#options.intervalBytes, this.#lastSizeBytes);
     const thresholdBytes = this.#isDue ? 0 : intervalBytes;
-    if (this.#bytes < thresholdBytes || this.#running !== undefined || this.#isStopped) return;
-    this.#bytes = 0;
+    if (
+      this.#bytesSinceSnapshot < thresholdBytes ||
+      this.#activeSave !== undefined ||
+      this.#isStopped
+    )
+      return;
+    this.#bytesSinceSnapshot = 0;
     this.#isDue = false;
     const { term, index } = entry;
-    this.#running = this.#save(state, { term, index })
+    this.#activeSave = this.#save(state, { term, index })
       .catch(this.#options.onFailure)
       .finally(() => {
-        this.#running = undefined;
+        this.#activeSave = undefined;
       });
   }
 
   /** Abandons any snapshot in progress. Its temporary file never becomes a snapshot. */
   async stop(): Promise<void> {
     this.#isStopped = true;
-    await this.#running;
+    await this.#activeSave;
   }
 
   async #save(state: ReplicatedState, position: Position): Promise<void> {
     const { store, clock, onSaved } = this.#options;
     const startedAt = clock.monotonicNow();
-    const saved = await store.save(position, captureState(state), () => this.#isStopped);
-    if (saved === undefined) return;
-    this.#lastSizeBytes = saved.sizeBytes;
-    await onSaved(position, saved, clock.monotonicNow() - startedAt);
+    const savedSnapshot = await store.save(position, captureState(state), () => this.#isStopped);
+    if (savedSnapshot === undefined) return;
+    this.#lastSizeBytes = savedSnapshot.sizeBytes;
+    await onSaved(position, savedSnapshot, clock.monotonicNow() - startedAt);
   }
 }

@@ -15,11 +15,11 @@ export function describeUpgrade({
   host,
 }: Pick<HostContext, 'applyLoop' | 'host'>): string | undefined {
   if (applyLoop.state.legacy === undefined) return undefined;
-  const outdated = host.view().membersBelow(1).join(', ');
+  const outdatedIds = host.view().membersBelow(1).join(', ');
   const reason =
-    outdated === ''
+    outdatedIds === ''
       ? 'try again in a moment'
-      : `waiting for ${outdated}, not known to run this version yet`;
+      : `waiting for ${outdatedIds}, not known to run this version yet`;
   return `the cluster is being upgraded: ${reason}`;
 }
 

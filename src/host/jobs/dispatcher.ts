@@ -63,11 +63,11 @@ export class JobDispatcher {
   /** Requests whose claim is proposed but not applied yet. */
   readonly #inFlight = new Map<string, Waiter>();
   /** Requests that will stop waiting as soon as the claims in flight are applied. */
-  readonly #finishing = new Set<string>();
+  readonly #finishingIds = new Set<string>();
   /** Requests whose jobs are being released by an entry in flight. */
-  readonly #releasing = new Set<string>();
+  readonly #releasingIds = new Set<string>();
   readonly #connections = new Set<ConnectionState>();
-  #order = 0;
+  #arrivalCount = 0;
   /** The term in which this server is dispatching, or undefined if it is not. */
   #term: number | undefined;
   #cancelRetry: (() => void) | undefined;
@@ -158,8 +158,8 @@ export class JobDispatcher {
     const { id } = request;
     // A request resent over another connection keeps its position in the queue.
     const existing = this.#inFlight.get(id) ?? this.#waiting.get(id);
-    this.#order += 1;
-    const waiter = { order: existing?.order ?? this.#order, request, connection };
+    this.#arrivalCount += 1;
+    const waiter = { order: existing?.order ?? this.#arrivalCount, request, connection };
     if (this.#inFlight.has(id)) {
       this.#inFlight.set(id, waiter);
       return;
@@ -178,10 +178,10 @@ export class JobDispatcher {
     // A previous leader may have claimed jobs for the request in an entry not yet applied here.
     const isUndecided = this.#inFlight.has(id) || (waiter !== undefined && !this.#isServing);
     if (isUndecided || (waiter !== undefined && this.#hasJobsFor(waiter))) {
-      this.#finishing.add(id);
+      this.#finishingIds.add(id);
       return;
     }
-    this.#finishing.delete(id);
+    this.#finishingIds.delete(id);
     if (waiter === undefined) return;
     this.#waiting.remove(waiter);
     waiter.connection.listener.empty(id);
@@ -228,7 +228,7 @@ export class JobDispatcher {
       for (const { request } of this.#waiting.all()) this.#deliverIfClaimed(request.id);
     }
     this.#proposeClaims();
-    for (const id of [...this.#finishing]) this.#stopWaiting(id);
+    for (const id of [...this.#finishingIds]) this.#stopWaiting(id);
   }
 
   #proposeClaims(): void {
@@ -287,8 +287,8 @@ export class JobDispatcher {
   }
 
   #onApplied(waiters: readonly Waiter[]): void {
-    const unserved = waiters.filter(({ request }) => !this.#deliverIfClaimed(request.id));
-    this.#requeue(unserved);
+    const unservedWaiters = waiters.filter(({ request }) => !this.#deliverIfClaimed(request.id));
+    this.#requeue(unservedWaiters);
     this.#dispatch();
   }
 
@@ -298,7 +298,7 @@ export class JobDispatcher {
       const waiter = this.#inFlight.get(request.id);
       this.#inFlight.delete(request.id);
       if (waiter === undefined || waiter.connection.isClosed) continue;
-      if (this.#finishing.delete(request.id)) waiter.connection.listener.empty(request.id);
+      if (this.#finishingIds.delete(request.id)) waiter.connection.listener.empty(request.id);
       else this.#waiting.add(waiter);
     }
   }
@@ -309,9 +309,9 @@ export class JobDispatcher {
     if (waiter === undefined || this.#state.table.claimed(id).length === 0) return false;
     // The request's jobs are being released to other workers, so a reconnecting client must not
     // receive them.
-    if (this.#releasing.has(id)) return false;
+    if (this.#releasingIds.has(id)) return false;
     this.#inFlight.delete(id);
-    this.#finishing.delete(id);
+    this.#finishingIds.delete(id);
     this.#waiting.remove(waiter);
     const { connection } = waiter;
     if (connection.isClosed) this.#release(id);
@@ -326,7 +326,7 @@ export class JobDispatcher {
     const releases = this.#state.table
       .claimed(id)
       .map(job => ({ type: 'release', id: getJobId(job), token: job.run.token }) as const);
-    this.#releasing.add(id);
+    this.#releasingIds.add(id);
     requests.propose([encodeTick({ op: 'jobs.settle', words: releases })], result => {
       if (result.type !== 'appended') this.#onReleaseEnded(id);
       else requests.appliedAt(result.position, isApplied => isApplied && this.#onReleaseEnded(id));
@@ -334,7 +334,7 @@ export class JobDispatcher {
   }
 
   #onReleaseEnded(id: string): void {
-    this.#releasing.delete(id);
+    this.#releasingIds.delete(id);
     // If the release was rejected, the request still holds its jobs and may have reconnected.
     this.#deliverIfClaimed(id);
   }
@@ -345,8 +345,8 @@ export class JobDispatcher {
     this.#connections.clear();
     this.#waiting.clear();
     this.#inFlight.clear();
-    this.#finishing.clear();
-    this.#releasing.clear();
+    this.#finishingIds.clear();
+    this.#releasingIds.clear();
     for (const connection of connections) {
       connection.isClosed = true;
       connection.listener.ended(leader);

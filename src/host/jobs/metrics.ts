@@ -33,28 +33,30 @@ const queuesMax = 1000;
 /** Ring buffer of per-second counts for the last minute. */
 class RateCounter {
   readonly #counts = new Array<number>(minuteSeconds + 1).fill(0);
-  #second = 0;
+  #currentSecond = 0;
 
-  add(second: number): void {
-    this.#advanceTo(second);
-    const index = second % this.#counts.length;
+  add(nowSeconds: number): void {
+    this.#advanceTo(nowSeconds);
+    const index = nowSeconds % this.#counts.length;
     this.#counts[index] = (this.#counts[index] ?? 0) + 1;
   }
 
   /** Returns the rates over completed seconds, excluding the current one. */
-  rates(second: number): { readonly lastSecond: number; readonly lastMinute: number } {
-    this.#advanceTo(second);
-    const [current, last] = [0, 1].map(ago => this.#counts[(second - ago) % this.#counts.length]);
+  rates(nowSeconds: number): { readonly lastSecond: number; readonly lastMinute: number } {
+    this.#advanceTo(nowSeconds);
+    const [current, lastAttempt] = [0, 1].map(
+      ago => this.#counts[(nowSeconds - ago) % this.#counts.length],
+    );
     const sum = this.#counts.reduce((all, count) => all + count, 0) - (current ?? 0);
-    return { lastSecond: last ?? 0, lastMinute: sum / minuteSeconds };
+    return { lastSecond: lastAttempt ?? 0, lastMinute: sum / minuteSeconds };
   }
 
-  #advanceTo(second: number): void {
-    const from = Math.max(this.#second + 1, second - minuteSeconds);
-    for (let passed = from; passed <= second; passed += 1) {
+  #advanceTo(nowSeconds: number): void {
+    const from = Math.max(this.#currentSecond + 1, nowSeconds - minuteSeconds);
+    for (let passed = from; passed <= nowSeconds; passed += 1) {
       this.#counts[passed % this.#counts.length] = 0;
     }
-    this.#second = Math.max(this.#second, second);
+    this.#currentSecond = Math.max(this.#currentSecond, nowSeconds);
   }
 }
 
@@ -74,7 +76,7 @@ class HistogramRecorder {
   }
 }
 
-class QueueMeter {
+class QueueMetricsRecorder {
   readonly marks: Partial<Record<JobTransition, number>> = {};
   readonly seconds = {
     added: new RateCounter(),
@@ -84,10 +86,10 @@ class QueueMeter {
   readonly toStart = new HistogramRecorder();
   readonly toDone = new HistogramRecorder();
 
-  record(transition: JobTransition, second: number): void {
+  record(transition: JobTransition, nowSeconds: number): void {
     this.marks[transition] = (this.marks[transition] ?? 0) + 1;
     if (transition === 'added' || transition === 'claimed' || transition === 'done')
-      this.seconds[transition].add(second);
+      this.seconds[transition].add(nowSeconds);
   }
 }
 
@@ -95,10 +97,10 @@ class QueueMeter {
 export class JobMeter {
   readonly #state: ReplicatedState;
   readonly #clock: Clock;
-  readonly #queues = new Map<string, QueueMeter>();
+  readonly #queues = new Map<string, QueueMetricsRecorder>();
   #staleTokens = 0;
   /** Index of the next job event to count. */
-  #cursor = 0;
+  #eventCursor = 0;
   #newestJob = 0;
 
   constructor(state: ReplicatedState, clock: Clock) {
@@ -126,22 +128,22 @@ export class JobMeter {
   /** Counts the job events applied since the last call. */
   collect(): void {
     const { events } = this.#jobs;
-    for (let index = Math.max(this.#cursor, events.first); index < events.end; index += 1) {
+    for (let index = Math.max(this.#eventCursor, events.first); index < events.end; index += 1) {
       const event = events.get(index);
       if (event !== undefined) this.#record(event);
     }
-    this.#cursor = events.end;
+    this.#eventCursor = events.end;
   }
 
   activity(): readonly QueueActivity[] {
-    const second = this.#second;
+    const nowSeconds = this.#currentSecond;
     return [...this.#queues].map(([queue, { marks, seconds, toStart, toDone }]) => ({
       queue,
       marks: { ...marks },
       rates: {
-        added: seconds.added.rates(second),
-        claimed: seconds.claimed.rates(second),
-        done: seconds.done.rates(second),
+        added: seconds.added.rates(nowSeconds),
+        claimed: seconds.claimed.rates(nowSeconds),
+        done: seconds.done.rates(nowSeconds),
       },
       toStart: toStart.snapshot(),
       toDone: toDone.snapshot(),
@@ -152,7 +154,7 @@ export class JobMeter {
     return this.#state.states[jobsSlot.name] as JobsState;
   }
 
-  get #second(): number {
+  get #currentSecond(): number {
     return Math.floor(this.#clock.monotonicNow() / 1000);
   }
 
@@ -165,23 +167,25 @@ export class JobMeter {
     const isNew = number > this.#newestJob && job?.addedAtMs === atMs;
     this.#newestJob = Math.max(this.#newestJob, number);
     if (this.#isReplayed(atMs)) return;
-    const meter = this.#getMeter(queue);
-    const second = this.#second;
-    if (isNew) meter.record('added', second);
-    meter.record(state, second);
+    const recorder = this.#getRecorder(queue);
+    const nowSeconds = this.#currentSecond;
+    if (isNew) recorder.record('added', nowSeconds);
+    recorder.record(state, nowSeconds);
     if (job === undefined) return;
-    if (state === 'claimed' && attempt === 1) meter.toStart.add(Math.max(0, atMs - job.addedAtMs));
-    const last = job.run.attempts.at(-1);
-    if (state === 'done' && last !== undefined) meter.toDone.add(last.endedAtMs - last.startedAtMs);
+    if (state === 'claimed' && attempt === 1)
+      recorder.toStart.add(Math.max(0, atMs - job.addedAtMs));
+    const lastAttempt = job.run.attempts.at(-1);
+    if (state === 'done' && lastAttempt !== undefined)
+      recorder.toDone.add(lastAttempt.endedAtMs - lastAttempt.startedAtMs);
   }
 
-  #getMeter(queue: string): QueueMeter {
-    const meter = this.#queues.get(queue) ?? new QueueMeter();
+  #getRecorder(queue: string): QueueMetricsRecorder {
+    const recorder = this.#queues.get(queue) ?? new QueueMetricsRecorder();
     // Reinsert the queue to keep the map in least-recently-used order.
     this.#queues.delete(queue);
-    this.#queues.set(queue, meter);
-    const [oldest = queue] = this.#queues.keys();
-    if (this.#queues.size > queuesMax) this.#queues.delete(oldest);
-    return meter;
+    this.#queues.set(queue, recorder);
+    const [oldestQueue = queue] = this.#queues.keys();
+    if (this.#queues.size > queuesMax) this.#queues.delete(oldestQueue);
+    return recorder;
   }
 }

@@ -43,7 +43,7 @@ export class Scheduler {
   }
 
   start(): void {
-    this.#unsubscribe = this.#context.requests.onAdvance(() => this.#scan());
+    this.#unsubscribe = this.#context.requests.onAdvance(() => this.#scanSchedules());
   }
 
   stop(): void {
@@ -52,7 +52,7 @@ export class Scheduler {
   }
 
   /** Fires the first due schedule. Scans only if one may be due or the schedules have changed. */
-  #scan(): void {
+  #scanSchedules(): void {
     const { host, applyLoop } = this.#context;
     const { states, level } = applyLoop.state;
     const { schedules: all } = states[schedulesSlot.name] as SchedulesState;
@@ -70,7 +70,7 @@ export class Scheduler {
         ? nowMs + retryMs
         : this.#getNextSlotMs(scheduled);
       if (slotMs <= nowMs) {
-        this.#fire(scheduled, nowMs);
+        this.#fireSchedule(scheduled, nowMs);
         return;
       }
       nextMs = Math.min(nextMs, slotMs);
@@ -79,15 +79,15 @@ export class Scheduler {
   }
 
   #getNextSlotMs(scheduled: ScheduleRecord): number {
-    const cached = this.#nextSlotCache.get(scheduled);
-    if (cached !== undefined) return cached;
+    const cachedSlot = this.#nextSlotCache.get(scheduled);
+    if (cachedSlot !== undefined) return cachedSlot;
     const { timing, throughMs } = scheduled;
     const nextMs = nextOccurrence(timing, throughMs, this.#calendar) ?? Number.POSITIVE_INFINITY;
     this.#nextSlotCache.set(scheduled, nextMs);
     return nextMs;
   }
 
-  #fire(scheduled: ScheduleRecord, nowMs: number): void {
+  #fireSchedule(scheduled: ScheduleRecord, nowMs: number): void {
     const { id, timing, missed, throughMs } = scheduled;
     this.#recentlyFired.add(scheduled);
     const max = missed === 'all' ? occurrencesPerFireMax : 1;
@@ -118,23 +118,23 @@ export class Scheduler {
       if (result.type === 'appended') requests.appliedAt(result.position, finish);
       else {
         finish();
-        this.#sleep(retryMs);
+        this.#setTimer(retryMs);
       }
     });
   }
 
   #sleepUntil(atMs: number, nowMs: number): void {
     this.#nextScanAtMs = atMs;
-    this.#sleep(Math.min(sleepMaxMs, Math.max(1, atMs - nowMs)));
+    this.#setTimer(Math.min(sleepMaxMs, Math.max(1, atMs - nowMs)));
   }
 
-  #sleep(delayMs: number): void {
+  #setTimer(delayMs: number): void {
     this.#cancelTimer?.();
     this.#cancelTimer = this.#context.timers.after(delayMs, () => {
       this.#cancelTimer = undefined;
       this.#lastScanned = undefined;
       this.#recentlyFired = new WeakSet();
-      this.#scan();
+      this.#scanSchedules();
     });
   }
 }

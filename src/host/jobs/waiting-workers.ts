@@ -63,14 +63,14 @@ export class WaitingWorkers<Connection> {
 
   /** Removes and returns the oldest requests for `queue`, enough to claim `jobCount` jobs. */
   take(queue: string, jobCount: number): WaitingClaim<Connection>[] {
-    const taken: WaitingClaim<Connection>[] = [];
+    const dequeuedClaims: WaitingClaim<Connection>[] = [];
     for (let remaining = jobCount; remaining > 0; ) {
       const [, waiter] = this.#byQueue.get(queue)?.first ?? [];
       if (waiter === undefined) break;
       this.remove(waiter);
-      taken.push(waiter);
+      dequeuedClaims.push(waiter);
       remaining -= waiter.request.max;
     }
-    return taken;
+    return dequeuedClaims;
   }
 }

@@ -34,7 +34,7 @@ type Batch = { readonly leases: Set<number>; readonly waiters: ((isApplied: bool
  */
 export class LeaseCheckpointer {
   readonly #context: HostContext;
-  readonly #queued: Batch[] = [];
+  readonly #queuedBatches: Batch[] = [];
   #inFlight: Batch | undefined;
   #timer: { readonly atMs: number; readonly cancel: () => void } | undefined;
   #nextExpiryMs: number | undefined;
@@ -56,7 +56,7 @@ export class LeaseCheckpointer {
     const now = host.now();
     const atMs = Math.max(this.#retryAtMs, now + this.#delayMs(nextExpiryMs - now));
     if (atMs <= now) {
-      this.#queued.push({ leases: new Set(), waiters: [] });
+      this.#queuedBatches.push({ leases: new Set(), waiters: [] });
       this.#proposeFirst();
     } else if (this.#timer === undefined || atMs + intervalMinMs / 2 < this.#timer.atMs) {
       this.#timer?.cancel();
@@ -78,16 +78,16 @@ export class LeaseCheckpointer {
   ): Promise<boolean> | undefined {
     if (!this.#isEnabled) return undefined;
     const nowMs = this.#isClockRunning ? logTimeNow(this.#context) : Number.POSITIVE_INFINITY;
-    const awaited = new Set<Batch>();
+    const awaitedBatches = new Set<Batch>();
     for (const { lease, ttlMs } of leases) {
       const marginMs = (readDeadlineMs(this.#state, lease) ?? 0) - (nowMs + ttlMs);
       // Extend the replicated deadline once half of its margin is used up, so that regular
       // keep-alives never wait for a log write.
       if (marginMs >= keepAliveMarginMs / 2) continue;
       const batch = this.#enqueue(lease);
-      if (marginMs <= 0) awaited.add(batch);
+      if (marginMs <= 0) awaitedBatches.add(batch);
     }
-    const outcomes = [...awaited].map(({ waiters }) =>
+    const outcomes = [...awaitedBatches].map(({ waiters }) =>
       waiters.length < waitersMax ? new Promise<boolean>(resolve => waiters.push(resolve)) : false,
     );
     this.#proposeFirst();
@@ -100,7 +100,7 @@ export class LeaseCheckpointer {
   reset(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    const batches = [this.#inFlight, ...this.#queued.splice(0)];
+    const batches = [this.#inFlight, ...this.#queuedBatches.splice(0)];
     this.#inFlight = undefined;
     for (const resolve of batches.flatMap(batch => batch?.waiters ?? [])) resolve(false);
   }
@@ -134,29 +134,29 @@ export class LeaseCheckpointer {
    * timestamp predates this keep-alive.
    */
   #enqueue(lease: number): Batch {
-    const open = this.#queued.find(
+    const openBatch = this.#queuedBatches.find(
       ({ leases }) => leases.has(lease) || leases.size < leasesPerOperationMax,
     );
-    const batch = open ?? { leases: new Set(), waiters: [] };
-    if (open === undefined) this.#queued.push(batch);
+    const batch = openBatch ?? { leases: new Set(), waiters: [] };
+    if (openBatch === undefined) this.#queuedBatches.push(batch);
     batch.leases.add(lease);
     return batch;
   }
 
   #proposeFirst(): void {
-    const batch = this.#inFlight === undefined ? this.#queued.shift() : undefined;
+    const batch = this.#inFlight === undefined ? this.#queuedBatches.shift() : undefined;
     if (batch === undefined) return;
     this.#inFlight = batch;
     const { requests } = this.#context;
     const operations = [{ op: 'leases.checkpoint', keptAlive: [...batch.leases] } as const];
     const command = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations });
     requests.propose([command], answer => {
-      if (answer.type !== 'appended') this.#finish(batch, false);
-      else requests.appliedAt(answer.position, isApplied => this.#finish(batch, isApplied));
+      if (answer.type !== 'appended') this.#finishBatch(batch, false);
+      else requests.appliedAt(answer.position, isApplied => this.#finishBatch(batch, isApplied));
     });
   }
 
-  #finish(batch: Batch, isApplied: boolean): void {
+  #finishBatch(batch: Batch, isApplied: boolean): void {
     if (this.#inFlight !== batch) return;
     if (!isApplied) {
       this.reset();

@@ -52,18 +52,18 @@ export type KeepAliveResult = { readonly lease: number; readonly ttlMs: number }
  */
 export class LeaseManager {
   readonly #context: HostContext;
-  readonly #tracked = new Map<number, TrackedLease>();
+  readonly #trackedLeases = new Map<number, TrackedLease>();
   readonly #deadlines = new DeadlineHeap();
   readonly #checkpointer: LeaseCheckpointer;
   #graceMs = electionGraceMs;
-  #granted: PersistentMap<Lease> | undefined;
+  #grantedLeases: PersistentMap<Lease> | undefined;
   /** The term in which this server is tracking deadlines, or undefined if it is not the leader. */
   #term: number | undefined;
   #timer:
     | { readonly atMs: number; readonly wakesAtMs: number; readonly cancel: () => void }
     | undefined;
   /** Log index of the proposed expiry, by lease. Keep-alives for these leases are too late. */
-  readonly #expiring = new Map<number, LogIndex | undefined>();
+  readonly #expiringLeases = new Map<number, LogIndex | undefined>();
   #unsubscribe = (): void => undefined;
 
   constructor(context: HostContext) {
@@ -86,7 +86,7 @@ export class LeaseManager {
   /** Returns the time left on a lease, or undefined on a follower or for an unknown lease. */
   remainingMs(lease: number): number | undefined {
     this.#syncWithState();
-    const tracked = this.#tracked.get(lease);
+    const tracked = this.#trackedLeases.get(lease);
     return tracked && Math.max(0, Math.floor(tracked.deadlineMs - this.#context.host.now()));
   }
 
@@ -95,7 +95,7 @@ export class LeaseManager {
    * never commits, the lease stays valid.
    */
   expiryIndex(lease: number): LogIndex | undefined {
-    return this.#expiring.get(lease);
+    return this.#expiringLeases.get(lease);
   }
 
   /** True if the lease is not in the replicated state, so it has ended permanently. */
@@ -108,7 +108,7 @@ export class LeaseManager {
   keepAlive(leases: readonly number[], fromMs: number): readonly KeepAliveResult[] {
     this.#syncWithState();
     return leases.map(lease => {
-      const tracked = this.#expiring.has(lease) ? undefined : this.#tracked.get(lease);
+      const tracked = this.#expiringLeases.has(lease) ? undefined : this.#trackedLeases.get(lease);
       if (tracked === undefined) return { lease, ttlMs: 0 };
       const { ttlMs } = tracked.lease;
       // The heap keeps the old deadline. The lease is requeued when that deadline is popped.
@@ -154,27 +154,27 @@ export class LeaseManager {
       this.#term = term;
     }
     const { granted } = states[leasesSlot.name] as LeasesState;
-    if (granted !== this.#granted) this.#trackChanges(granted);
+    if (granted !== this.#grantedLeases) this.#trackChanges(granted);
   }
 
   #trackChanges(granted: PersistentMap<Lease>): void {
     const now = this.#context.host.now();
-    const before = this.#granted;
+    const previousLeases = this.#grantedLeases;
     const changes =
-      before === undefined
+      previousLeases === undefined
         ? Array.from(granted.entries(), ([key, after]) => ({ key, after }))
-        : granted.differences(before);
+        : granted.differences(previousLeases);
     for (const { key, after } of changes) {
       const lease = parseLeaseKey(key);
       if (after === undefined) {
-        this.#tracked.delete(lease);
-        this.#expiring.delete(lease);
+        this.#trackedLeases.delete(lease);
+        this.#expiringLeases.delete(lease);
       } else {
-        const elapsedMs = before === undefined ? this.#elapsedMs(lease, after) : 0;
+        const elapsedMs = previousLeases === undefined ? this.#elapsedMs(lease, after) : 0;
         this.#track(lease, after, now - elapsedMs);
       }
     }
-    this.#granted = granted;
+    this.#grantedLeases = granted;
   }
 
   /** The part of the TTL that has certainly passed, according to the log. */
@@ -188,22 +188,22 @@ export class LeaseManager {
   /** Starts a lease's TTL at `now`. An earlier heap deadline stays, and is requeued when popped. */
   #track(lease: number, value: Lease, now: number): void {
     const deadlineMs = now + value.ttlMs;
-    const { queuedAtMs } = this.#tracked.get(lease) ?? {};
+    const { queuedAtMs } = this.#trackedLeases.get(lease) ?? {};
     const tracked = { lease: value, deadlineMs, queuedAtMs };
-    this.#tracked.set(lease, tracked);
-    if (queuedAtMs === undefined || queuedAtMs > deadlineMs) this.#queue(lease, tracked);
+    this.#trackedLeases.set(lease, tracked);
+    if (queuedAtMs === undefined || queuedAtMs > deadlineMs) this.#queueDeadline(lease, tracked);
   }
 
-  #queue(lease: number, tracked: TrackedLease): void {
+  #queueDeadline(lease: number, tracked: TrackedLease): void {
     // Revoked leases often have distant deadlines, which would otherwise pile up in the heap.
-    if (this.#deadlines.size > 2 * this.#tracked.size + heapSlack) this.#rebuildHeap();
+    if (this.#deadlines.size > 2 * this.#trackedLeases.size + heapSlack) this.#rebuildHeap();
     tracked.queuedAtMs = tracked.deadlineMs;
     this.#deadlines.add({ atMs: tracked.deadlineMs, lease });
   }
 
   #rebuildHeap(): void {
     this.#deadlines.clear();
-    for (const [lease, { queuedAtMs }] of this.#tracked) {
+    for (const [lease, { queuedAtMs }] of this.#trackedLeases) {
       if (queuedAtMs !== undefined) this.#deadlines.add({ atMs: queuedAtMs, lease });
     }
   }
@@ -212,30 +212,30 @@ export class LeaseManager {
     this.#checkpointer.reset();
     this.#graceMs = electionGraceMs;
     this.#term = undefined;
-    this.#granted = undefined;
-    this.#tracked.clear();
-    this.#expiring.clear();
+    this.#grantedLeases = undefined;
+    this.#trackedLeases.clear();
+    this.#expiringLeases.clear();
     this.#deadlines.clear();
     this.#cancelTimer();
   }
 
   #expireDueLeases(): void {
     const now = this.#context.host.now();
-    const expired: { lease: number; renewals: number }[] = [];
+    const expiredLeases: { lease: number; renewals: number }[] = [];
     for (let next = this.#deadlines.first; next !== undefined; next = this.#deadlines.first) {
       const { lease, atMs } = next;
-      const tracked = this.#tracked.get(lease);
+      const tracked = this.#trackedLeases.get(lease);
       const isCurrent = tracked?.queuedAtMs === atMs;
       const isExpired = isCurrent && tracked.deadlineMs <= atMs;
-      if (isExpired && (atMs > now || expired.length >= leasesPerOperationMax)) break;
+      if (isExpired && (atMs > now || expiredLeases.length >= leasesPerOperationMax)) break;
       this.#deadlines.removeFirst();
       if (!isCurrent) continue;
       tracked.queuedAtMs = undefined;
-      if (!isExpired) this.#queue(lease, tracked);
-      else if (!this.#expiring.has(lease))
-        expired.push({ lease, renewals: tracked.lease.renewals });
+      if (!isExpired) this.#queueDeadline(lease, tracked);
+      else if (!this.#expiringLeases.has(lease))
+        expiredLeases.push({ lease, renewals: tracked.lease.renewals });
     }
-    if (expired.length > 0) this.#proposeExpiry(expired);
+    if (expiredLeases.length > 0) this.#proposeExpiry(expiredLeases);
     else this.#sleepUntil(this.#deadlines.first?.atMs);
   }
 
@@ -243,10 +243,10 @@ export class LeaseManager {
     const { requests } = this.#context;
     const operations = [{ op: 'leases.expire', leases } as const];
     const command = { type: 'tick', idempotencyMaxBytes: undefined, operations } as const;
-    for (const { lease } of leases) this.#expiring.set(lease, undefined);
+    for (const { lease } of leases) this.#expiringLeases.set(lease, undefined);
     requests.propose([encodeCommand(command)], result => {
       if (result.type === 'appended') {
-        for (const { lease } of leases) this.#expiring.set(lease, result.position.index);
+        for (const { lease } of leases) this.#expiringLeases.set(lease, result.position.index);
         // Recheck the leases whether or not the entry was applied.
         requests.appliedAt(result.position, () => this.#finishExpiry(leases));
       } else {
@@ -259,9 +259,10 @@ export class LeaseManager {
   /** Requeues the leases that still exist: they were renewed, or their expiry must be retried. */
   #finishExpiry(leases: readonly { readonly lease: number }[]): void {
     for (const { lease } of leases) {
-      if (!this.#expiring.delete(lease)) continue;
-      const tracked = this.#tracked.get(lease);
-      if (tracked !== undefined && tracked.queuedAtMs === undefined) this.#queue(lease, tracked);
+      if (!this.#expiringLeases.delete(lease)) continue;
+      const tracked = this.#trackedLeases.get(lease);
+      if (tracked !== undefined && tracked.queuedAtMs === undefined)
+        this.#queueDeadline(lease, tracked);
     }
   }
 
@@ -282,8 +283,8 @@ export class LeaseManager {
   /** Discards all deadlines after a stall, during which keep-alives may have gone unread. */
   #resetAfterStall(): void {
     this.#graceMs = stallGraceMs;
-    this.#granted = undefined;
-    this.#tracked.clear();
+    this.#grantedLeases = undefined;
+    this.#trackedLeases.clear();
     this.#deadlines.clear();
   }
 

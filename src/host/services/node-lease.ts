@@ -55,11 +55,11 @@ export class NodeLease {
     const { host, applyLoop } = this.#context;
     const { id, incarnation } = host.view().identity;
     const { nodes } = applyLoop.state.states[servicesSlot.name] as ServicesState;
-    const recorded = nodes.get(id);
-    if (recorded?.incarnation !== incarnation || recorded.isLost) return undefined;
+    const nodeRecord = nodes.get(id);
+    if (nodeRecord?.incarnation !== incarnation || nodeRecord.isLost) return undefined;
     // Find the last sample with a lower sequence number. The recorded gossip update was produced
     // after it, so its time is a safe lower bound for the start of the lease.
-    const sample = this.#samples.findLast(({ sequence }) => sequence < recorded.sequence);
+    const sample = this.#samples.findLast(({ sequence }) => sequence < nodeRecord.sequence);
     const isTrusted = sample !== undefined && sample.atMs >= host.view().clockTrustedSince;
     return isTrusted ? sample.atMs : undefined;
   }

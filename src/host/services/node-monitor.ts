@@ -52,14 +52,15 @@ export class NodeMonitor {
     const previousSequences = this.#lastSequences;
     this.#lastSequences = new Map(facts.map(({ owner, sequence }) => [owner, sequence]));
     const hasChanges = facts.some(({ owner, incarnation, sequence, note }) => {
-      const recorded = nodes.get(owner);
+      const nodeRecord = nodes.get(owner);
       // A server without an agent stays marked as lost, so its heartbeats are not a change.
-      const reported = decodeNodeStatus(note);
-      const isBack = reported !== undefined || recorded?.standing !== undefined;
-      if (recorded?.isLost === true) return isBack && isNewer({ incarnation, sequence }, recorded);
+      const reportedStatus = decodeNodeStatus(note);
+      const isBack = reportedStatus !== undefined || nodeRecord?.standing !== undefined;
+      if (nodeRecord?.isLost === true)
+        return isBack && isNewer({ incarnation, sequence }, nodeRecord);
       // Record a silent node, so that no new instances are placed on it.
-      const isSilent = recorded !== undefined && previousSequences.get(owner) === sequence;
-      return isSilent || hasChanged(recorded?.standing, reported);
+      const isSilent = nodeRecord !== undefined && previousSequences.get(owner) === sequence;
+      return isSilent || hasChanged(nodeRecord?.standing, reportedStatus);
     });
     // A failed proposal is retried by the next poll.
     if (instances.size > 0 || hasChanges) this.#proposeRenewal(hasStalled, () => undefined);
@@ -109,16 +110,20 @@ export class NodeMonitor {
 }
 
 type FactVersion = Pick<Fact, 'incarnation' | 'sequence'>;
-const isNewer = (fact: FactVersion, recorded: FactVersion): boolean =>
-  fact.incarnation !== recorded.incarnation || fact.sequence > recorded.sequence;
+const isNewer = (fact: FactVersion, nodeRecord: FactVersion): boolean =>
+  fact.incarnation !== nodeRecord.incarnation || fact.sequence > nodeRecord.sequence;
 
 /** Detects status changes that affect placement or routing. Ignores small load fluctuations. */
-function hasChanged(recorded: NodeStatus | undefined, reported: NodeStatus | undefined): boolean {
-  if (recorded === undefined || reported === undefined) return recorded !== reported;
-  const { level, cpuMille, memoryMille, shownEpoch } = recorded;
-  const ignoringLoad = { ...reported, level, cpuMille, memoryMille, shownEpoch };
+function hasChanged(
+  nodeRecord: NodeStatus | undefined,
+  reportedStatus: NodeStatus | undefined,
+): boolean {
+  if (nodeRecord === undefined || reportedStatus === undefined)
+    return nodeRecord !== reportedStatus;
+  const { level, cpuMille, memoryMille, shownEpoch } = nodeRecord;
+  const ignoringLoad = { ...reportedStatus, level, cpuMille, memoryMille, shownEpoch };
   return (
-    Math.abs(level - reported.level) > loadLevelMax / 10 ||
-    encodeNodeStatus(recorded) !== encodeNodeStatus(ignoringLoad)
+    Math.abs(level - reportedStatus.level) > loadLevelMax / 10 ||
+    encodeNodeStatus(nodeRecord) !== encodeNodeStatus(ignoringLoad)
   );
 }

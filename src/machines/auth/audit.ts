@@ -19,8 +19,8 @@ export function appendAuditRecord(draft: Draft, author: string, action: string):
     author: truncateUtf8(author, authLimits.authorBytes),
     action: truncateUtf8(action, authLimits.actionBytes),
   });
-  const [oldest] = audit.entries();
-  if (oldest && audit.size > authLimits.auditRecords) audit = audit.without(oldest[0]);
+  const [oldestRecord] = audit.entries();
+  if (oldestRecord && audit.size > authLimits.auditRecords) audit = audit.without(oldestRecord[0]);
   updateAuth(draft, { audit, revision: number });
 }
 
@@ -28,12 +28,12 @@ export function appendAuditRecord(draft: Draft, author: string, action: string):
 export const listAuditRecords = ({ audit }: AuthState, after: number): AuditRecord[] =>
   Array.from(audit.entries(auditKey(after + 1)), ([, entry]) => entry);
 
-const untruncated = text({ max: 64 * 1024 });
+const untruncatedTextCodec = text({ max: 64 * 1024 });
 
 /** Records an admin action that is not an operation, such as a backup or a membership change. */
 export const record = operation({
   code: 16,
-  input: { author: untruncated, action: untruncated },
+  input: { author: untruncatedTextCodec, action: untruncatedTextCodec },
   output: {},
   permission: needsServer,
   apply: (draft, { author, action }) => {

@@ -20,7 +20,7 @@ type PermissionOf<Type> = Extract<Permission, { readonly type: Type }>;
 const leaseScanMaxKeys = 100;
 const shownNameMaxLength = 60;
 
-export const missingToken: Denial = {
+export const missingTokenDenial: Denial = {
   code: 'unauthenticated',
   detail: 'this request requires a token',
 };
@@ -33,7 +33,7 @@ export function checkPermission(
 ): Denial | undefined {
   const { principal } = caller;
   if (principal.kind === 'anonymous')
-    return requiresIdentity(permission) ? missingToken : undefined;
+    return requiresIdentity(permission) ? missingTokenDenial : undefined;
   const missing = findMissing(states, caller, permission);
   if (missing === undefined) return undefined;
   const detail = `${describePrincipal(states, principal)} lacks ${missing}`;
@@ -110,13 +110,13 @@ function findMissingRange(rights: Rights, permission: PermissionOf<'range'>) {
  * Checks that the caller may access a lease. Knowing its ID is not enough: IDs are guessable, and
  * revoking a lease deletes everything attached to it.
  */
-function findMissingOwnership(states: States, caller: Caller, wanted: PermissionOf<'lease'>) {
-  const { action, lease } = wanted;
+function findMissingOwnership(states: States, caller: Caller, permission: PermissionOf<'lease'>) {
+  const { action, lease } = permission;
   const { rights } = caller;
   if (rights.isAdmin) return undefined;
-  const owned = authState(states).leaseOwners.get(leaseKey(lease));
-  if (owned !== undefined && owned.owner === caller.owner) return undefined;
-  if (owned !== undefined && action === 'write') return `ownership of lease ${lease}`;
+  const ownership = authState(states).leaseOwners.get(leaseKey(lease));
+  if (ownership !== undefined && ownership.owner === caller.owner) return undefined;
+  if (ownership !== undefined && action === 'write') return `ownership of lease ${lease}`;
   if (rights.allows('keys', action, '') && rights.allows('locks', action, '')) return undefined;
   const { attached } = states[keysSlot.name] as KeysState;
   const isCovered =

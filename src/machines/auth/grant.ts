@@ -66,11 +66,11 @@ export const isAuthName = (name: string): boolean => /^[A-Za-z0-9][\w.@-]{0,63}$
 export const grantAll = <Of extends Resource>(resource: Of, ...actions: Action<Of>[]): Grant[] =>
   actions.map(action => ({ resource, action, prefix: '' }));
 
-const reader = (['keys', 'locks', 'journal', 'queues', 'services'] as const).flatMap(resource =>
-  grantAll(resource, 'read'),
+const readerGrants = (['keys', 'locks', 'journal', 'queues', 'services'] as const).flatMap(
+  resource => grantAll(resource, 'read'),
 );
-const writer = [
-  ...reader,
+const writerGrants = [
+  ...readerGrants,
   ...(['keys', 'locks', 'journal'] as const).flatMap(resource => grantAll(resource, 'write')),
   ...grantAll('queues', 'submit', 'work', 'manage'),
 ];
@@ -79,6 +79,6 @@ const writer = [
 export const builtInRoles: ReadonlyMap<string, readonly Grant[]> = new Map([
   ['admin', grantAll('cluster', 'admin')],
   ['monitor', grantAll('cluster', 'monitor')],
-  ['reader', reader],
-  ['writer', writer],
+  ['reader', readerGrants],
+  ['writer', writerGrants],
 ]);

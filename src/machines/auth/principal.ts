@@ -10,14 +10,14 @@ export type Principal =
 
 export const tokenIdCodec = text({ min: 1, max: 32 });
 export const identityNameCodec = text({ min: 1, max: 256 });
-const named = fields({ name: identityNameCodec });
+const namedPrincipalCodec = fields({ name: identityNameCodec });
 
 export const principalCodec = oneOf<Principal>('kind', {
   anonymous: { code: 0, shape: fields({}) },
   token: { code: 1, shape: fields({ id: tokenIdCodec }) },
-  user: { code: 2, shape: named },
-  server: { code: 3, shape: named },
-  gateway: { code: 4, shape: named },
+  user: { code: 2, shape: namedPrincipalCodec },
+  server: { code: 3, shape: namedPrincipalCodec },
+  gateway: { code: 4, shape: namedPrincipalCodec },
 });
 
 /**

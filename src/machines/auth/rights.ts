@@ -4,7 +4,11 @@ import { type KeyRange, lockKey, toKeyRange } from '../kv/reserved.ts';
 import type { Grant } from './grant.ts';
 
 /** Using a lock, queue or service involves reading it, so every grant on one includes `read`. */
-const impliesRead: ReadonlySet<Resource> = new Set(['locks', 'queues', 'services'] as const);
+const resourcesImplyingRead: ReadonlySet<Resource> = new Set([
+  'locks',
+  'queues',
+  'services',
+] as const);
 
 /** A set of grants, prepared for repeated checks. */
 export class Rights {
@@ -25,7 +29,7 @@ export class Rights {
    */
   allows(resource: Resource, action: Action, name: string | undefined): boolean {
     if (this.isAdmin) return true;
-    const isImplied = action === 'read' && impliesRead.has(resource);
+    const isImplied = action === 'read' && resourcesImplyingRead.has(resource);
     return this.#grants.some(
       grant =>
         grant.resource === resource &&
@@ -37,23 +41,23 @@ export class Rights {
   /** Whether the grants together cover every possible key of the range. */
   covers(action: Action<'keys'>, { start, end }: KeyRange): boolean {
     if (this.isAdmin) return true;
-    let uncovered = start;
+    let firstUncoveredKey = start;
     for (const range of this.#ranges[action]) {
-      if (range.start > uncovered) return false;
+      if (range.start > firstUncoveredKey) return false;
       if (range.end === undefined) return true;
-      if (range.end <= uncovered) continue;
+      if (range.end <= firstUncoveredKey) continue;
       if (end !== undefined && end <= range.end) return true;
-      uncovered = range.end;
+      firstUncoveredKey = range.end;
     }
     return false;
   }
 }
 
-function toRanges(grants: readonly Grant[], wanted: Action<'keys'>): readonly KeyRange[] {
+function toRanges(grants: readonly Grant[], targetAction: Action<'keys'>): readonly KeyRange[] {
   const prefixes = grants.flatMap(({ resource, action, prefix }): ByteString[] => {
-    if (resource === 'keys' && action === wanted) return [encodeUtf8(prefix)];
+    if (resource === 'keys' && action === targetAction) return [encodeUtf8(prefix)];
     // Clients wait for a lock by watching its reserved key.
-    return resource === 'locks' && wanted === 'read' ? [lockKey(prefix)] : [];
+    return resource === 'locks' && targetAction === 'read' ? [lockKey(prefix)] : [];
   });
   return prefixes
     .map(start => toKeyRange({ start, end: endOfPrefix(start) }))

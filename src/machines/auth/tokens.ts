@@ -18,12 +18,12 @@ import {
 } from './state.ts';
 
 /** The client generates the token and sends only its ID and hash. */
-const digest = { id: tokenIdCodec, hash: hashCodec };
+const tokenDigestFields = { id: tokenIdCodec, hash: hashCodec };
 
 export const createToken = operation({
   code: 7,
   input: {
-    ...digest,
+    ...tokenDigestFields,
     user: nameCodec,
     label: tokenFields.label,
     /** Omit it for a token that never expires. */
@@ -66,7 +66,7 @@ export const revokeToken = operation({
  */
 export const bootstrap = operation({
   code: 9,
-  input: digest,
+  input: tokenDigestFields,
   output: {},
   permission: needsServer,
   isAudited: true,
@@ -86,7 +86,7 @@ export const bootstrap = operation({
  */
 export const recover = operation({
   code: 10,
-  input: digest,
+  input: tokenDigestFields,
   output: {},
   permission: needsServer,
   isAudited: true,
@@ -114,9 +114,9 @@ function addToken(draft: Draft, token: Omit<TokenRecord, 'createdAtMs' | 'revoke
   let { tokens } = draft.get(authSlot);
   draft.require(!tokens.has(token.id), `tokenExists token ${token.id} already exists`);
   if (tokens.size >= authLimits.tokens) {
-    const invalid = listValues(tokens).filter(other => !isTokenValid(other, wallMs));
-    tokens = tokens.withoutAll(invalid.map(({ id }) => id));
+    const invalidTokens = listValues(tokens).filter(other => !isTokenValid(other, wallMs));
+    tokens = tokens.withoutAll(invalidTokens.map(({ id }) => id));
   }
-  const created = { ...token, createdAtMs: wallMs, revokedAtMs: undefined };
-  updateAuth(draft, { tokens: tokens.with(token.id, created) });
+  const newToken = { ...token, createdAtMs: wallMs, revokedAtMs: undefined };
+  updateAuth(draft, { tokens: tokens.with(token.id, newToken) });
 }

@@ -45,8 +45,8 @@ export const changeUser = operation({
     for (const role of remove) {
       draft.require(user.roles.includes(role), `notGranted user "${name}" has no role "${role}"`);
     }
-    const remaining = user.roles.filter(role => !remove.includes(role));
-    const roles = requireRoles(draft, [...remaining, ...add]);
+    const remainingRoles = user.roles.filter(role => !remove.includes(role));
+    const roles = requireRoles(draft, [...remainingRoles, ...add]);
     updateRights(draft, { users: draft.get(authSlot).users.with(name, { ...user, roles }) });
     return {};
   },
@@ -66,10 +66,10 @@ export const removeUser = operation({
   apply: (draft, { name }) => {
     requireUser(draft, name);
     const { users, tokens } = draft.get(authSlot);
-    const revoked = listValues(tokens)
+    const revokedTokens = listValues(tokens)
       .filter(({ user, revokedAtMs }) => user === name && revokedAtMs === undefined)
       .map(token => [token.id, { ...token, revokedAtMs: draft.at.wallMs }] as const);
-    updateRights(draft, { users: users.without(name), tokens: tokens.withAll(revoked) });
+    updateRights(draft, { users: users.without(name), tokens: tokens.withAll(revokedTokens) });
     return {};
   },
   text: ({ name }) => `AUTH REMOVE_USER ${quoteToken(name)}`,

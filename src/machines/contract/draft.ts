@@ -56,14 +56,14 @@ export class Draft {
   readonly at: ApplyPoint;
   /** Whether all of the transaction's conditions hold. Set before the first operation runs. */
   succeeded = true;
-  readonly #before: States;
-  readonly #leaseEnded: (draft: Draft, lease: number) => void;
+  readonly #initialStates: States;
+  readonly #onLeaseEnded: (draft: Draft, lease: number) => void;
   readonly #quotaCheck: ((draft: Draft) => void) | undefined;
   #states: Record<string, object> | undefined;
   #scratch: Record<string, object> | undefined;
   #commitActions: ((draft: Draft) => void)[] | undefined;
   #undoActions: (() => void)[] | undefined;
-  #token: number;
+  #lastFencingToken: number;
   #resultBytes = 0;
 
   constructor(
@@ -74,28 +74,28 @@ export class Draft {
   ) {
     this.#quotaCheck = quotaCheck;
     this.at = at;
-    this.#before = states;
-    this.#token = token;
-    this.#leaseEnded = leaseEnded;
+    this.#initialStates = states;
+    this.#lastFencingToken = token;
+    this.#onLeaseEnded = leaseEnded;
   }
 
   /** Returns a machine's state, including this transaction's changes so far. */
   get<State extends object>({ name }: Slot<State>): State {
-    return (this.#states ?? this.#before)[name] as State;
+    return (this.#states ?? this.#initialStates)[name] as State;
   }
 
   /** The states of all machines, including the changes so far. */
   get states(): States {
-    return this.#states ?? this.#before;
+    return this.#states ?? this.#initialStates;
   }
 
   /** Returns a machine's state as of the start of the transaction. */
   before<State extends object>({ name }: Slot<State>): State {
-    return this.#before[name] as State;
+    return this.#initialStates[name] as State;
   }
 
   set<State extends object>({ name }: Slot<State>, state: State): void {
-    this.#states ??= { ...this.#before };
+    this.#states ??= { ...this.#initialStates };
     this.#states[name] = state;
   }
 
@@ -143,13 +143,13 @@ export class Draft {
 
   /** Returns a new fencing token. Tokens increase strictly, even across a restore from backup. */
   nextToken(): number {
-    this.#token += 1;
-    return this.#token;
+    this.#lastFencingToken += 1;
+    return this.#lastFencingToken;
   }
 
   /** Notifies every machine that a lease has ended, so that it deletes the attached data. */
   endLease(lease: number): void {
-    this.#leaseEnded(this, lease);
+    this.#onLeaseEnded(this, lease);
   }
 
   /** Rolls back the transaction's in-place mutations. */
@@ -160,6 +160,6 @@ export class Draft {
   /** Runs the deferred actions and returns the new states. The transaction can no longer abort. */
   commit(): { readonly states: States; readonly token: number } {
     for (const run of this.#commitActions ?? []) run(this);
-    return { states: this.#states ?? this.#before, token: this.#token };
+    return { states: this.#states ?? this.#initialStates, token: this.#lastFencingToken };
   }
 }

@@ -79,9 +79,9 @@ export const add = operation({
 });
 
 function addOne(draft: Draft, spec: NewJob, index: number): ValueOf<typeof addResultCodec> {
-  const existing = spec.name === undefined ? undefined : findDuplicate(draft, spec, index);
-  if (existing !== undefined)
-    return { number: existing.number, state: existing.state, isDuplicate: true };
+  const existingJob = spec.name === undefined ? undefined : findDuplicate(draft, spec, index);
+  if (existingJob !== undefined)
+    return { number: existingJob.number, state: existingJob.state, isDuplicate: true };
   const number = addJob(draft, spec, index);
   const { state } = draft.get(jobsSlot).table.get(number) ?? { state: 'ready' };
   return { number, state, isDuplicate: false };
@@ -93,12 +93,12 @@ const formatJob = ({ queue, type, name }: NewJob): string =>
 /** Returns the existing job with the same name, if any. Aborts if its content differs. */
 function findDuplicate(draft: Draft, { name = '', queue, type, payload }: NewJob, index: number) {
   draft.require(parseJobNumber(name) === undefined, 'reservedId');
-  const existing = draft.get(jobsSlot).table.find(name);
+  const existingJob = draft.get(jobsSlot).table.find(name);
   const isSame =
-    existing?.queue === queue && existing.type === type && existing.payload === payload;
+    existingJob?.queue === queue && existingJob.type === type && existingJob.payload === payload;
   // The index identifies the conflicting job within the batch.
-  if (existing !== undefined && !isSame) throw new Aborted(`idConflict ${index}`);
-  return existing;
+  if (existingJob !== undefined && !isSame) throw new Aborted(`idConflict ${index}`);
+  return existingJob;
 }
 
 /** Adds a job and returns its number. `index` is its index in the batch. May throw `Aborted`. */

@@ -91,10 +91,10 @@ export function selectJobs(
   wallMs: number,
 ): { readonly jobs: readonly JobRecord[]; readonly next: JobCursor | undefined } {
   const jobs: JobRecord[] = [];
-  let scanned = 0;
+  let scannedCount = 0;
   for (const [cursor, number] of table.queue(queue)?.jobsIn(state, from) ?? []) {
-    if (scanned === jobsPerActionMax) return { jobs, next: cursor };
-    scanned += 1;
+    if (scannedCount === jobsPerActionMax) return { jobs, next: cursor };
+    scannedCount += 1;
     const job = table.get(number);
     if (job !== undefined && wallMs - job.changedAtMs >= olderThanMs) jobs.push(job);
   }

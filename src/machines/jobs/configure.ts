@@ -67,21 +67,22 @@ export function getClaimCapacity(
   nowMs: number,
 ): { readonly count: number; readonly opensAtMs: number | undefined } {
   const queueIndex = table.queue(queue);
-  const ready = queueIndex?.countOf('ready') ?? 0;
+  const readyCount = queueIndex?.countOf('ready') ?? 0;
   const { settings, window } = (configured.size > 0 && configured.get(queue)) || {};
   if (settings === undefined || queueIndex === undefined)
-    return { count: ready, opensAtMs: undefined };
+    return { count: readyCount, opensAtMs: undefined };
   if (settings.isPaused) return { count: 0, opensAtMs: undefined };
-  const free = (settings.concurrency ?? Number.POSITIVE_INFINITY) - queueIndex.countOf('claimed');
-  const count = Math.max(0, Math.min(queueIndex.claimable(settings.groupConcurrency), free));
+  const freeSlots =
+    (settings.concurrency ?? Number.POSITIVE_INFINITY) - queueIndex.countOf('claimed');
+  const count = Math.max(0, Math.min(queueIndex.claimable(settings.groupConcurrency), freeSlots));
   const { rate } = settings;
   if (rate === undefined || window === undefined) return { count, opensAtMs: undefined };
   const opensAtMs = window.sinceMs + rate.perMs;
   if (opensAtMs <= nowMs) return { count: Math.min(count, rate.count), opensAtMs: undefined };
-  const remaining = Math.max(0, rate.count - window.count);
+  const remainingInWindow = Math.max(0, rate.count - window.count);
   return {
-    count: Math.min(count, remaining),
-    opensAtMs: count > remaining ? opensAtMs : undefined,
+    count: Math.min(count, remainingInWindow),
+    opensAtMs: count > remainingInWindow ? opensAtMs : undefined,
   };
 }
 

@@ -138,9 +138,16 @@ const claimEndsAt = ({ leaseEndsAtMs, timesOutAtMs }: ClaimTimes): number =>
 export function renew(draft: Draft, job: JobRecord, progress: ByteString | undefined): void {
   const { attempt, token, claim, attempts, progress: before, result } = job.run;
   if (claim === undefined) return;
-  const renewed = { ...claim, leaseEndsAtMs: draft.at.nowMs + claim.leaseMs };
-  const run = { attempt, token, claim: renewed, attempts, progress: progress ?? before, result };
-  replaceJob(draft, job, updateJob(job, { dueAtMs: claimEndsAt(renewed), run }));
+  const renewedClaim = { ...claim, leaseEndsAtMs: draft.at.nowMs + claim.leaseMs };
+  const run = {
+    attempt,
+    token,
+    claim: renewedClaim,
+    attempts,
+    progress: progress ?? before,
+    result,
+  };
+  replaceJob(draft, job, updateJob(job, { dueAtMs: claimEndsAt(renewedClaim), run }));
 }
 
 /**
@@ -171,9 +178,9 @@ function endAttempt(
   const { attempt, token, claim, attempts, progress, result } = run;
   if (claim === undefined) return run;
   const { worker, startedAtMs } = claim;
-  const last = { token, worker, startedAtMs, endedAtMs: draft.at.wallMs, end, error };
-  const newest = [...attempts.slice(1 - attemptHistoryMax), last];
-  return { attempt, token, claim: undefined, attempts: newest, progress, result };
+  const lastAttempt = { token, worker, startedAtMs, endedAtMs: draft.at.wallMs, end, error };
+  const recentAttempts = [...attempts.slice(1 - attemptHistoryMax), lastAttempt];
+  return { attempt, token, claim: undefined, attempts: recentAttempts, progress, result };
 }
 
 export function complete(draft: Draft, job: JobRecord, result: ByteString | undefined): void {
@@ -242,8 +249,8 @@ function enforceRetention(draft: Draft, job: JobRecord, state: TerminalState): v
     return;
   }
   const { table } = draft.get(jobsSlot);
-  const oldest = table.get(table.queue(job.queue)?.getJobs(state).first?.[1] ?? 0);
-  if (exceedsRetention(draft, job.queue, state) && oldest !== undefined) evict(draft, oldest);
+  const oldestJob = table.get(table.queue(job.queue)?.getJobs(state).first?.[1] ?? 0);
+  if (exceedsRetention(draft, job.queue, state) && oldestJob !== undefined) evict(draft, oldestJob);
   const survivor = table.get(job.number);
   if (survivor?.dueAtMs === job.dueAtMs) {
     replaceJob(draft, survivor, updateJob(survivor, { dueAtMs: survivor.expiresAtMs }));
@@ -289,15 +296,15 @@ function onParentEnded(draft: Draft, job: JobRecord, parent: JobRecord): void {
 function notifyChildren(draft: Draft, parent: JobRecord, limit: number): number {
   const { table } = draft.get(jobsSlot);
   const children = [];
-  let next = 0;
+  let nextIndex = 0;
   for (const [number] of table.childrenOf(parent.number)?.entries(parent.nextChildToNotify) ?? []) {
     if (children.length === limit) {
-      next = number;
+      nextIndex = number;
       break;
     }
     children.push(number);
   }
-  replaceJob(draft, parent, updateJob(parent, { nextChildToNotify: next }));
+  replaceJob(draft, parent, updateJob(parent, { nextChildToNotify: nextIndex }));
   for (const number of children) {
     const child = table.get(number);
     if (child !== undefined) onParentEnded(draft, child, parent);

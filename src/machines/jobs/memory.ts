@@ -18,8 +18,14 @@ export function jobMemoryBytes(job: JobRecord): number {
   const { name, queue, type, group } = job;
   const { claim, attempts } = job.run;
   const names = stringBytes(name) + stringBytes(queue) + stringBytes(type) + stringBytes(group);
-  const claimed = claim
+  const claimSizeBytes = claim
     ? claimOverheadBytes + stringBytes(claim.id) + stringBytes(claim.worker)
     : 0;
-  return estimateJobBytes(job) + jobExtraBytes + names + claimed + sumBytes(attempts, attemptBytes);
+  return (
+    estimateJobBytes(job) +
+    jobExtraBytes +
+    names +
+    claimSizeBytes +
+    sumBytes(attempts, attemptBytes)
+  );
 }

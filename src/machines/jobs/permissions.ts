@@ -50,7 +50,7 @@ export function needsClaims(
   requests: readonly { readonly id: string; readonly queues: readonly string[] }[],
   states: States,
 ): Permission {
-  const claimed = requests.flatMap(({ id }) => getTable(states).claimed(id));
-  const requested = requests.flatMap(({ queues }) => queues);
-  return needsQueues('work', [...requested, ...claimed.map(({ queue }) => queue)]);
+  const claimedJobs = requests.flatMap(({ id }) => getTable(states).claimed(id));
+  const requestedQueues = requests.flatMap(({ queues }) => queues);
+  return needsQueues('work', [...requestedQueues, ...claimedJobs.map(({ queue }) => queue)]);
 }

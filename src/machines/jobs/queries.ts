@@ -162,10 +162,10 @@ export const listJobs = query({
       ? table.queue(queue)?.jobsIn(state, from)
       : numbersFrom(table, from.place);
     const jobs: ValueOf<typeof summaryCodec>[] = [];
-    let scanned = 0;
+    let scannedCount = 0;
     for (const [cursor, number] of all ?? []) {
-      if (jobs.length === limit || scanned === scanLimit) return { jobs, next: cursor };
-      scanned += 1;
+      if (jobs.length === limit || scannedCount === scanLimit) return { jobs, next: cursor };
+      scannedCount += 1;
       const job = table.get(number);
       if (job !== undefined && matchesFilter(job, filter)) jobs.push(toSummary(job, view));
     }
@@ -290,8 +290,12 @@ export const changes = changeFeed({
   cursor: ({ events }: JobsState) => events.end - 1,
   after: ({ events }: JobsState, { cursor, maxBytes }, { queue, id }) => {
     if (cursor < events.first - 1) {
-      const oldest = events.first - 1;
-      throw new QueryRefused('forgotten', `events up to ${oldest} have been compacted`, oldest);
+      const oldestCursor = events.first - 1;
+      throw new QueryRefused(
+        'forgotten',
+        `events up to ${oldestCursor} have been compacted`,
+        oldestCursor,
+      );
     }
     const found: ValuesOf<typeof eventFields>[] = [];
     let through = cursor;

@@ -28,7 +28,7 @@ type GroupStats = {
 export class QueueIndex {
   readonly #jobsByState = new Map<JobState, JobList>();
   /** Ready jobs by priority, highest first. */
-  readonly #ready: RadixMap<FairQueue>;
+  readonly #readyQueues: RadixMap<FairQueue>;
   readonly #groups = new Map<string, GroupStats>();
   #readyCount = 0;
   #size = 0;
@@ -36,7 +36,7 @@ export class QueueIndex {
 
   constructor(memory: MemoryCounter) {
     this.#memory = memory;
-    this.#ready = new RadixMap(memory);
+    this.#readyQueues = new RadixMap(memory);
   }
 
   get size(): number {
@@ -54,7 +54,7 @@ export class QueueIndex {
   /** Returns the next job to claim, skipping groups that already have `groupMax` claimed jobs. */
   next(groupMax = Number.POSITIVE_INFINITY): number | undefined {
     const isEligible = (group: string): boolean => this.#getStats(group).claimed < groupMax;
-    for (const [, jobs] of this.#ready.entries()) {
+    for (const [, jobs] of this.#readyQueues.entries()) {
       const number = jobs.next(isEligible);
       if (number !== undefined) return number;
     }
@@ -78,7 +78,7 @@ export class QueueIndex {
 
   /** Yields the oldest ready job of each priority. */
   *readyHeads(): Generator<number> {
-    for (const [, { all }] of this.#ready.entries())
+    for (const [, { all }] of this.#readyQueues.entries())
       if (all.first !== undefined) yield all.first[1];
   }
 
@@ -90,9 +90,9 @@ export class QueueIndex {
       }
       return;
     }
-    for (const [rank, { all }] of this.#ready.entries(from.line)) {
-      const first = rank === from.line ? from.place : 0;
-      for (const [sortKey, number] of all.entries(first))
+    for (const [rank, { all }] of this.#readyQueues.entries(from.line)) {
+      const startOffset = rank === from.line ? from.place : 0;
+      for (const [sortKey, number] of all.entries(startOffset))
         yield [{ line: rank, place: sortKey }, number];
     }
   }
@@ -104,8 +104,8 @@ export class QueueIndex {
     if (state === 'ready') {
       this.#readyCount += 1;
       this.#adjustCount(group, 'ready', 1);
-      const jobs = this.#ready.get(toPriorityRank(priority)) ?? new FairQueue(this.#memory);
-      if (jobs.size === 0) this.#ready.set(toPriorityRank(priority), jobs);
+      const jobs = this.#readyQueues.get(toPriorityRank(priority)) ?? new FairQueue(this.#memory);
+      if (jobs.size === 0) this.#readyQueues.set(toPriorityRank(priority), jobs);
       jobs.add(group, sortKey, number, this.turnOf(group));
       return;
     }
@@ -124,9 +124,9 @@ export class QueueIndex {
     }
     this.#readyCount -= 1;
     this.#adjustCount(group, 'ready', -1);
-    const jobs = this.#ready.get(toPriorityRank(priority));
+    const jobs = this.#readyQueues.get(toPriorityRank(priority));
     jobs?.remove(group, sortKey, this.turnOf(group));
-    if (jobs?.size === 0) this.#ready.delete(toPriorityRank(priority));
+    if (jobs?.size === 0) this.#readyQueues.delete(toPriorityRank(priority));
   }
 
   /** Whether other groups may be competing with this one. */
@@ -156,7 +156,7 @@ export class QueueIndex {
     const stats = this.#getStats(group);
     stats.turn = turn;
     this.#saveStats(group, stats);
-    for (const [, jobs] of this.#ready.entries()) jobs.markServed(group, turn);
+    for (const [, jobs] of this.#readyQueues.entries()) jobs.markServed(group, turn);
   }
 
   #getStats(group: string): GroupStats {

@@ -52,12 +52,12 @@ export function replaceJob(
 ): void {
   const { table } = draft.get(jobsSlot);
   const changes = draft.scratch<Change[]>(jobsSlot, () => {
-    const applied: Change[] = [];
+    const appliedChanges: Change[] = [];
     draft.onAbort(() => {
-      for (const change of applied.reverse()) table.replace(change.after, change.before);
+      for (const change of appliedChanges.reverse()) table.replace(change.after, change.before);
     });
-    draft.onCommit(() => emitEvents(draft, applied));
-    return applied;
+    draft.onCommit(() => emitEvents(draft, appliedChanges));
+    return appliedChanges;
   });
   changes.push({ before, after });
   table.replace(before, after);

@@ -200,12 +200,12 @@ function applySettleRequest(draft: Draft, job: JobRecord, request: SettleRequest
  * report that ended the attempt is accepted again.
  */
 function getRetryOutcome({ run }: JobRecord, request: SettleRequest): Outcome['type'] {
-  const last = run.attempts.at(-1);
-  const end = last?.token === run.token ? last.end : 'released';
+  const lastAttempt = run.attempts.at(-1);
+  const end = lastAttempt?.token === run.token ? lastAttempt.end : 'released';
   if (end === 'cancelled') return 'cancelled';
   const isSame =
     (request.type === 'complete' && end === 'done' && request.result === run.result) ||
-    (request.type === 'fail' && end === 'failed' && request.error === last?.error) ||
+    (request.type === 'fail' && end === 'failed' && request.error === lastAttempt?.error) ||
     (request.type === 'release' && end === 'released');
   return isSame ? 'accepted' : 'stale';
 }
@@ -256,8 +256,8 @@ function getClaimStatus(
   token: number,
 ): ValueOf<typeof claimStatusCodec> {
   if (isHeldUnder(job, token)) return 'held';
-  const last = job?.run.attempts.at(-1);
-  return last?.token === token && last.end === 'cancelled' ? 'cancelled' : 'lost';
+  const lastAttempt = job?.run.attempts.at(-1);
+  return lastAttempt?.token === token && lastAttempt.end === 'cancelled' ? 'cancelled' : 'lost';
 }
 
 const isHeldUnder = (job: JobRecord | undefined, token: number): boolean =>

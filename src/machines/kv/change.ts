@@ -23,9 +23,9 @@ type PendingRevision = {
 };
 
 function createPending(draft: Draft): PendingRevision {
-  const before = draft.before(keysSlot);
-  const firstIndex = before.history.changes.end;
-  return { revision: newestRevision(before) + 1, firstIndex, changes: [], scanned: 0 };
+  const previousState = draft.before(keysSlot);
+  const firstIndex = previousState.history.changes.end;
+  return { revision: newestRevision(previousState) + 1, firstIndex, changes: [], scanned: 0 };
 }
 
 const getPending = (draft: Draft): PendingRevision => draft.scratch(keysSlot, createPending);
@@ -56,8 +56,9 @@ function recordChange(
   const { revision, firstIndex, changes } = getPending(draft);
   if (current?.modRevision === revision) {
     // This transaction already changed the key, so keep the original `before` version.
-    const recorded = changes[current.place - firstIndex];
-    if (recorded !== undefined) changes[current.place - firstIndex] = { ...recorded, isDelete };
+    const recordedChange = changes[current.place - firstIndex];
+    if (recordedChange !== undefined)
+      changes[current.place - firstIndex] = { ...recordedChange, isDelete };
     return current;
   }
   const changeIndex = firstIndex + changes.length;

@@ -55,14 +55,14 @@ export function appendRevision(
   nowMs: number,
   newChanges: Iterable<Change>,
 ): History {
-  let all = changes;
+  let allChanges = changes;
   let setBytes = setOverheadBytes;
   for (const change of newChanges) {
-    all = all.with(change);
+    allChanges = allChanges.with(change);
     setBytes += estimateChangeBytes(change);
   }
-  const set = { nowMs, end: all.end, bytes: setBytes };
-  return { sets: sets.with(set), changes: all, bytes: bytes + setBytes };
+  const set = { nowMs, end: allChanges.end, bytes: setBytes };
+  return { sets: sets.with(set), changes: allChanges, bytes: bytes + setBytes };
 }
 
 /** Returns the index range of a retained revision's changes. */

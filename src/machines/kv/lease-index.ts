@@ -17,8 +17,8 @@ export function reattachKey(
   { before, after }: { readonly before: number; readonly after: number },
 ): LeaseIndex {
   if (before === after) return attached;
-  const rest = before === 0 ? attached : attached.without(toIndexKey(before, key));
-  return after === 0 ? rest : rest.with(toIndexKey(after, key), { key });
+  const indexWithoutKey = before === 0 ? attached : attached.without(toIndexKey(before, key));
+  return after === 0 ? indexWithoutKey : indexWithoutKey.with(toIndexKey(after, key), { key });
 }
 
 /** Removes deleted keys from the index. */

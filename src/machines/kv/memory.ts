@@ -7,9 +7,9 @@ const attachmentOverheadBytes = 128;
 /** Estimated memory of one key, including its entry in the lease index. */
 export function keyBytes(key: string, record: KeyRecord | undefined): number {
   if (record === undefined) return 0;
-  const attachment = record.lease === 0 ? 0 : attachmentOverheadBytes + key.length;
-  const content = key.length + record.value.length + stringBytes(record.type);
-  return recordOverheadBytes + content + attachment;
+  const attachmentBytes = record.lease === 0 ? 0 : attachmentOverheadBytes + key.length;
+  const contentBytes = key.length + record.value.length + stringBytes(record.type);
+  return recordOverheadBytes + contentBytes + attachmentBytes;
 }
 
 export function sumKeyBytes(entries: Iterable<readonly [string, KeyRecord]>): number {

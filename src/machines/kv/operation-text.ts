@@ -20,11 +20,11 @@ export function formatPut({ key, value, type, ttlMs, lease }: Put): string {
   const typeClause = type === 'text/plain' ? '' : ` TYPE ${quoteToken(type)}`;
   const ttlClause = ttlMs === undefined ? '' : ` TTL ${ttlMs}`;
   const leaseClause = lease === undefined ? '' : ` LEASE ${lease}`;
-  const rest = `${typeClause}${ttlClause}${leaseClause}`;
-  if (!isUtf8(key)) return `SET_RAW ${base64(key)} ${base64(value)}${rest}`;
+  const optionClauses = `${typeClause}${ttlClause}${leaseClause}`;
+  if (!isUtf8(key)) return `SET_RAW ${base64(key)} ${base64(value)}${optionClauses}`;
   return isUtf8(value) && !isLargeBinary(value)
-    ? `SET ${quoteToken(decodeUtf8(key))} ${quoteToken(decodeUtf8(value))}${rest}`
-    : `SET_BASE64 ${quoteToken(decodeUtf8(key))} ${base64(value)}${rest}`;
+    ? `SET ${quoteToken(decodeUtf8(key))} ${quoteToken(decodeUtf8(value))}${optionClauses}`
+    : `SET_BASE64 ${quoteToken(decodeUtf8(key))} ${base64(value)}${optionClauses}`;
 }
 
 export const formatIncrement = ({

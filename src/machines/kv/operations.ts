@@ -59,11 +59,15 @@ export const put = operation({
     withLease(needsRangeWrite({ start: key, end: endOfKey(key) }, wantsPrevious), lease),
   apply: (draft, { key, value, type, ttlMs, lease, wantsPrevious }) => {
     requireUserKey(draft, key);
-    const before = draft.get(keysSlot).keys.get(key);
-    const previous = wantsPrevious && before ? toResultItem(draft, [key, before], true) : undefined;
-    const leaseId = resolveLease(draft, before, { ttlMs, lease });
-    const record = writeKey(draft, key, before, { value, type, lease: leaseId, token: 0 });
-    if (before !== undefined && before.lease !== leaseId) dropPrivateLeases(draft, [before.lease]);
+    const previousRecord = draft.get(keysSlot).keys.get(key);
+    const previous =
+      wantsPrevious && previousRecord
+        ? toResultItem(draft, [key, previousRecord], true)
+        : undefined;
+    const leaseId = resolveLease(draft, previousRecord, { ttlMs, lease });
+    const record = writeKey(draft, key, previousRecord, { value, type, lease: leaseId, token: 0 });
+    if (previousRecord !== undefined && previousRecord.lease !== leaseId)
+      dropPrivateLeases(draft, [previousRecord.lease]);
     const item = toItem(key, record, { withValue: false, ttlMs });
     return { revision: currentRevision(draft), item, previous };
   },
@@ -80,7 +84,7 @@ function requireUserKey(draft: Draft, key: ByteString): void {
  */
 function resolveLease(
   draft: Draft,
-  before: KeyRecord | undefined,
+  previousRecord: KeyRecord | undefined,
   { ttlMs, lease }: { readonly ttlMs: number | undefined; readonly lease: number | undefined },
 ): number {
   draft.require(ttlMs === undefined || lease === undefined, 'ttlAndLease');
@@ -89,10 +93,11 @@ function resolveLease(
     return lease;
   }
   if (ttlMs === undefined) return 0;
-  const existing = before?.lease ?? 0;
-  if (!getLease(draft, existing)?.isPrivate) return grantLease(draft, { ttlMs, isPrivate: true });
-  renewLease(draft, existing, ttlMs);
-  return existing;
+  const existingLease = previousRecord?.lease ?? 0;
+  if (!getLease(draft, existingLease)?.isPrivate)
+    return grantLease(draft, { ttlMs, isPrivate: true });
+  renewLease(draft, existingLease, ttlMs);
+  return existingLease;
 }
 
 export const remove = operation({
@@ -103,25 +108,25 @@ export const remove = operation({
   apply: (draft, { wantsPrevious, ...bounds }) => {
     const range = toKeyRange(bounds);
     requireUserKey(draft, range.start);
-    const found = scanRange(draft, range);
-    const previous = wantsPrevious ? toResultItems(draft, found, true) : [];
-    const leases = found.map(([, { lease }]) => lease);
-    if (found.length > 0) deleteKeys(draft, found);
+    const matches = scanRange(draft, range);
+    const previous = wantsPrevious ? toResultItems(draft, matches, true) : [];
+    const leases = matches.map(([, { lease }]) => lease);
+    if (matches.length > 0) deleteKeys(draft, matches);
     dropPrivateLeases(draft, leases);
-    return { revision: currentRevision(draft), deleted: found.length, previous };
+    return { revision: currentRevision(draft), deleted: matches.length, previous };
   },
   text: formatDelete,
 });
 
 function scanRange(draft: Draft, range: KeyRange): KeyEntry[] {
-  const found = takeKeys(draft.get(keysSlot), range, scanLimit + 1);
-  countScanned(draft, found.length);
-  return found;
+  const matches = takeKeys(draft.get(keysSlot), range, scanLimit + 1);
+  countScanned(draft, matches.length);
+  return matches;
 }
 
 /** Builds result items and counts their size. For the first item only the value counts. */
-const toResultItems = (draft: Draft, found: readonly KeyEntry[], withValue: boolean): Item[] =>
-  found.map((entry, index) => {
+const toResultItems = (draft: Draft, matches: readonly KeyEntry[], withValue: boolean): Item[] =>
+  matches.map((entry, index) => {
     if (index > 0) draft.addResultBytes(entry[0].length + itemOverheadBytes);
     return toResultItem(draft, entry, withValue);
   });
@@ -139,11 +144,11 @@ export const range = operation({
   apply: (draft, { limit, withValues, ...bounds }) => {
     const state = draft.get(keysSlot);
     const keyRange = toKeyRange(bounds);
-    const found = takeKeys(state, keyRange, limit);
+    const matches = takeKeys(state, keyRange, limit);
     return {
       revision: currentRevision(draft),
       count: countKeys(state, keyRange),
-      items: toResultItems(draft, found, withValues),
+      items: toResultItems(draft, matches, withValues),
     };
   },
   text: formatRange,
@@ -161,14 +166,14 @@ export const add = operation({
   permission: ({ key }) => needs.all([needsKey('write', key), needsKey('read', key)]),
   apply: (draft, { key, by }) => {
     requireUserKey(draft, key);
-    const before = draft.get(keysSlot).keys.get(key);
-    const text = before?.value ?? '0';
+    const previousRecord = draft.get(keysSlot).keys.get(key);
+    const text = previousRecord?.value ?? '0';
     draft.require(integerPattern.test(text), 'notANumber');
     const sum = BigInt(text) + BigInt(by);
     draft.require(sum <= integerMax && sum >= integerMin, 'outOfRange');
-    const { type = 'text/plain', lease = 0 } = before ?? {};
+    const { type = 'text/plain', lease = 0 } = previousRecord ?? {};
     const value = String(sum) as ByteString;
-    const record = writeKey(draft, key, before, { value, type, lease, token: 0 });
+    const record = writeKey(draft, key, previousRecord, { value, type, lease, token: 0 });
     return { revision: currentRevision(draft), item: toItem(key, record, { withValue: true }) };
   },
   text: formatIncrement,

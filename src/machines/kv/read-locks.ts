@@ -77,12 +77,13 @@ export const locks = query({
   permission: () => needs.lock('read', ''),
   execute: (state: KeysState, { start, limit }, view) => {
     const total = state.keys.count(allLocks.start, allLocks.end);
-    const found: ValueOf<typeof heldLock>[] = [];
+    const heldLocks: ValueOf<typeof heldLock>[] = [];
     for (const [key, record] of scanKeys(state, { ...allLocks, start: lockKey(start) })) {
-      if (found.length === limit) return { locks: found, next: lockName(key), count: total };
-      found.push(describeLock(state, lockName(key), record, view));
+      if (heldLocks.length === limit)
+        return { locks: heldLocks, next: lockName(key), count: total };
+      heldLocks.push(describeLock(state, lockName(key), record, view));
     }
-    return { locks: found, next: undefined, count: total };
+    return { locks: heldLocks, next: undefined, count: total };
   },
 });
 

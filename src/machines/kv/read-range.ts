@@ -120,14 +120,14 @@ function buildPage(
   const items: Item[] = [];
   const hasNext = request.sort === 'key' && !request.isDescending;
   let bytes = 0;
-  let scanned = 0;
+  let scannedCount = 0;
   for (const [key, record] of keys) {
     const isMatch = matchesFilter(record, request);
     const isFull = isMatch && (items.length >= request.limit || bytes >= pageMaxBytes);
-    if (isFull || scanned >= scanLimit) {
+    if (isFull || scannedCount >= scanLimit) {
       return { items, next: hasNext ? key : undefined, isMore: true };
     }
-    scanned += 1;
+    scannedCount += 1;
     if (!isMatch) continue;
     const withValue = request.withValues;
     items.push(toItem(key, record, { withValue, ttlMs: getRemainingTtl(record, view) }));

@@ -71,11 +71,11 @@ function* scanWithTombstones(
   for (;;) {
     const isRecordNext =
       record !== undefined && (tombstone === undefined || record[0] < tombstone[0]);
-    const next: readonly [string, KeyRecord | Tombstone] | undefined = isRecordNext
+    const nextEntry: readonly [string, KeyRecord | Tombstone] | undefined = isRecordNext
       ? record
       : tombstone;
-    if (next === undefined || (end !== undefined && next[0] >= end)) return;
-    yield next as readonly [ByteString, KeyRecord | Tombstone];
+    if (nextEntry === undefined || (end !== undefined && nextEntry[0] >= end)) return;
+    yield nextEntry as readonly [ByteString, KeyRecord | Tombstone];
     if (isRecordNext) record = records.next().value as readonly [string, KeyRecord] | undefined;
     else tombstone = tombstones.next().value as readonly [string, Tombstone] | undefined;
   }

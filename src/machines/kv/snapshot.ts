@@ -148,10 +148,10 @@ function changeRow({ key, before, isDelete }: Change): HistoryRow {
 function restoreHistory(rows: readonly HistoryRow[]): History {
   let history: History = emptyHistory({ oldest: 0, place: 0 });
   let nowMs: number | undefined;
-  let pending: Change[] = [];
+  let pendingChanges: Change[] = [];
   const flush = (): void => {
-    if (nowMs !== undefined) history = appendRevision(history, nowMs, pending);
-    pending = [];
+    if (nowMs !== undefined) history = appendRevision(history, nowMs, pendingChanges);
+    pendingChanges = [];
   };
   for (const row of rows) {
     if (row.is === 'start') history = emptyHistory(row);
@@ -160,7 +160,7 @@ function restoreHistory(rows: readonly HistoryRow[]): History {
       nowMs = row.nowMs;
     } else {
       const { key, record, stone: tombstone, isDelete } = row;
-      pending.push({ key, before: record ?? tombstone, isDelete });
+      pendingChanges.push({ key, before: record ?? tombstone, isDelete });
     }
   }
   flush();

@@ -41,12 +41,12 @@ export const changes = changeFeed({
     const keyRange = toKeyRange(filter);
     const events: WatchedChange[] = [];
     let bytes = 0;
-    let scanned = 0;
+    let scannedCount = 0;
     let through = cursor;
-    while (through < newestRevision(state) && bytes < maxBytes && scanned < scanLimit) {
+    while (through < newestRevision(state) && bytes < maxBytes && scannedCount < scanLimit) {
       through += 1;
       const { from, end } = getChangeRange(state.history, through);
-      scanned += end - from;
+      scannedCount += end - from;
       for (const change of filterChanges(state, { from, end }, keyRange, filter)) {
         const event = toWatchedChange(state, change, through, filter, view);
         events.push(event);
@@ -88,8 +88,8 @@ function toWatchedChange(
   { withPrevious }: WatchOptions,
   view: QueryContext,
 ): WatchedChange {
-  const newest = keys.get(key) ?? deleted.get(key);
-  const version = versionAt(history, newest, revision);
+  const latestRecord = keys.get(key) ?? deleted.get(key);
+  const version = versionAt(history, latestRecord, revision);
   const item = (record: KeyRecord): Item =>
     toItem(key, record, { withValue: true, ttlMs: getRemainingTtl(record, view) });
   return {

@@ -120,11 +120,15 @@ export function grantLease(
 export function renewLease(draft: Draft, lease: number, ttlMs?: number): void {
   const existing = getLease(draft, lease);
   if (existing === undefined) throw new Aborted('leaseNotFound');
-  const renewed = { ...existing, ttlMs: ttlMs ?? existing.ttlMs, renewals: existing.renewals + 1 };
+  const renewedLease = {
+    ...existing,
+    ttlMs: ttlMs ?? existing.ttlMs,
+    renewals: existing.renewals + 1,
+  };
   // While this entry was in flight, the leader may have confirmed a keep-alive that relies on the
   // previous deadline. Only a shorter TTL overrides it.
   const previousMs = readDeadlineMs(draft.get(leasesSlot), lease);
-  put(draft, lease, renewed, renewed.ttlMs < existing.ttlMs ? 0 : previousMs);
+  put(draft, lease, renewedLease, renewedLease.ttlMs < existing.ttlMs ? 0 : previousMs);
 }
 
 /** Returns a lease that a client wants to attach to. Aborts if it is missing or private. */
@@ -138,15 +142,15 @@ export function requireSharedLease(draft: Draft, lease: number): Lease {
 /** Ends the leases and deletes everything attached to them. Returns how many existed. */
 export function endLeases(draft: Draft, leases: readonly number[]): number {
   const { granted } = draft.get(leasesSlot);
-  const ending = [...new Set(leases)]
+  const leasesToEnd = [...new Set(leases)]
     .filter(lease => granted.has(leaseKey(lease)))
     .sort((a, b) => a - b);
-  if (ending.length === 0) return 0;
+  if (leasesToEnd.length === 0) return 0;
   // Remove all the leases before running any hook. Otherwise a freed lock could pass to a waiter
   // whose own lease ends in this same operation.
-  remove(draft, ending.map(leaseKey));
-  for (const lease of ending) draft.endLease(lease);
-  return ending.length;
+  remove(draft, leasesToEnd.map(leaseKey));
+  for (const lease of leasesToEnd) draft.endLease(lease);
+  return leasesToEnd.length;
 }
 
 /**

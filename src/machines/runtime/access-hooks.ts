@@ -1,6 +1,6 @@
 import { appendAuditRecord } from '../auth/audit.ts';
 import { type AuthContext, type Caller, describePrincipal, resolveCaller } from '../auth/caller.ts';
-import { checkPermission, missingToken } from '../auth/check-permission.ts';
+import { checkPermission, missingTokenDenial } from '../auth/check-permission.ts';
 import { type Denial, formatDenial, type Principal } from '../auth/principal.ts';
 import { authSlot, isAuthOperation, updateAuth } from '../auth/state.ts';
 import { Aborted, type Draft, type States } from '../contract/draft.ts';
@@ -43,7 +43,7 @@ export function recheckAccess(
 export const unattributedHooks: AccessHooks = {
   owner: undefined,
   before: (_, operation) => {
-    if (isAuthOperation(operation)) throw new Aborted(formatDenial(missingToken));
+    if (isAuthOperation(operation)) throw new Aborted(formatDenial(missingTokenDenial));
   },
   after: () => undefined,
 };

@@ -1,5 +1,5 @@
 import { type AuthContext, describePrincipal, ownerOf, resolveCaller } from '../auth/caller.ts';
-import { checkPermission, missingToken } from '../auth/check-permission.ts';
+import { checkPermission, missingTokenDenial } from '../auth/check-permission.ts';
 import type { Denial, Principal } from '../auth/principal.ts';
 import type { Permission } from '../contract/permission.ts';
 import { needsClaims } from '../jobs/permissions.ts';
@@ -18,7 +18,7 @@ export function authorize(
   principal: Principal | undefined,
   permission: Permission,
 ): Denial | undefined {
-  if (principal === undefined) return permission.type === 'public' ? undefined : missingToken;
+  if (principal === undefined) return permission.type === 'public' ? undefined : missingTokenDenial;
   const caller = resolveCaller(at, principal);
   return 'code' in caller ? caller : checkPermission(at.states, caller, permission);
 }
@@ -61,7 +61,7 @@ export function authorizeSession(
   principal: Principal | undefined,
   id: number,
 ): Denial | undefined {
-  if (principal === undefined) return missingToken;
+  if (principal === undefined) return missingTokenDenial;
   if (principal.kind === 'anonymous') return undefined;
   const session = sessions.byId.get(id);
   const owner = session?.owner;

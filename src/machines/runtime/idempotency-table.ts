@@ -171,17 +171,17 @@ export class IdempotencyTable {
    * cannot encode the record's term, index or time.
    */
   #pageFor({ term, index, atMs }: IdempotencyRecord): IdempotencyPage {
-    const last = this.#pages.at(-1);
+    const lastPage = this.#pages.at(-1);
     const fits = (number: number): boolean => number >= 0 && number < emptySlot;
     if (
-      last !== undefined &&
-      last.count < pageMaxRecords &&
-      last.answersBytes < resultsPerPageMaxBytes &&
-      last.term === term &&
-      fits(index - last.index) &&
-      fits(atMs - last.atMs)
+      lastPage !== undefined &&
+      lastPage.count < pageMaxRecords &&
+      lastPage.answersBytes < resultsPerPageMaxBytes &&
+      lastPage.term === term &&
+      fits(index - lastPage.index) &&
+      fits(atMs - lastPage.atMs)
     ) {
-      return last;
+      return lastPage;
     }
     const page = {
       ...{ term, index, atMs, from: 0, count: 0 },

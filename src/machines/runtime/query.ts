@@ -153,6 +153,6 @@ export function changesAfter<Name extends WatchName>(
 ): { readonly changes: readonly WatchChange<Name>[]; readonly through: number } {
   const { machine, rule } = getWatchable(name);
   const state = states[machine.name] ?? {};
-  const found = rule.after(state, from, filter as Record<string, unknown>, view);
-  return found as { changes: readonly WatchChange<Name>[]; through: number };
+  const feedPage = rule.after(state, from, filter as Record<string, unknown>, view);
+  return feedPage as { changes: readonly WatchChange<Name>[]; through: number };
 }

@@ -213,12 +213,12 @@ export function upgrade(state: ReplicatedState): void {
 
 function installUpgradedState(state: ReplicatedState, legacy: LegacyState, level: number): void {
   const { clock, token, states, idempotency } = upgradeLegacyState(legacy, state.appliedIndex);
-  const fresh = createReplicatedState(state.limits);
+  const emptyState = createReplicatedState(state.limits);
   replaceState(state, {
-    ...fresh,
+    ...emptyState,
     ...{ appliedIndex: state.appliedIndex, level, clock, token },
     // Machines that version 0.1 did not have start empty.
-    states: { ...fresh.states, ...states },
+    states: { ...emptyState.states, ...states },
     idempotency: { ...createIdempotencyKeys(state.limits.idempotency), ...idempotency },
   });
 }
@@ -311,8 +311,8 @@ function transactOnce(
     itemIndex,
   }: { readonly session: Session | undefined; item: CommandItem; itemIndex: number },
 ): Pick<AppliedItem, 'result' | 'hadEffect'> {
-  const earlier = findCachedResult(session, item.sequence);
-  if (earlier !== undefined) return { result: earlier, hadEffect: false };
+  const priorResult = findCachedResult(session, item.sequence);
+  if (priorResult !== undefined) return { result: priorResult, hadEffect: false };
   const access =
     item.principal === undefined
       ? unattributedHooks
@@ -323,11 +323,11 @@ function transactOnce(
         );
   if ('code' in access) {
     const { reason } = new Aborted(formatDenial(access));
-    const denied = { type: 'aborted', place: undefined, reason } as const;
+    const deniedResult = { type: 'aborted', place: undefined, reason } as const;
     // Cache the denial. Otherwise a delayed duplicate of this request could take effect after the
     // caller is granted the permission.
-    cacheResult(state.sessions, session, item.sequence, { result: denied, valueBytes: 0 });
-    return { result: denied, hadEffect: false };
+    cacheResult(state.sessions, session, item.sequence, { result: deniedResult, valueBytes: 0 });
+    return { result: deniedResult, hadEffect: false };
   }
   const duplicate = checkIdempotency(state, item.idempotency, access.owner);
   const draft = createDraft(state, toApplyPoint(state, entry, itemIndex), item.transaction);

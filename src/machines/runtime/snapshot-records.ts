@@ -240,15 +240,15 @@ export class StateBuilder {
       readonly uses: ReplicatedState['idempotency']['uses'];
     };
     restoreSessionOwners(sessions, sessionOwners);
-    const empty = createReplicatedState(this.#limits);
+    const emptyState = createReplicatedState(this.#limits);
     const { appliedIndex, level, nowMs, term, wallMs, token } = header;
     const { idempotencyMaxBytes: maxBytes, forgottenAtMs } = header;
     const clock: LogClock = { nowMs, term, wallMs };
     return {
-      ...empty,
+      ...emptyState,
       ...{ appliedIndex, level, clock, token, sessions },
       quotaBytes: quota,
-      idempotency: { ...empty.idempotency, maxBytes, forgottenAtMs, uses },
+      idempotency: { ...emptyState.idempotency, maxBytes, forgottenAtMs, uses },
       states: Object.fromEntries(
         machineSections.map(({ code, slot }) => [slot.name, this.#restoreMachine(code)]),
       ),

@@ -102,9 +102,9 @@ const conditionCodec = oneOf<Condition>(
   toVariants(conditionRules, ({ input }) => input),
 );
 
-const bounded = { max: operationsMax };
-const conditionsCodec = list(conditionCodec, bounded);
-const operationsCodec = list(operationCodec, bounded);
+const listLimit = { max: operationsMax };
+const conditionsCodec = list(conditionCodec, listLimit);
+const operationsCodec = list(operationCodec, listLimit);
 export const transactionCodec: Codec<Transaction> = refined(
   fields({ compare: conditionsCodec, success: operationsCodec, failure: operationsCodec }),
   ({ compare, success, failure }) =>
@@ -115,7 +115,7 @@ export const transactionCodec: Codec<Transaction> = refined(
 export const transactionResultVariants: Record<TransactionResult['type'], Variant> = {
   done: {
     code: 1,
-    shape: fields({ succeeded: flag, answers: list(operationResultCodec, bounded) }),
+    shape: fields({ succeeded: flag, answers: list(operationResultCodec, listLimit) }),
   },
   aborted: {
     code: 2,
@@ -159,13 +159,13 @@ export function transactionPermission(
   states: States,
   { compare, success, failure }: Transaction,
 ): Permission {
-  const required: Permission[] = [];
+  const requiredPermissions: Permission[] = [];
   for (const condition of compare) {
-    required.push(getRule(conditionRules, condition.on).permission(condition, states));
+    requiredPermissions.push(getRule(conditionRules, condition.on).permission(condition, states));
   }
-  for (const operation of success) required.push(operationPermission(states, operation));
-  for (const operation of failure) required.push(operationPermission(states, operation));
-  return needs.all(required);
+  for (const operation of success) requiredPermissions.push(operationPermission(states, operation));
+  for (const operation of failure) requiredPermissions.push(operationPermission(states, operation));
+  return needs.all(requiredPermissions);
 }
 
 /** Callbacks around each operation of a transaction. They may throw `Aborted`. */

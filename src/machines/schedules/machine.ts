@@ -101,9 +101,9 @@ const fire = operation({
     const { schedules } = draft.get(schedulesSlot);
     const existing = schedules.get(id);
     if (existing === undefined || throughMs <= existing.throughMs) return { jobs: 0 };
-    const due = slotsMs.filter(slotMs => slotMs > existing.throughMs && slotMs <= throughMs);
+    const dueSlotsMs = slotsMs.filter(slotMs => slotMs > existing.throughMs && slotMs <= throughMs);
     let { fires } = existing;
-    for (const slotMs of due) {
+    for (const slotMs of dueSlotsMs) {
       const job = mayRun(draft, { ...existing, fires })
         ? addScheduledJob(draft, existing)
         : undefined;
@@ -111,7 +111,7 @@ const fire = operation({
     }
     const scheduled = { ...existing, throughMs, fires };
     draft.set(schedulesSlot, { schedules: schedules.with(id, scheduled) });
-    return { jobs: due.length };
+    return { jobs: dueSlotsMs.length };
   },
   text: ({ id, slotsMs }) => `FIRE ${quoteToken(id)} ${slotsMs.join(' ')}`,
 });
@@ -121,23 +121,32 @@ function appendRun(
   fires: ScheduleRecord['fires'],
   fire: ScheduleRecord['fires'][number],
 ): ScheduleRecord['fires'] {
-  const all = [...fires, fire];
-  if (all.length <= runHistoryMax) return all;
-  const isNeeded = all.findLastIndex(({ job }) => job !== undefined) === 0;
-  return all.toSpliced(isNeeded ? 1 : 0, 1);
+  const allFires = [...fires, fire];
+  if (allFires.length <= runHistoryMax) return allFires;
+  const isNeeded = allFires.findLastIndex(({ job }) => job !== undefined) === 0;
+  return allFires.toSpliced(isNeeded ? 1 : 0, 1);
 }
 
 function mayRun(draft: Draft, { overlap, fires }: ScheduleRecord): boolean {
   if (overlap === 'allow') return true;
-  const last = fires.findLast(({ job }) => job !== undefined);
-  const job = draft.get(jobsSlot).table.get(last?.job ?? 0);
+  const lastFire = fires.findLast(({ job }) => job !== undefined);
+  const job = draft.get(jobsSlot).table.get(lastFire?.job ?? 0);
   return job === undefined || isTerminal(job);
 }
 
 const addScheduledJob = (draft: Draft, scheduled: ScheduleRecord): number => {
   const { queue, type, group, payload, priority, ttlMs, rules } = scheduled;
-  const when = { delayMs: 0, startsAtMs: 0, ttlMs, after: undefined };
-  return addJob(draft, { name: undefined, queue, type, group, payload, priority, rules, ...when });
+  const jobTiming = { delayMs: 0, startsAtMs: 0, ttlMs, after: undefined };
+  return addJob(draft, {
+    name: undefined,
+    queue,
+    type,
+    group,
+    payload,
+    priority,
+    rules,
+    ...jobTiming,
+  });
 };
 
 const pageMax = 1000;
@@ -148,12 +157,13 @@ const listSchedules = query({
   output: { schedules: list(scheduleRecordCodec), next: optional(scheduleId), count: count() },
   permission: () => needs.queue('read', ''),
   execute: ({ schedules }: SchedulesState, { start, limit }) => {
-    const found: ScheduleRecord[] = [];
+    const pageRecords: ScheduleRecord[] = [];
     for (const [id, scheduled] of schedules.entries(start)) {
-      if (found.length === limit) return { schedules: found, next: id, count: schedules.size };
-      found.push(scheduled);
+      if (pageRecords.length === limit)
+        return { schedules: pageRecords, next: id, count: schedules.size };
+      pageRecords.push(scheduled);
     }
-    return { schedules: found, next: undefined, count: schedules.size };
+    return { schedules: pageRecords, next: undefined, count: schedules.size };
   },
 });
 

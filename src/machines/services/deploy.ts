@@ -74,8 +74,8 @@ export function applyDeployment(
 ): boolean {
   const existing = fleet.deployment(name);
   if (new Set(units.map(unit => unit.name)).size < units.length) throw new Aborted('doubleUnit');
-  const others = fleet.deployments().filter(other => other.name !== name);
-  if (others.length >= deploymentsMax) throw new Aborted('tooManyDeployments');
+  const otherDeployments = fleet.deployments().filter(other => other.name !== name);
+  if (otherDeployments.length >= deploymentsMax) throw new Aborted('tooManyDeployments');
   requirePortsAvailable(fleet, name, units);
   for (const { driver } of units) requireDriver(fleet, driver);
   // Also match the previous plan, because on a rollback its instances may still be running.
@@ -83,8 +83,8 @@ export function applyDeployment(
   const plan: Plan = {
     source,
     units: units.map(unit => {
-      const same = knownUnits.find(other => isSameUnitSpec(other.unit, unit));
-      return { unit, version: same?.version ?? fleet.nextToken() };
+      const matchingUnit = knownUnits.find(other => isSameUnitSpec(other.unit, unit));
+      return { unit, version: matchingUnit?.version ?? fleet.nextToken() };
     }),
   };
   enforceInstanceLimit(fleet, name, plan);
@@ -110,8 +110,8 @@ function requireDriver(fleet: Fleet, driver: string): void {
 
 /** Aborts if the plan would exceed the cluster-wide instance limit. */
 function enforceInstanceLimit(fleet: Fleet, name: string, plan: Plan): void {
-  const others = fleet.deployments().filter(other => other.name !== name);
-  const plans = [...others.map(other => other.plan), plan];
+  const otherDeployments = fleet.deployments().filter(other => other.name !== name);
+  const plans = [...otherDeployments.map(other => other.plan), plan];
   const count = plans.reduce((sum, entry) => sum + countReplicas(entry), 0);
   if (count > instancesMax) throw new Aborted('tooManyInstances');
 }
@@ -179,8 +179,8 @@ function changeUnits(
       service === undefined || services.includes(service);
     if (!plan.units.some(({ unit }) => isSelected(unit))) throw new Aborted('serviceNotFound');
     const units = plan.units.map(entry => (isSelected(entry.unit) ? change(fleet, entry) : entry));
-    const changed = { ...plan, units };
-    enforceInstanceLimit(fleet, name, changed);
+    const updatedPlan = { ...plan, units };
+    enforceInstanceLimit(fleet, name, updatedPlan);
     // A restart does not replace the rollback target.
     const isRescaled = units.some(
       ({ unit }, index) => unit.replicas !== plan.units[index]?.unit.replicas,
@@ -188,7 +188,7 @@ function changeUnits(
     const changedAtMs = fleet.at.wallMs;
     fleet.setDeployment(name, {
       ...{ name, before: isRescaled ? plan : before, by: requestedBy, changedAtMs },
-      plan: changed,
+      plan: updatedPlan,
     });
     resetFailures(fleet, ({ deployment }) => deployment === name);
   });

@@ -35,10 +35,10 @@ export const plan = query({
     });
     try {
       const isChanged = applyDeployment(fleet, spec);
-      const before = listInstances(fleet, spec.name);
+      const instancesBefore = listInstances(fleet, spec.name);
       const isComplete = simulateRollout(fleet, spec.name);
       const replicaKeys = new Set(listInstances(fleet, spec.name).map(replicaKey));
-      const ends = before.filter(instance => !replicaKeys.has(replicaKey(instance)));
+      const ends = instancesBefore.filter(instance => !replicaKeys.has(replicaKey(instance)));
       return { isChanged, decisions: fleet.decisions, ends, isWhole: isComplete };
     } catch (error) {
       if (error instanceof Aborted) throw new QueryRefused('tooLarge', error.reason);

@@ -144,8 +144,8 @@ export class Fleet {
 
   /** Whether the instance's unit has been removed or now contains different services. */
   isObsolete(instance: Instance): boolean {
-    const planned = this.plannedFor(instance);
-    return planned === undefined || !hasSameServices(instance, planned.unit);
+    const plannedUnit = this.plannedFor(instance);
+    return plannedUnit === undefined || !hasSameServices(instance, plannedUnit.unit);
   }
 
   setNode(node: ServiceNode): void {
@@ -281,7 +281,14 @@ export class Fleet {
     const from = instance.node ?? this.instance(instance.replaces ?? '')?.node ?? comesFrom;
     const { version, unit } = desired;
     const { needs, services } = unit;
-    const idle = { ...instance, version, services, needs, addresses: [], comesFrom: undefined };
+    const idleInstance = {
+      ...instance,
+      version,
+      services,
+      needs,
+      addresses: [],
+      comesFrom: undefined,
+    };
     if (best === undefined) {
       const reasons =
         conflicting === undefined ? encodeMessage(formatRejections(scores)) : conflictMessage;
@@ -290,8 +297,14 @@ export class Fleet {
       const prefers = followsVolume ? conflicting?.node : instance.prefers;
       const isAlreadyRecorded = this.instance(id)?.state === 'pending' && message === reasons;
       if (isAlreadyRecorded && instance.version === version) return;
-      const waiting = { ...idle, node: undefined, prefers, dueAtMs: 0, message: reasons };
-      this.set({ ...waiting, state: 'pending' });
+      const pendingInstance = {
+        ...idleInstance,
+        node: undefined,
+        prefers,
+        dueAtMs: 0,
+        message: reasons,
+      };
+      this.set({ ...pendingInstance, state: 'pending' });
       this.recordDecision(instance, { from, to: undefined, why, scores });
       return;
     }
@@ -299,8 +312,14 @@ export class Fleet {
     const dueAtMs = this.at.nowMs + unit.startMaxMs;
     // Clear the reason for pending, but keep the message of an earlier failure.
     const retainedMessage = instance.state === 'pending' ? encodeUtf8('') : message;
-    const placed = { ...idle, node: best, epoch, message: retainedMessage, starts: starts + 1 };
-    this.set({ ...placed, state: 'starting', dueAtMs });
+    const placedInstance = {
+      ...idleInstance,
+      node: best,
+      epoch,
+      message: retainedMessage,
+      starts: starts + 1,
+    };
+    this.set({ ...placedInstance, state: 'starting', dueAtMs });
     this.recordDecision(instance, { from, to: best, why, scores });
   }
 

@@ -20,8 +20,8 @@ const reasonMaxBytes = 200;
 
 /** Returns the desired unit for an instance, or undefined if the unit was removed. */
 export function getDesiredUnit(fleet: Fleet, instance: Instance): DesiredUnit | undefined {
-  const planned = fleet.plannedFor(instance);
-  return planned && { deployment: instance.deployment, ...planned };
+  const plannedUnit = fleet.plannedFor(instance);
+  return plannedUnit && { deployment: instance.deployment, ...plannedUnit };
 }
 
 const restartBackoffMs = (failures: number): number =>
@@ -95,16 +95,16 @@ export function handleExit(
     drain(fleet, predecessor, getDrainMs(desired.unit));
   }
   const isFinal = restart === 'never' || isDone;
-  const ended = { ...instance, addresses: [], message };
+  const endedInstance = { ...instance, addresses: [], message };
   if (isFinal) {
-    fleet.set({ ...ended, state: 'stopped', dueAtMs: 0 });
+    fleet.set({ ...endedInstance, state: 'stopped', dueAtMs: 0 });
     return;
   }
   const wasStable =
     instance.state === 'healthy' && fleet.at.wallMs - instance.changedAtMs >= stableAfterMs;
   const failures = wasStable ? 1 : instance.failures + 1;
   const dueAtMs = fleet.at.nowMs + restartBackoffMs(failures);
-  fleet.set({ ...ended, state: 'failed', failures, dueAtMs });
+  fleet.set({ ...endedInstance, state: 'failed', failures, dueAtMs });
 }
 
 /** Whether the instance is unhealthy and has a recovery deadline. */

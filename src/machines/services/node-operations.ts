@@ -161,8 +161,8 @@ function recordHeartbeat(
   // node's old instances.
   const isRunning = standing !== undefined;
   const { nowMs: renewedAtMs, wallMs: heardAtMs } = fleet.at;
-  const renewed = isRunning ? { renewedAtMs, heardAtMs, isLost: false } : {};
-  fleet.setNode({ ...existing, incarnation, sequence, standing, ...renewed });
+  const renewalFields = isRunning ? { renewedAtMs, heardAtMs, isLost: false } : {};
+  fleet.setNode({ ...existing, incarnation, sequence, standing, ...renewalFields });
 }
 
 function checkNodeLiveness(
@@ -279,16 +279,19 @@ const configure = operation({
   apply: (draft, { change }) =>
     changeFleet(draft, fleet => {
       const { weights, balancing, ...timeouts } = change;
-      const before = fleet.policy;
+      const previousPolicy = fleet.policy;
       const policy = {
-        ...mergeDefined(before, timeouts),
-        settlesAtMs: before.settlesAtMs,
-        weights: mergeDefined(before.weights, weights),
-        balancing: mergeDefined(before.balancing, balancing),
+        ...mergeDefined(previousPolicy, timeouts),
+        settlesAtMs: previousPolicy.settlesAtMs,
+        weights: mergeDefined(previousPolicy.weights, weights),
+        balancing: mergeDefined(previousPolicy.balancing, balancing),
       };
       // A partitioned node still uses the old timeouts, so wait for them to run out.
-      if (policy.graceMs < before.graceMs) {
-        policy.settlesAtMs = Math.max(before.settlesAtMs, fleet.at.nowMs + before.graceMs);
+      if (policy.graceMs < previousPolicy.graceMs) {
+        policy.settlesAtMs = Math.max(
+          previousPolicy.settlesAtMs,
+          fleet.at.nowMs + previousPolicy.graceMs,
+        );
       }
       // A node must have stopped its instances before another node may start them.
       draft.require(policy.graceMs >= 1.5 * policy.fenceMs + 500, 'graceTooShort');
@@ -302,12 +305,12 @@ const configure = operation({
 export function fireInstanceTimers(draft: Draft, limit: number): number {
   return changeFleet(draft, fleet => {
     const { nowMs } = fleet.at;
-    const due = fleet.instances().filter(({ dueAtMs }) => dueAtMs > 0 && dueAtMs <= nowMs);
-    for (const { id } of due.slice(0, limit)) {
+    const dueInstances = fleet.instances().filter(({ dueAtMs }) => dueAtMs > 0 && dueAtMs <= nowMs);
+    for (const { id } of dueInstances.slice(0, limit)) {
       const instance = fleet.instance(id);
       if (instance !== undefined) fireInstanceTimer(fleet, instance);
     }
-    return Math.min(due.length, limit);
+    return Math.min(dueInstances.length, limit);
   });
 }
 

@@ -95,7 +95,7 @@ export function scoreNodes(
   weights: Weights,
 ): PlacementResult {
   const latestHeartbeatMs = Math.max(...nodes.map(({ renewedAtMs }) => renewedAtMs));
-  const all: NodeScore[] = [];
+  const nodeScores: NodeScore[] = [];
   let best:
     | { readonly node: string; readonly score: number; readonly tieBreaker: number }
     | undefined;
@@ -107,11 +107,15 @@ export function scoreNodes(
       ? findRejectionReason(node, usage, request.unit, isSilent)
       : 'it is to run elsewhere';
     if (rejection !== undefined) {
-      all.push({ node: node.name, score: undefined, why: truncateUtf8(rejection, reasonMaxBytes) });
+      nodeScores.push({
+        node: node.name,
+        score: undefined,
+        why: truncateUtf8(rejection, reasonMaxBytes),
+      });
       continue;
     }
     const { score, why } = scoreNode(node, usage, request, weights);
-    all.push({ node: node.name, score, why });
+    nodeScores.push({ node: node.name, score, why });
     const [tieBreaker] = murmur3(
       `${request.deployment}/${request.unit.name}/${request.replica}/${node.name}`,
     );
@@ -121,7 +125,7 @@ export function scoreNodes(
       (score === best.score && tieBreaker < best.tieBreaker);
     if (isBetter) best = { node: node.name, score, tieBreaker };
   }
-  return { scores: all, best: best?.node };
+  return { scores: nodeScores, best: best?.node };
 }
 
 function scoreNode(
@@ -131,9 +135,10 @@ function scoreNode(
   weights: Weights,
 ): { readonly score: number; readonly why: string } {
   const level = standing?.level ?? 0;
-  const same = usage.units.get(unitKey({ deployment, unit: unit.name })) ?? 0;
-  const score = weights.level * level + weights.recent * usage.recent + weights.same * same;
-  return { score, why: `load ${level}, ${usage.recent} new, ${same} of the same` };
+  const sameUnitCount = usage.units.get(unitKey({ deployment, unit: unit.name })) ?? 0;
+  const score =
+    weights.level * level + weights.recent * usage.recent + weights.same * sameUnitCount;
+  return { score, why: `load ${level}, ${usage.recent} new, ${sameUnitCount} of the same` };
 }
 
 /**
@@ -170,10 +175,10 @@ function satisfiesConstraint(
   { name, standing }: ServiceNode,
   { label, value, isEqual }: Constraint,
 ): boolean {
-  const found = nodeNameLabels.includes(label)
+  const labelValue = nodeNameLabels.includes(label)
     ? name
     : standing?.labels.find(entry => entry.label === label)?.value;
-  return (found === value) === isEqual;
+  return (labelValue === value) === isEqual;
 }
 
 const formatConstraint = ({ label, value, isEqual }: Constraint): string =>

@@ -18,17 +18,19 @@ const lowestPort = 1024;
 
 /** Aborts if a published port is privileged or already taken, or if there are too many. */
 export function requirePortsAvailable(fleet: Fleet, name: string, units: readonly Unit[]): void {
-  const others = fleet.deployments().filter(other => other.name !== name);
-  const taken = new Set(
-    others.flatMap(({ plan }) => plan.units.flatMap(({ unit }) => unit.publishes.map(getPort))),
+  const otherDeployments = fleet.deployments().filter(other => other.name !== name);
+  const usedPorts = new Set(
+    otherDeployments.flatMap(({ plan }) =>
+      plan.units.flatMap(({ unit }) => unit.publishes.map(getPort)),
+    ),
   );
   for (const port of units.flatMap(({ publishes }) => publishes.map(getPort))) {
     if (port < lowestPort) throw new Aborted(`lowPort ${port}`);
     // Ports conflict even on different addresses, because either may be a wildcard address.
-    if (taken.has(port)) throw new Aborted(`doublePort ${port}`);
-    taken.add(port);
+    if (usedPorts.has(port)) throw new Aborted(`doublePort ${port}`);
+    usedPorts.add(port);
   }
-  if (taken.size > publishedPortsMax) throw new Aborted('tooManyPorts');
+  if (usedPorts.size > publishedPortsMax) throw new Aborted('tooManyPorts');
 }
 
 const getPort = ({ port }: Unit['publishes'][number]): number => port;
@@ -54,7 +56,7 @@ export const routes = query({
     const healthy = Array.from(instances.entries(), ([, instance]) => instance).filter(
       ({ state }) => state === 'healthy',
     );
-    const found: PublishedRoute[] = [];
+    const publishedRoutes: PublishedRoute[] = [];
     for (const [name, { plan }] of deployments.entries()) {
       for (const { unit } of plan.units) {
         if (unit.publishes.length === 0) continue;
@@ -62,7 +64,7 @@ export const routes = query({
           instance => instance.deployment === name && instance.unit === unit.name,
         );
         for (const published of unit.publishes) {
-          found.push({
+          publishedRoutes.push({
             published,
             targets: unitInstances.flatMap(instance => findTargets(published, instance)),
           });
@@ -74,7 +76,7 @@ export const routes = query({
       door: standing?.door,
     }));
     return {
-      routes: found,
+      routes: publishedRoutes,
       doors: endpoints.flatMap(({ node, door: endpoint }) =>
         endpoint === undefined ? [] : [{ node, door: endpoint }],
       ),

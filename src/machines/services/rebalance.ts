@@ -22,10 +22,10 @@ export function rebalance(fleet: Fleet): void {
   const isReversal = last?.from === low.name && last.to === high.name;
   const isCoolingDown = sinceLastMoveMs < quietMs * (isReversal ? reversalCooldownFactor : 1);
   if (nowMs - (unevenSinceMs ?? nowMs) < afterMs || isCoolingDown) return;
-  const found = bestToMove(fleet, high, low);
-  if (found === undefined) return;
+  const moveCandidate = bestToMove(fleet, high, low);
+  if (moveCandidate === undefined) return;
   const why = `${high.name} has load ${getLoadLevel(high)}, ${low.name} ${getLoadLevel(low)}`;
-  replaceInstance(fleet, found.desired, found.instance, why, { only: low.name });
+  replaceInstance(fleet, moveCandidate.desired, moveCandidate.instance, why, { only: low.name });
   const move = { from: high.name, to: low.name, atMs: nowMs };
   fleet.setBalance({ unevenSinceMs: undefined, last: move });
 }
@@ -36,13 +36,13 @@ const getLoadGap = (high: ServiceNode, low: ServiceNode): number =>
 
 /** Returns the most loaded node and the least loaded uncordoned node. Ties go to the first. */
 function findLoadExtremes(nodes: readonly ServiceNode[]): (ServiceNode | undefined)[] {
-  const active = nodes.filter(
+  const activeNodes = nodes.filter(
     ({ isLost, isDraining, standing }) => !isLost && !isDraining && standing !== undefined,
   );
-  const open = active.filter(({ isCordoned }) => !isCordoned);
+  const schedulableNodes = activeNodes.filter(({ isCordoned }) => !isCordoned);
   return [
-    active.toSorted((a, b) => getLoadLevel(b) - getLoadLevel(a))[0],
-    open.toSorted((a, b) => getLoadLevel(a) - getLoadLevel(b))[0],
+    activeNodes.toSorted((a, b) => getLoadLevel(b) - getLoadLevel(a))[0],
+    schedulableNodes.toSorted((a, b) => getLoadLevel(a) - getLoadLevel(b))[0],
   ];
 }
 
@@ -58,17 +58,17 @@ function bestToMove(
   // This overestimates an instance's load, because some of the node's load has other causes.
   const share = Math.ceil((getLoadLevel(high) - 1) / candidates.length);
   if (2 * share - getLoadGap(high, low) >= fleet.policy.balancing.levels) return undefined;
-  let best: { instance: Instance; desired: DesiredUnit; score: number } | undefined;
+  let bestCandidate: { instance: Instance; desired: DesiredUnit; score: number } | undefined;
   for (const instance of candidates) {
     const desired = getDesiredUnit(fleet, instance);
     if (desired === undefined || !isMovable(fleet, instance, desired)) continue;
     const { scores } = fleet.scoreNodes(desired, instance.replica, { only: low.name });
     const score = scores.find(({ node }) => node === low.name)?.score;
-    if (score !== undefined && score < (best?.score ?? Number.POSITIVE_INFINITY)) {
-      best = { instance, desired, score };
+    if (score !== undefined && score < (bestCandidate?.score ?? Number.POSITIVE_INFINITY)) {
+      bestCandidate = { instance, desired, score };
     }
   }
-  return best;
+  return bestCandidate;
 }
 
 /** Whether the instance can move without downtime and is not part of another replacement. */

@@ -58,8 +58,10 @@ const byName = (a: string, b: string): number => (a < b ? -1 : 1);
 function needsReconcile(fleet: Fleet, instance: Instance): boolean {
   if (instance.state === 'pending') return true;
   if (fleet.touched.has(instance.deployment)) return false;
-  const planned = fleet.plannedFor(instance);
-  return planned !== undefined && findReplacementReason(fleet, planned, instance) !== undefined;
+  const plannedUnit = fleet.plannedFor(instance);
+  return (
+    plannedUnit !== undefined && findReplacementReason(fleet, plannedUnit, instance) !== undefined
+  );
 }
 
 function reconcileUnit(fleet: Fleet, desired: DesiredUnit, instances: readonly Instance[]): void {
@@ -85,13 +87,15 @@ class RolloutBudget {
   readonly #version: number;
   readonly #limit: number;
   readonly #inFlight: number;
-  readonly #failing: number;
+  readonly #failingCount: number;
   used = 0;
 
   constructor({ unit, version }: DesiredUnit, instances: readonly Instance[]) {
     const countReplicas = (subset: readonly Instance[]): number =>
       new Set(subset.map(({ replica }) => replica)).size;
-    const moving = instances.filter(({ state }) => transitionalStates.includes(state));
+    const instancesInTransition = instances.filter(({ state }) =>
+      transitionalStates.includes(state),
+    );
     // With stop-first order, failing instances of the new version count against the budget.
     // Otherwise a broken version would take down every replica.
     const failing =
@@ -102,8 +106,8 @@ class RolloutBudget {
         : [];
     this.#version = version;
     this.#limit = Math.max(1, Math.floor(unit.replicas * rolloutFraction));
-    this.#inFlight = countReplicas(moving);
-    this.#failing = countReplicas([...moving, ...failing]) - this.#inFlight;
+    this.#inFlight = countReplicas(instancesInTransition);
+    this.#failingCount = countReplicas([...instancesInTransition, ...failing]) - this.#inFlight;
   }
 
   /**
@@ -111,7 +115,7 @@ class RolloutBudget {
    * version block further upgrades, but not moves to another node.
    */
   isExhausted({ version }: Instance): boolean {
-    const failingCount = version === this.#version ? 0 : this.#failing;
+    const failingCount = version === this.#version ? 0 : this.#failingCount;
     return this.used + this.#inFlight + failingCount >= this.#limit;
   }
 }

@@ -308,13 +308,13 @@ export class Agent {
   }
 
   #reconcile(): void {
-    const assigned = new Set<string>();
+    const assignedIds = new Set<string>();
     for (const assignment of this.#assignments) {
-      assigned.add(taskKey(assignment.instance.id, assignment.instance.epoch));
+      assignedIds.add(taskKey(assignment.instance.id, assignment.instance.epoch));
       this.#reconcileInstance(assignment);
     }
     for (const [key, task] of this.#tasks) {
-      if (assigned.has(key)) continue;
+      if (assignedIds.has(key)) continue;
       if (task.isAlive) task.stop();
       else this.#tasks.delete(key);
     }

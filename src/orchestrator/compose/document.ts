@@ -121,15 +121,15 @@ function checkNodes(document: Document, locateOffset: (offset: number) => string
 
 /** Rejects duplicate, non-scalar and reserved keys. */
 function checkMapKeys({ items }: YAMLMap, locateOffset: (offset: number) => string): void {
-  const seen = new Set<string>();
+  const seenKeys = new Set<string>();
   for (const { key } of items) {
     const keyError = (reason: string): BadDeployment =>
       parseError(`${locateOffset(isNode(key) ? (key.range?.[0] ?? 0) : 0)}${reason}`);
     if (!isScalar(key) || key.value === null) throw keyError('expected a name as the key');
     const name = String(key.value);
     if (name === reservedKey) throw keyError(`the key ${name} is reserved`);
-    if (seen.has(name)) throw keyError(`duplicate key ${JSON.stringify(name)}; remove one`);
-    seen.add(name);
+    if (seenKeys.has(name)) throw keyError(`duplicate key ${JSON.stringify(name)}; remove one`);
+    seenKeys.add(name);
   }
 }
 
@@ -171,13 +171,13 @@ function findOffset({ contents }: Document, path: Path): number {
     const pair = isMap(node)
       ? node.items.find(({ key }) => isScalar(key) && String(key.value) === String(name))
       : undefined;
-    const next = isSeq(node) ? node.items[Number(name)] : pair?.value;
+    const childNode = isSeq(node) ? node.items[Number(name)] : pair?.value;
     // Point at the key where there is one, since it is easier to recognise than the value.
-    const target = pair?.key ?? next;
+    const target = pair?.key ?? childNode;
     if (!isNode(target)) break;
     offset = target.range?.[0] ?? offset;
-    if (isAlias(next)) break;
-    node = next;
+    if (isAlias(childNode)) break;
+    node = childNode;
   }
   return offset;
 }

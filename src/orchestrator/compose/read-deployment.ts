@@ -63,17 +63,22 @@ function decodeUtf8(source: Uint8Array): string {
 }
 
 function validate({ value, locate }: ParsedDocument): ComposeDocument {
-  const checked = validateValue(documentKeys, value, {
+  const validatedDocument = validateValue(documentKeys, value, {
     describePath: path => (path === '' ? 'the document' : `"${path}"`),
     noun: 'key',
   });
-  if (checked.type === 'right') return checked.value;
-  throw new BadDeployment('wrong', `${locate(checked.path)}${checked.problem}`, hint);
+  if (validatedDocument.type === 'right') return validatedDocument.value;
+  throw new BadDeployment(
+    'wrong',
+    `${locate(validatedDocument.path)}${validatedDocument.problem}`,
+    hint,
+  );
 }
 
 function checkImages({ services }: ComposeDocument, reject: Reject): void {
-  const missing = Object.entries(services).find(([, { image }]) => image === undefined);
-  if (missing) reject(['services', missing[0], 'image'], 'is missing, expected an image');
+  const serviceWithoutImage = Object.entries(services).find(([, { image }]) => image === undefined);
+  if (serviceWithoutImage)
+    reject(['services', serviceWithoutImage[0], 'image'], 'is missing, expected an image');
 }
 
 /** Warns that `x-split` disables `depends_on`, since a service cannot wait for another server. */

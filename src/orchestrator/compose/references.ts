@@ -8,17 +8,17 @@ export type Reject = (path: readonly PropertyKey[], problem: string) => never;
 export function checkReferences(document: ComposeDocument, reject: Reject): void {
   const { services } = document;
   for (const [name, service] of Object.entries(services)) {
-    for (const { key, among, used } of listReferences(service, document)) {
-      const missing = used.find(reference => !Object.hasOwn(among, reference));
-      if (missing === undefined) continue;
-      const message = `refers to ${JSON.stringify(missing)}, which is not in the top-level ${key}`;
+    for (const { key, among: definitions, used } of listReferences(service, document)) {
+      const undefinedReference = used.find(reference => !Object.hasOwn(definitions, reference));
+      if (undefinedReference === undefined) continue;
+      const message = `refers to ${JSON.stringify(undefinedReference)}, which is not in the top-level ${key}`;
       reject(['services', name, key], message);
     }
-    const missing = Object.keys(service.depends_on).find(
+    const undefinedReference = Object.keys(service.depends_on).find(
       reference => !Object.hasOwn(services, reference),
     );
-    if (missing === undefined) continue;
-    const message = `refers to ${JSON.stringify(missing)}, which is not a service in this file`;
+    if (undefinedReference === undefined) continue;
+    const message = `refers to ${JSON.stringify(undefinedReference)}, which is not a service in this file`;
     reject(['services', name, 'depends_on'], message);
   }
   rejectCycles(services, reject);

@@ -23,6 +23,6 @@ export function overwrite(path: string, text: string): void {
 }
 
 function writeAt(file: number, bytes: Buffer, position: number): void {
-  const written = writeSync(file, bytes, 0, bytes.length, position);
-  if (written < bytes.length) throw new Error('the disk is full');
+  const bytesWritten = writeSync(file, bytes, 0, bytes.length, position);
+  if (bytesWritten < bytes.length) throw new Error('the disk is full');
 }

@@ -8,21 +8,22 @@ type Dependent = Pick<ServiceSpec, 'name' | 'after'>;
 export function startOrder<Service extends Dependent>(
   services: readonly Service[],
 ): readonly Service[] {
-  const ordered = new Set<Service>();
+  const orderedServices = new Set<Service>();
   const visit = (service: Service, path: readonly string[]): void => {
     const { name, after } = service;
     if (path.includes(name)) {
       throw new Error(`the services ${[...path, name].join(', ')} form a dependency cycle`);
     }
     for (const { service: dependency } of after) {
-      const other = services.find(entry => entry.name === dependency);
-      if (other === undefined) throw new Error(`${name} depends on unknown service ${dependency}`);
-      if (!ordered.has(other)) visit(other, [...path, name]);
+      const requiredService = services.find(entry => entry.name === dependency);
+      if (requiredService === undefined)
+        throw new Error(`${name} depends on unknown service ${dependency}`);
+      if (!orderedServices.has(requiredService)) visit(requiredService, [...path, name]);
     }
-    ordered.add(service);
+    orderedServices.add(service);
   };
-  for (const service of services) if (!ordered.has(service)) visit(service, []);
-  return [...ordered];
+  for (const service of services) if (!orderedServices.has(service)) visit(service, []);
+  return [...orderedServices];
 }
 
 /**

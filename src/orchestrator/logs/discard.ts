@@ -10,9 +10,9 @@ export const discardedPrefix = '.discarded-';
  * would block the agent. Throws if the rename fails.
  */
 export function discard(path: string, folder: string): void {
-  const discarded = join(folder, `${discardedPrefix}${randomUUID()}`);
-  renameSync(path, discarded);
-  removeLater(discarded);
+  const trashPath = join(folder, `${discardedPrefix}${randomUUID()}`);
+  renameSync(path, trashPath);
+  removeLater(trashPath);
 }
 
 export function removeLater(path: string): void {

@@ -44,15 +44,17 @@ export class LogReader {
   /** Returns the lines written since the previous read. */
   readNew(): string[] {
     const rotated = getInode(this.#rotatedPath);
-    let missed: string[] = [];
+    let missedLines: string[] = [];
     if (rotated !== this.#rotatedInode) {
-      missed = this.#splitLines(readFrom(this.#rotatedPath, () => this.#position, fileMaxBytes));
+      missedLines = this.#splitLines(
+        readFrom(this.#rotatedPath, () => this.#position, fileMaxBytes),
+      );
       this.#rotatedInode = rotated;
       this.#position = 0;
     }
     const bytes = readFrom(this.#path, () => this.#position, readMaxBytes);
     this.#position += bytes.length;
-    return [...missed, ...this.#splitLines(bytes)];
+    return [...missedLines, ...this.#splitLines(bytes)];
   }
 
   /** Returns the final line if it has no trailing newline. */

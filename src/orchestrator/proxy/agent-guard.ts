@@ -132,9 +132,9 @@ export class AgentGuard {
     if (this.#security.credentials.current.mode === 'off') return;
     this.#security.listRevokedSerials().then(
       serials => {
-        const known = this.#revokedSerials ?? new Set<string>();
-        this.#revokedSerials = new Set([...known, ...serials]);
-        if (this.#revokedSerials.size > known.size) this.#acceptor.recheck();
+        const knownSerials = this.#revokedSerials ?? new Set<string>();
+        this.#revokedSerials = new Set([...knownSerials, ...serials]);
+        if (this.#revokedSerials.size > knownSerials.size) this.#acceptor.recheck();
       },
       () => undefined,
     );

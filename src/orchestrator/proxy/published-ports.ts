@@ -22,20 +22,20 @@ export class PublishedPorts {
   }
 
   get listensOn(): number[] {
-    const open = [...this.#ports.values()].filter(({ port }) => port.isListening);
-    return open.map(({ place: endpoint }) => endpoint.port);
+    const listeningPorts = [...this.#ports.values()].filter(({ port }) => port.isListening);
+    return listeningPorts.map(({ place: endpoint }) => endpoint.port);
   }
 
   /** Replaces the set of published ports. */
   setRoutes(routes: readonly PortRoute[]): void {
-    const allowed = routes.filter(({ place: endpoint }) => this.#mayListen(endpoint));
-    const desired = new Map(allowed.map(route => [encodeAddress(route.place), route]));
+    const allowedRoutes = routes.filter(({ place: endpoint }) => this.#mayListen(endpoint));
+    const desiredRoutes = new Map(allowedRoutes.map(route => [encodeAddress(route.place), route]));
     for (const [address, { port }] of this.#ports) {
-      if (desired.has(address)) continue;
+      if (desiredRoutes.has(address)) continue;
       port.close();
       this.#ports.delete(address);
     }
-    for (const [address, { place: endpoint, targets }] of desired) {
+    for (const [address, { place: endpoint, targets }] of desiredRoutes) {
       const entry = this.#ports.get(address) ?? {
         place: endpoint,
         port: new PublishedPort(endpoint),

@@ -28,8 +28,8 @@ export function resolveAccess(
   assertSecrets(call, 'options', options);
   const isUrl = typeof cluster === 'string';
   const isHttps = isUrl && /^https:/i.test(cluster);
-  const inherited = (isHttps && process.env['GOSSIP_RAFT_TOKEN']) || undefined;
-  const token = (options.token ?? inherited)?.trim();
+  const envToken = (isHttps && process.env['GOSSIP_RAFT_TOKEN']) || undefined;
+  const token = (options.token ?? envToken)?.trim();
   const { ca } = options;
   if (isUrl && !isHttps && (token ?? ca) !== undefined) {
     throw new InvalidArgumentError(`${call}: "token" and "ca" require an https:// gateway URL`);

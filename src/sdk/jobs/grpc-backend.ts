@@ -91,7 +91,9 @@ export class GrpcBackend implements JobBackend {
     const deadlineMs = performance.now() + limitMs;
     const finished = waitMs === 0 ? undefined : await this.#waitUntilFinished(id, waitMs);
     const job =
-      finished === undefined ? await this.#find(id, deadlineMs - performance.now()) : finished.job;
+      finished === undefined
+        ? await this.#findJob(id, deadlineMs - performance.now())
+        : finished.job;
     return job && (JSON.parse(serializeJob(job)) as JobBody);
   }
 
@@ -106,7 +108,7 @@ export class GrpcBackend implements JobBackend {
     }
   }
 
-  async #find(id: string, limitMs: number): Promise<FoundJob | undefined> {
+  async #findJob(id: string, limitMs: number): Promise<FoundJob | undefined> {
     const { answer } = await this.#read(Math.min(limitMs, this.#timeoutMs), timeoutMs =>
       this.#client.query('jobs.get', { id }, leaseRead, timeoutMs),
     );
@@ -122,11 +124,11 @@ export class GrpcBackend implements JobBackend {
     query: (timeoutMs: number) => Promise<Response>,
   ): Promise<Response> {
     const deadlineMs = performance.now() + limitMs;
-    const reading = this.#limitReads(async () => {
+    const readPromise = this.#limitReads(async () => {
       const remainingMs = Math.floor(deadlineMs - performance.now());
       return remainingMs > 0 ? await query(remainingMs) : undefined;
     });
-    const response = await waitAtMost(limitMs + timeoutMarginMs, reading);
+    const response = await waitAtMost(limitMs + timeoutMarginMs, readPromise);
     if (response !== undefined) return response;
     throw new ClusterError('noLeader', 'no leader responded before the deadline');
   }
@@ -163,10 +165,10 @@ export class GrpcBackend implements JobBackend {
       const { progress } = job.run;
       const payloadText = readStoredJson(job.payload);
       const payload: unknown = JSON.parse(payloadText);
-      const delivered = Object.assign(toClaimedJob(job), { payload, payloadText });
+      const deliveredJob = Object.assign(toClaimedJob(job), { payload, payloadText });
       return progress === undefined
-        ? delivered
-        : { ...delivered, progress: JSON.parse(readStoredJson(progress)) };
+        ? deliveredJob
+        : { ...deliveredJob, progress: JSON.parse(readStoredJson(progress)) };
     });
   }
 

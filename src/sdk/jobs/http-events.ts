@@ -56,15 +56,15 @@ export class HttpEvents {
   async #connect(): Promise<void> {
     const connection = new AbortController();
     const disconnect = (): void => connection.abort();
-    const idle = setTimeout(() => {
+    const idleTimer = setTimeout(() => {
       const message = `${this.#url} sent nothing for ${this.#idleTimeoutMs} ms; reconnecting`;
       connection.abort(new ClusterError('serverUnreachable', message));
     }, this.#idleTimeoutMs);
     this.#closed.signal.addEventListener('abort', disconnect);
     try {
-      await this.#read(connection.signal, () => idle.refresh());
+      await this.#read(connection.signal, () => idleTimer.refresh());
     } finally {
-      clearTimeout(idle);
+      clearTimeout(idleTimer);
       this.#closed.signal.removeEventListener('abort', disconnect);
     }
   }

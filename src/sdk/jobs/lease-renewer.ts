@@ -87,12 +87,14 @@ export class LeaseRenewer {
 
   async #tick(): Promise<void> {
     const nowMs = processNowMs();
-    const eligible = [...this.#jobs.values()].filter(
+    const eligibleJobs = [...this.#jobs.values()].filter(
       ({ sinceMs }) => nowMs - sinceMs >= pollIntervalMs / 2,
     );
-    const due = eligible.filter(({ renewsAtMs }) => renewsAtMs <= nowMs + pollIntervalMs);
-    const others = eligible.filter(({ renewsAtMs }) => renewsAtMs > nowMs + pollIntervalMs);
-    await Promise.all([this.#send('renew', due), this.#send('poll', others)]);
+    const jobsToRenew = eligibleJobs.filter(
+      ({ renewsAtMs }) => renewsAtMs <= nowMs + pollIntervalMs,
+    );
+    const jobsNotDue = eligibleJobs.filter(({ renewsAtMs }) => renewsAtMs > nowMs + pollIntervalMs);
+    await Promise.all([this.#send('renew', jobsToRenew), this.#send('poll', jobsNotDue)]);
   }
 
   async #send(kind: 'renew' | 'poll', jobs: readonly TrackedLease[]): Promise<void> {

@@ -29,10 +29,10 @@ export class SettleBatcher {
   }
 
   #flush(): void {
-    const all = this.#pending;
+    const pendingRequests = this.#pending;
     this.#pending = [];
-    for (let from = 0; from < all.length; from += jobsPerClaimMax) {
-      this.#sendBatch(all.slice(from, from + jobsPerClaimMax)).catch(() => undefined);
+    for (let from = 0; from < pendingRequests.length; from += jobsPerClaimMax) {
+      this.#sendBatch(pendingRequests.slice(from, from + jobsPerClaimMax)).catch(() => undefined);
     }
   }
 

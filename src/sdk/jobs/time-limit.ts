@@ -6,11 +6,11 @@ export async function waitAtMost<Value>(
   promise: Promise<Value>,
 ): Promise<Value | undefined> {
   let timer: NodeJS.Timeout | undefined;
-  const expired = new Promise<undefined>(resolve => {
+  const timeoutPromise = new Promise<undefined>(resolve => {
     timer = setTimeout(() => resolve(undefined), Math.min(limitMs, timerMaxMs));
   });
   try {
-    return await Promise.race([promise, expired]);
+    return await Promise.race([promise, timeoutPromise]);
   } finally {
     clearTimeout(timer);
   }

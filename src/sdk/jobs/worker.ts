@@ -112,8 +112,8 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
   /** Cancels the requests that are still in flight when `close` returns. */
   readonly #closed = new AbortController();
   /** Emits `free` when a handler returns or a job is settled. */
-  readonly #slots = new EventEmitter();
-  readonly #claiming: Promise<void>;
+  readonly #slotEvents = new EventEmitter();
+  readonly #claimLoopDone: Promise<void>;
   #lastError: string | undefined;
 
   constructor(
@@ -144,7 +144,7 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
       onThreadFailure: error => this.#reportError(error),
     });
     this.#loopMonitor = new EventLoopMonitor(ms => this.#reportStall(ms));
-    this.#claiming = this.#claimLoop();
+    this.#claimLoopDone = this.#claimLoop();
   }
 
   /**
@@ -156,7 +156,7 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     assertArgument('Worker.close', 'options', closeOptionsSchema, options);
     const { graceMs = 30_000 } = options;
     this.#closing.abort();
-    this.#slots.emit('free');
+    this.#slotEvents.emit('free');
     const idle = this.#waitUntilIdle();
     await waitAtMost(graceMs, idle);
     for (const { controller, isHandling } of this.#running.values()) {
@@ -171,20 +171,20 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
   }
 
   async #waitUntilIdle(): Promise<void> {
-    await this.#claiming;
-    while (this.#running.size > 0) await once(this.#slots, 'free');
+    await this.#claimLoopDone;
+    while (this.#running.size > 0) await once(this.#slotEvents, 'free');
   }
 
   async #claimLoop(): Promise<void> {
     const { signal } = this.#closing;
     while (!signal.aborted) {
-      const unsettled = this.#running.size - this.#activeHandlers;
-      const isBehind = unsettled > unsettledMax + this.#concurrency;
+      const unsettledCount = this.#running.size - this.#activeHandlers;
+      const isBehind = unsettledCount > unsettledMax + this.#concurrency;
       const freeSlots = isBehind
         ? 0
         : Math.min(this.#concurrency - this.#activeHandlers, jobsPerClaimMax);
       if (freeSlots <= 0) {
-        await once(this.#slots, 'free');
+        await once(this.#slotEvents, 'free');
         continue;
       }
       const request = {
@@ -222,7 +222,7 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     } finally {
       this.#running.delete(token);
       this.#renewer.end(token);
-      this.#slots.emit('free');
+      this.#slotEvents.emit('free');
     }
   }
 
@@ -233,7 +233,7 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     const outcome = await this.#awaitHandler(running, job);
     running.isHandling = false;
     this.#activeHandlers -= 1;
-    this.#slots.emit('free');
+    this.#slotEvents.emit('free');
     if (outcome !== undefined && !signal.aborted) return this.#settle(outcome, running, job);
     const reason = signal.reason as JobEnded;
     if (reason.reason === 'closed') await this.#settleInterrupted(running.body);

@@ -45,23 +45,23 @@ export function assertAbsent(files: readonly { readonly path: string }[]): void 
  * changes none of them and a running server never reads a partial file.
  */
 export function writeFiles(files: readonly OutputFile[]): void {
-  const staged = new Map<string, string>();
+  const stagedFiles = new Map<string, string>();
   try {
     for (const { path, content, isSecret } of files) {
       makeDirectories(dirname(path));
-      const old = statSync(path, { throwIfNoEntry: false });
-      const target = old === undefined ? path : realpathSync(path);
-      const temporary = `${target}.${randomUUID()}.tmp`;
-      staged.set(temporary, target);
-      const mode = isSecret || old !== undefined ? 0o600 : 0o644;
-      writeFileSync(temporary, content, { flag: 'wx', mode, flush: true });
-      if (old === undefined) continue;
+      const existingStats = statSync(path, { throwIfNoEntry: false });
+      const target = existingStats === undefined ? path : realpathSync(path);
+      const tempPath = `${target}.${randomUUID()}.tmp`;
+      stagedFiles.set(tempPath, target);
+      const mode = isSecret || existingStats !== undefined ? 0o600 : 0o644;
+      writeFileSync(tempPath, content, { flag: 'wx', mode, flush: true });
+      if (existingStats === undefined) continue;
       // The server's account must still be able to read a file that root replaces.
-      if (process.getuid?.() === 0) chownSync(temporary, old.uid, old.gid);
-      if (!isSecret) chmodSync(temporary, old.mode);
+      if (process.getuid?.() === 0) chownSync(tempPath, existingStats.uid, existingStats.gid);
+      if (!isSecret) chmodSync(tempPath, existingStats.mode);
     }
-    for (const [temporary, target] of staged) renameSync(temporary, target);
+    for (const [tempPath, target] of stagedFiles) renameSync(tempPath, target);
   } finally {
-    for (const temporary of staged.keys()) rmSync(temporary, { force: true });
+    for (const tempPath of stagedFiles.keys()) rmSync(tempPath, { force: true });
   }
 }

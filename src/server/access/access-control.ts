@@ -125,7 +125,9 @@ export class AccessControl {
         : refusedByDenial(denial);
     }
     if (rule.servesData !== true || !this.#isIsolated) return undefined;
-    return authorize(at, principal, needs.adminOrServer()) === undefined ? undefined : isolated;
+    return authorize(at, principal, needs.adminOrServer()) === undefined
+      ? undefined
+      : noLeaderRefusal;
   }
 
   /**
@@ -216,7 +218,7 @@ export const refusedByDenial = ({ code, detail }: Denial): Refused => ({
   detail,
 });
 
-const isolated: Refused = {
+const noLeaderRefusal: Refused = {
   reason: 'REFUSAL_UNVERIFIED',
   detail:
     `the server has not caught up with a leader in the last ${isolationMaxMs / 1000} s and may ` +

@@ -21,7 +21,7 @@ export class ListenAddresses {
   readonly #eventLog: EventLog;
   readonly #bind: BindAddress | undefined;
   #grpc: GrpcServer | undefined;
-  readonly #open = new Set<string>();
+  readonly #openAddresses = new Set<string>();
   /** The address that a membership change has moved this server to. */
   #targetAddress: string | undefined;
   #closeTimer: NodeJS.Timeout | undefined;
@@ -34,21 +34,21 @@ export class ListenAddresses {
 
   start(view: View, grpc: GrpcServer, endpoint: Endpoint): void {
     this.#grpc = grpc;
-    this.#open.add(formatAddress(endpoint));
+    this.#openAddresses.add(formatAddress(endpoint));
     this.update(view);
   }
 
   /** Starts listening on a new address if needed. Call it after every membership change. */
   update(view: View): void {
-    const moved = movedAddress(view, this.#self);
-    if (this.#grpc === undefined || moved === undefined) return;
-    const address = formatAddress(resolveListenAddress(parseAddress(moved), this.#bind));
+    const newAddress = movedAddress(view, this.#self);
+    if (this.#grpc === undefined || newAddress === undefined) return;
+    const address = formatAddress(resolveListenAddress(parseAddress(newAddress), this.#bind));
     if (address === this.#targetAddress) return;
     this.#targetAddress = address;
     // The server may be moving back to an address that is about to be closed.
     clearTimeout(this.#closeTimer);
     this.#moveTo(this.#grpc, address).catch((error: Error) => {
-      this.#open.delete(address);
+      this.#openAddresses.delete(address);
       if (this.#targetAddress === address) this.#targetAddress = undefined;
       this.#eventLog.log(
         'warn',
@@ -58,8 +58,8 @@ export class ListenAddresses {
   }
 
   async #moveTo(grpc: GrpcServer, address: string): Promise<void> {
-    if (!this.#open.has(address)) {
-      this.#open.add(address);
+    if (!this.#openAddresses.has(address)) {
+      this.#openAddresses.add(address);
       await grpc.listen(parseAddress(address));
       this.#eventLog.log('info', `listens on ${address} now`);
     }
@@ -69,8 +69,9 @@ export class ListenAddresses {
   }
 
   #closeOthers(grpc: GrpcServer, address: string): void {
-    for (const other of this.#open) {
-      if (other !== address && this.#open.delete(other)) grpc.stopListening(parseAddress(other));
+    for (const other of this.#openAddresses) {
+      if (other !== address && this.#openAddresses.delete(other))
+        grpc.stopListening(parseAddress(other));
     }
   }
 }

@@ -6,13 +6,15 @@ import type { NodeId } from '../../consensus/state/types.ts';
 
 /** Resolves peer addresses from the cluster membership and the configuration file. */
 export function peerAddresses({ peers, newestConfig, identity }: View): PeerAddress[] {
-  const listed = new Map(
+  const listedAddresses = new Map(
     identity.listedServers.map(({ id, address }) => [id, parseAddress(address)]),
   );
   return peers.flatMap(id => {
     const member = findMember(newestConfig, id);
     const endpoint =
-      member === undefined ? listed.get(id) : resolveMemberAddress(member, listed.get(id));
+      member === undefined
+        ? listedAddresses.get(id)
+        : resolveMemberAddress(member, listedAddresses.get(id));
     return endpoint === undefined ? [] : [{ id, ...endpoint }];
   });
 }

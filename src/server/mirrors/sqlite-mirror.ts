@@ -48,7 +48,7 @@ export class SqliteMirror {
   /** Index of the next job event to process. */
   #nextEvent = 0;
   /** Numbers of the jobs that have changed since the last write. */
-  readonly #changed = new Set<number>();
+  readonly #changedJobIds = new Set<number>();
   readonly #changedQueues = new Set<string>();
   /** The queue settings as of the last write. */
   #configured: JobsState['configured'] | undefined;
@@ -130,11 +130,11 @@ export class SqliteMirror {
   #collectChanges(): void {
     const { events } = this.#jobs;
     this.#needsRebuild ||= this.#nextEvent < events.first;
-    if (this.#needsRebuild) this.#changed.clear();
+    if (this.#needsRebuild) this.#changedJobIds.clear();
     else {
       for (let index = this.#nextEvent; index < events.end; index += 1) {
         const { number = 0, queue = '' } = events.get(index) ?? {};
-        this.#changed.add(number);
+        this.#changedJobIds.add(number);
         this.#changedQueues.add(queue);
       }
     }
@@ -152,7 +152,7 @@ export class SqliteMirror {
     }
     const changes =
       this.#rebuildCursor === undefined ? this.#changedJobs() : this.#nextJobs(this.#rebuildCursor);
-    this.#hasMore = this.#rebuildCursor !== undefined || this.#changed.size > 0;
+    this.#hasMore = this.#rebuildCursor !== undefined || this.#changedJobIds.size > 0;
     const end = this.#hasMore ? undefined : await this.#buildCommit();
     this.#thread.postMessage({ isRebuild, ...changes, end } satisfies SqliteBatch);
   }
@@ -181,9 +181,9 @@ export class SqliteMirror {
     const jobs: JobRow[] = [];
     const removed: number[] = [];
     let bytes = 0;
-    for (const number of this.#changed) {
+    for (const number of this.#changedJobIds) {
       if (jobs.length + removed.length === jobsPerBatch || bytes > jobsMaxBytes) break;
-      this.#changed.delete(number);
+      this.#changedJobIds.delete(number);
       const job = table.get(number);
       if (job === undefined) removed.push(number);
       else {

@@ -239,8 +239,8 @@ export class TextMirror {
 
   #writeMetadata(): void {
     const { term, commitIndex, vote } = this.#readMetadata();
-    const voted = vote === undefined ? 'None' : getNodeNumber(vote);
-    const text = `Current Term: ${term}\nCommit Length: ${commitIndex}\nVotedFor: ${voted}\n`;
+    const votedFor = vote === undefined ? 'None' : getNodeNumber(vote);
+    const text = `Current Term: ${term}\nCommit Length: ${commitIndex}\nVotedFor: ${votedFor}\n`;
     if (text === this.#metadata) return;
     const isSameLength = Buffer.byteLength(text) === Buffer.byteLength(this.#metadata);
     this.#metadata = text;

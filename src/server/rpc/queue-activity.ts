@@ -22,10 +22,12 @@ export function describeQueues({ meter, dispatcher, applyLoop, clock }: Sources)
 } {
   const { table, configured } = applyLoop.state.states[jobsSlot.name] as JobsState;
   const active = new Map(meter.activity().map(activity => [activity.queue, activity]));
-  const stored = table.queues().sort(([, a], [, b]) => b.countOf('ready') - a.countOf('ready'));
+  const storedQueues = table
+    .queues()
+    .sort(([, a], [, b]) => b.countOf('ready') - a.countOf('ready'));
   const names = new Set([
     ...active.keys(),
-    ...stored.map(([name]) => name),
+    ...storedQueues.map(([name]) => name),
     ...Array.from(configured.entries(), ([name]) => name),
     ...dispatcher.awaitedQueues(),
   ]);

@@ -43,9 +43,9 @@ export const notLeader = (leader: NodeId | undefined): Refused =>
 /** Rejects a request that is addressed to a different cluster. */
 export function wrongCluster(own: ClusterReference, request: ClusterRequest): Refused | undefined {
   const clusterId = (request.clusterId || undefined) as ClusterId | undefined;
-  const requested = { clusterId, clusterName: request.clusterName };
-  if (isSameCluster(own, requested)) return undefined;
-  const detail = `this is the cluster ${formatCluster(own)}, not ${formatCluster(requested)}`;
+  const requestedCluster = { clusterId, clusterName: request.clusterName };
+  if (isSameCluster(own, requestedCluster)) return undefined;
+  const detail = `this is the cluster ${formatCluster(own)}, not ${formatCluster(requestedCluster)}`;
   const refusal = refused('REFUSAL_WRONG_CLUSTER', detail);
   return own.clusterId === undefined ? refusal : { ...refusal, clusterId: own.clusterId };
 }

@@ -70,21 +70,21 @@ function executeLine(
   line: string,
 ): Promise<CommandResult> {
   const [name, key, ...rest] = line.trim().split(/\s+/);
-  if (key === undefined) return refused(usage);
+  if (key === undefined) return failWith(usage);
   const { length } = encodeUtf8(key);
   if (length > keyMaxBytes || isReserved(key))
-    return refused(`a key must have 1 to ${keyMaxBytes} bytes and must not start with a NUL byte`);
-  if (context.host.view().role !== 'leader') return refused('');
+    return failWith(`a key must have 1 to ${keyMaxBytes} bytes and must not start with a NUL byte`);
+  if (context.host.view().role !== 'leader') return failWith('');
   if (name === 'GET' && rest.length === 0) return get(context, caller, key);
-  if (name !== 'SET' || rest.length === 0) return refused(usage);
+  if (name !== 'SET' || rest.length === 0) return failWith(usage);
   // The value is the rest of the line, including spaces.
   const value = line.trim().replace(/^\S+\s+\S+\s+/, '');
   return encodeUtf8(value).length > valueMaxBytes
-    ? refused(`a value must have at most ${valueMaxBytes} bytes`)
+    ? failWith(`a value must have at most ${valueMaxBytes} bytes`)
     : set({ context, session, caller }, key, value);
 }
 
-const refused = (data: string): Promise<CommandResult> => Promise.resolve({ data, isDone: false });
+const failWith = (data: string): Promise<CommandResult> => Promise.resolve({ data, isDone: false });
 
 const accessError = (refusal: Refused): Error =>
   Object.assign(new Error(refusal.detail), writeAccessStatus(refusal));

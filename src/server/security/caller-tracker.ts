@@ -13,16 +13,16 @@ const forgetAfterMs = 3_600_000;
 /** Tracks the clients that would be locked out by a stricter security mode or by removing a CA. */
 export class CallerTracker {
   /** Open connections, with the fingerprint of the client certificate's root CA, if any. */
-  readonly #open = new Map<Connection, string | undefined>();
+  readonly #openConnections = new Map<Connection, string | undefined>();
   readonly #plaintext = new Map<string, number>();
   readonly #anonymous = new Map<string, number>();
 
   recordConnection(connection: Connection): void {
     const { socket, address, peer, isTls } = connection;
     const root = peer && socket instanceof TLSSocket ? readPeerChain(socket).at(-1) : undefined;
-    this.#open.set(connection, root && describeCertificate(root).fingerprint);
+    this.#openConnections.set(connection, root && describeCertificate(root).fingerprint);
     socket.once('close', () => {
-      this.#open.delete(connection);
+      this.#openConnections.delete(connection);
       if (!isTls) recordHost(this.#plaintext, address);
     });
   }
@@ -32,7 +32,9 @@ export class CallerTracker {
   }
 
   describe(): SecurityStatus {
-    const hosts = [...this.#open.keys()].filter(({ isTls }) => !isTls).map(open => open.address);
+    const hosts = [...this.#openConnections.keys()]
+      .filter(({ isTls }) => !isTls)
+      .map(open => open.address);
     return {
       plaintextConnections: limitList(hosts),
       plaintextCallers: listRecent(this.#plaintext),
@@ -43,7 +45,7 @@ export class CallerTracker {
   /** Names the connected clients whose certificate chains to this root CA. */
   listHolders(fingerprint: string): string[] {
     return limitList(
-      [...this.#open].flatMap(([{ peer }, root]) =>
+      [...this.#openConnections].flatMap(([{ peer }, root]) =>
         root === fingerprint && peer?.identity ? [formatIdentity(peer.identity)] : [],
       ),
     );

@@ -65,8 +65,11 @@ export class MemberCertificates implements PeerSecurity {
     certificate: CertificateInfo,
     { from, fromDirectoryId: directoryId }: PeerSender,
   ): void {
-    const known = this.#uses.get(from);
-    if (known?.certificate.serial === certificate.serial && known.directoryId === directoryId)
+    const previousUse = this.#uses.get(from);
+    if (
+      previousUse?.certificate.serial === certificate.serial &&
+      previousUse.directoryId === directoryId
+    )
       return;
     const view = this.#context.host.view();
     if (view.config === undefined || !view.isKnown({ id: from, directoryId })) return;
@@ -80,7 +83,10 @@ export class MemberCertificates implements PeerSecurity {
   }
 
   get #context(): HostContext {
-    assert(this.#startedContext !== undefined, 'the server must be started before a certificate is checked');
+    assert(
+      this.#startedContext !== undefined,
+      'the server must be started before a certificate is checked',
+    );
     return this.#startedContext;
   }
 
@@ -98,10 +104,11 @@ export class MemberCertificates implements PeerSecurity {
   }
 
   #reconcile(): void {
-    const own = this.dial.store.current.tls?.own;
+    const ownCertificate = this.dial.store.current.tls?.own;
     const { host, applyLoop } = this.#context;
     const view = host.view();
-    if (own === undefined || view.role !== 'leader' || applyLoop.state.level < authLevel) return;
+    if (ownCertificate === undefined || view.role !== 'leader' || applyLoop.state.level < authLevel)
+      return;
     const { config, commit, identity } = view;
     // Revoke nothing until a quorum has the new membership, because until then a later leader may
     // still need the removed server.
@@ -109,7 +116,7 @@ export class MemberCertificates implements PeerSecurity {
     // Register this server's own certificate only if there are other members, because a sole member
     // can be neither removed nor replaced.
     if (config.members.length > 1) {
-      this.recordUse(own, { from: identity.id, fromDirectoryId: identity.directoryId });
+      this.recordUse(ownCertificate, { from: identity.id, fromDirectoryId: identity.directoryId });
     }
     const change = this.#nextRevocation(config) ?? this.#nextRegistration();
     if (change !== undefined) this.#propose(change);
@@ -142,8 +149,8 @@ export class MemberCertificates implements PeerSecurity {
   #propose(change: Change): void {
     const { host, requests } = this.#context;
     const key = `${host.view().term} ${change.op} ${change.serial}`;
-    const last = this.#lastProposal;
-    if (key === last.key && host.now() - last.atMs < retryDelayMs) return;
+    const lastProposal = this.#lastProposal;
+    if (key === lastProposal.key && host.now() - lastProposal.atMs < retryDelayMs) return;
     this.#lastProposal = { key, atMs: host.now() };
     const tick = { type: 'tick', idempotencyMaxBytes: undefined, operations: [change] } as const;
     requests.propose([encodeCommand(tick)], result => {

@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import { type Endpoint, formatAddress, isLoopback } from '../../common/addresses.ts';
+import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { HostContext } from '../../host/core/host-context.ts';
 import type { EventLog } from '../../logging/event-log.ts';
 import type { CertificateInfo } from '../../security/certificates.ts';
@@ -7,7 +8,6 @@ import { CredentialStore } from '../../security/credential-store.ts';
 import type { Credentials } from '../../security/credentials.ts';
 import { monitorExpiry } from '../../security/expiry.ts';
 import type { SecurityStatus } from '../../transport/generated/gossipraft/SecurityStatus.ts';
-import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import { CallerTracker } from './caller-tracker.ts';
 import { MemberCertificates } from './member-certificates.ts';
 import { assertNeverRequired, updateRequireMarker } from './require-marker.ts';
@@ -86,8 +86,11 @@ export class ServerSecurity {
       eventLog.log('error', `cannot record the security mode in ${this.#directory}: ${error}`);
     }
     if (tls?.own !== undefined && tls !== previous?.tls) {
-      const trusted = tls.authorities.map(({ subject }) => `"${subject}"`).join(', ');
-      eventLog.log('info', `loaded the certificate ${tls.own.serial}; trusted CAs: ${trusted}`);
+      const trustedSubjects = tls.authorities.map(({ subject }) => `"${subject}"`).join(', ');
+      eventLog.log(
+        'info',
+        `loaded the certificate ${tls.own.serial}; trusted CAs: ${trustedSubjects}`,
+      );
     }
     if (mode !== (previous?.mode ?? 'off')) eventLog.log('info', `the security mode is "${mode}"`);
     if (mode === previous?.mode || mode === 'require' || isLoopback(this.#endpoint.host)) return;

@@ -41,11 +41,11 @@ export function toDecisionEvent(
 function findEndedInstances(before: ServicesState, after: ServicesState): ClusterEvent[] {
   if (after.instances === before.instances) return [];
   const changes = [...after.instances.differences(before.instances)];
-  const replaced = new Set(changes.map(change => change.before?.replaces));
+  const replacedIds = new Set(changes.map(change => change.before?.replaces));
   return changes.flatMap(({ before: old, after: current }) => {
     if (old === undefined) return [];
     if (current === undefined) {
-      const isMoved = replaced.has(old.id) || old.replaces !== undefined;
+      const isMoved = replacedIds.has(old.id) || old.replaces !== undefined;
       return isMoved || old.node === undefined ? [] : [toEndedEvent(old, 'it is no longer needed')];
     }
     const hasEnded = current.state === 'failed' || current.state === 'stopped';

@@ -48,11 +48,11 @@ export class ServiceReporter {
 
   /** Reports the changes made by the entry at `index`. */
   applied(index: number): void {
-    const before = this.#lastSeen;
+    const previousState = this.#lastSeen;
     const current = this.#refresh();
-    this.times?.applied(index, decisionsSince(before, current), this.#loadAgeMs(current));
-    if (current === before || index <= this.#replayEndIndex) return;
-    for (const event of serviceEvents(before, current)) this.#eventLog.emit(event);
+    this.times?.applied(index, decisionsSince(previousState, current), this.#loadAgeMs(current));
+    if (current === previousState || index <= this.#replayEndIndex) return;
+    for (const event of serviceEvents(previousState, current)) this.#eventLog.emit(event);
   }
 
   /** Adopts the state of an installed snapshot without logging events for it. */

@@ -35,7 +35,7 @@ export type ScrubberOptions = CheckedFiles & {
  */
 export class Scrubber {
   readonly #options: ScrubberOptions;
-  readonly #stopping = new AbortController();
+  readonly #stopController = new AbortController();
   readonly #corruptSnapshots = new Set<string>();
   #corruptSegments: LogCorruption[] = [];
   #corruptMetadata: string[] = [];
@@ -51,11 +51,11 @@ export class Scrubber {
   get damagedFiles(): readonly string[] {
     const { archive, log, sources } = this.#options;
     const gap = findJournalGap(sources);
-    const existing = log.files.map(file => file.path);
+    const existingPaths = log.files.map(file => file.path);
     return [
       ...archive.damagedFiles,
       ...(gap === undefined ? [] : [`entries-*-${gap.firstSeq}-${gap.lastSeq}-*.jrn`]),
-      ...this.#corruptSegments.map(({ path }) => path).filter(path => existing.includes(path)),
+      ...this.#corruptSegments.map(({ path }) => path).filter(path => existingPaths.includes(path)),
       ...this.#unreadableSnapshots(),
       ...this.#corruptMetadata,
     ].map(path => basename(path));
@@ -76,13 +76,13 @@ export class Scrubber {
   }
 
   async stop(): Promise<void> {
-    this.#stopping.abort();
+    this.#stopController.abort();
     await this.#running;
   }
 
   /** Starts `run` every `intervalMs`, or immediately if the previous pass took longer. */
   async #repeat(intervalMs: number, run: () => Promise<void>): Promise<void> {
-    const { signal } = this.#stopping;
+    const { signal } = this.#stopController;
     while (!signal.aborted) {
       const startedAt = performance.now();
       await run().catch(({ message }: Error) => {
@@ -95,7 +95,7 @@ export class Scrubber {
 
   /** Sleeps for `ms` milliseconds. Rejects if the server stops first. */
   #wait(ms: number): Promise<unknown> {
-    return after(ms, undefined, { ref: false, signal: this.#stopping.signal });
+    return after(ms, undefined, { ref: false, signal: this.#stopController.signal });
   }
 
   #warnOnce(text: string): void {
@@ -115,7 +115,7 @@ export class Scrubber {
   async #repairAll(): Promise<void> {
     const { archive, sources } = this.#options;
     for (const gap of archive.missing) {
-      if (this.#stopping.signal.aborted) return;
+      if (this.#stopController.signal.aborted) return;
       await this.#fill(gap, batches => archive.fill(gap, batches));
     }
     const gap = findJournalGap(sources);
@@ -134,7 +134,7 @@ export class Scrubber {
     );
     for (const source of peers()) {
       // A download that was cancelled by shutdown must not be retried on the next peer.
-      if (this.#stopping.signal.aborted) return;
+      if (this.#stopController.signal.aborted) return;
       const isFilled = await fill(source, gap, store).then(
         () => true,
         () => false,

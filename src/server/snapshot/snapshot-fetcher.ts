@@ -134,10 +134,11 @@ export class SnapshotFetcher {
   ): Promise<FetchedSnapshot> {
     const envelope = this.#options.envelope(source);
     const part = this.#part;
-    const resumed = part === undefined ? {} : { position: part.position, offset: part.sizeBytes };
+    const resumePoint =
+      part === undefined ? {} : { position: part.position, offset: part.sizeBytes };
     const call = client.fetchSnapshot({
       envelope: writeEnvelope(envelope),
-      ...resumed,
+      ...resumePoint,
       afterSeq: this.#options.archive.lastSeq,
       takesParts: true,
     });

@@ -56,11 +56,13 @@ const validateService = ({ name, after, mounts }: ServiceSpec, unit: Unit): Viol
   );
 
 function validateStartOrder(services: readonly ServiceSpec[]): Violation {
-  let waiting = services;
-  while (waiting.length > 0) {
-    const names = new Set(waiting.map(({ name }) => name));
-    waiting = waiting.filter(({ after }) => after.some(({ service }) => names.has(service)));
-    if (waiting.length === names.size) {
+  let pendingServices = services;
+  while (pendingServices.length > 0) {
+    const names = new Set(pendingServices.map(({ name }) => name));
+    pendingServices = pendingServices.filter(({ after }) =>
+      after.some(({ service }) => names.has(service)),
+    );
+    if (pendingServices.length === names.size) {
       return `content.services has a dependency cycle among ${[...names].join(', ')}`;
     }
   }

@@ -66,7 +66,7 @@ export class InvariantChecker {
   readonly #votes = new Map<string, NodeId>();
   readonly #firstAppends = new Map<string, FirstAppend>();
   /** The committed log, never compacted. Element 0 is the entry at index 1. */
-  readonly #committed: Entry[] = [];
+  readonly #committedLog: Entry[] = [];
   #lastCommitted: Position = noPosition;
   readonly #lastProgress = new Map<NodeId, { startCount: number; landmarks: ReplicaSample }>();
   readonly #checkedCommit = new Map<NodeId, { startCount: number; index: number }>();
@@ -91,7 +91,7 @@ export class InvariantChecker {
   }
 
   get committedCount(): number {
-    return this.#committed.length;
+    return this.#committedLog.length;
   }
 
   get lastAckedSeq(): number {
@@ -110,12 +110,12 @@ export class InvariantChecker {
     const [violation] = findViolations(replica);
     assertInvariant(violation === undefined, `${id}: ${violation}`);
     const progress = sampleReplica(replica);
-    const before = this.#lastProgress.get(id);
-    if (before?.startCount === startCount) {
-      const [regression] = findRegressions(before.landmarks, progress);
+    const lastProgress = this.#lastProgress.get(id);
+    if (lastProgress?.startCount === startCount) {
+      const [regression] = findRegressions(lastProgress.landmarks, progress);
       assertInvariant(regression === undefined, `${id}: ${regression}`);
       const isNewLeader =
-        before.landmarks.role !== 'leader' || before.landmarks.term < replica.term;
+        lastProgress.landmarks.role !== 'leader' || lastProgress.landmarks.term < replica.term;
       if (replica.role === 'leader' && isNewLeader) this.#checkElection(replica);
     } else if (replica.role === 'leader') this.#checkElection(replica);
     this.#lastProgress.set(id, { startCount, landmarks: progress });
@@ -187,7 +187,7 @@ export class InvariantChecker {
     this.#removedDirectories.set(directoryId, config.id);
     let index = Math.min(log.lastIndex, this.committedCount);
     for (; index > log.base.index; index -= 1) {
-      const entry = this.#committed[index - 1];
+      const entry = this.#committedLog[index - 1];
       if (entry === undefined || !hasPosition(log, entry)) continue;
       this.#assertDurableOn(getVoters(config), entry, `I13: after the removal of ${id},`);
       return;
@@ -206,9 +206,9 @@ export class InvariantChecker {
         entry !== undefined,
         `${server.id} committed entry ${index}, which is not in its log`,
       );
-      const previous = this.#committed[index - 1];
+      const previous = this.#committedLog[index - 1];
       if (previous === undefined) {
-        this.#committed.push(entry);
+        this.#committedLog.push(entry);
         this.#votersByIndex[index] = getVoters(replica.config);
         this.#assertOnMajority(entry, 'committed:');
         const { atMs } = this.#firstAppends.get(`${entry.term} ${entry.index}`) ?? { atMs: 0 };

@@ -27,7 +27,7 @@ export class JobChecker {
   /** The earliest time at which each claim may expire, by fencing token. */
   readonly #heldUntilMs = new Map<number, number>();
   /** The fencing token of each acknowledged completion, by job number. */
-  readonly #completed = new Map<number, number>();
+  readonly #completionTokens = new Map<number, number>();
   /** Fencing tokens of the claims that were delivered to a worker. */
   readonly #received = new Set<number>();
   /** Numbers of all jobs ever committed. */
@@ -39,8 +39,8 @@ export class JobChecker {
 
   /** Checks that the jobs acknowledged to a producer were committed. */
   checkAdded(numbers: readonly number[]): void {
-    const lost = numbers.find(number => !this.#committedJobs.has(number));
-    assertInvariant(lost === undefined, `job ${lost} was acknowledged but never committed`);
+    const lostJob = numbers.find(number => !this.#committedJobs.has(number));
+    assertInvariant(lostJob === undefined, `job ${lostJob} was acknowledged but never committed`);
   }
 
   /** Records claims delivered to a worker, which relies on their leases from now on. */
@@ -50,12 +50,12 @@ export class JobChecker {
 
   /** Records an acknowledged completion and checks that the job completes only once. */
   checkCompletion(number: number, token: number): void {
-    const other = this.#completed.get(number) ?? token;
+    const priorToken = this.#completionTokens.get(number) ?? token;
     assertInvariant(
-      other === token,
-      `job ${number} is completed under the tokens ${other} and ${token}`,
+      priorToken === token,
+      `job ${number} is completed under the tokens ${priorToken} and ${token}`,
     );
-    this.#completed.set(number, token);
+    this.#completionTokens.set(number, token);
   }
 
   /** Checks the job changes of a transaction whose entry the leader appended at `appendedAtMs`. */
@@ -91,8 +91,8 @@ export class JobChecker {
 
   /** Checks that a claim does not expire before its lease ends, even on the fastest clock. */
   #checkExpiry({ previous, current }: JobChange, appendedAtMs: number): void {
-    const last = current?.run.attempts.at(-1);
-    const isLost = last?.end === 'leaseExpired' && last.token === previous.run.token;
+    const lastAttempt = current?.run.attempts.at(-1);
+    const isLost = lastAttempt?.end === 'leaseExpired' && lastAttempt.token === previous.run.token;
     if (!isLost || previous.run.claim === undefined) return;
     const earlyMs = (this.#heldUntilMs.get(previous.run.token) ?? 0) - appendedAtMs;
     assertInvariant(
@@ -108,15 +108,15 @@ export class JobChecker {
       token > before.token,
       `job ${previous.number} was claimed with stale fencing token ${token}`,
     );
-    const all = [...getJobs(after).values()];
+    const allJobs = [...getJobs(after).values()];
     const isUnchanged = (job: JobRecord): boolean => getJobs(before).get(job.number) === job;
-    const duplicate = all.find(job => job.run.claim?.id === claim.id && isUnchanged(job));
+    const duplicate = allJobs.find(job => job.run.claim?.id === claim.id && isUnchanged(job));
     assertInvariant(
       duplicate === undefined,
       `claim ${claim.id} was served twice: jobs ${duplicate?.number} and ${previous.number}`,
     );
     if (!isNeverClaimed(previous)) return;
-    const first = all.find(
+    const first = allJobs.find(
       job =>
         job.queue === previous.queue &&
         job.group === previous.group &&
@@ -139,7 +139,7 @@ export class JobChecker {
 
   /** Checks that every job with an acknowledged completion is still done or was deleted. */
   check(draft: ModelDraft): void {
-    for (const [number, token] of this.#completed) {
+    for (const [number, token] of this.#completionTokens) {
       const job = getJobs(draft).get(number);
       const isStillDone = job === undefined || (job.state === 'done' && job.run.token === token);
       assertInvariant(

@@ -32,12 +32,14 @@ export function findJobTableMismatch(table: JobTable, draft: ModelDraft): string
 }
 
 function findTimerMismatch(jobs: readonly JobRecord[], table: JobTable): string | undefined {
-  const due = jobs.filter(job => job.dueAtMs > 0 || (isWaiting(job) && job.expiresAtMs > 0));
-  const scheduled = jobs.filter(job => job.startsAtMs > 0);
+  const jobsWithTimers = jobs.filter(
+    job => job.dueAtMs > 0 || (isWaiting(job) && job.expiresAtMs > 0),
+  );
+  const scheduledJobs = jobs.filter(job => job.startsAtMs > 0);
   const sizes = [table.deadlines.size, table.dates.size];
-  const matches = isDeepStrictEqual(sizes, [due.length, scheduled.length]);
+  const matches = isDeepStrictEqual(sizes, [jobsWithTimers.length, scheduledJobs.length]);
   return matches
     ? undefined
     : `the deadline and start-time heaps have sizes ${sizes}, expected ` +
-        `${due.length},${scheduled.length}`;
+        `${jobsWithTimers.length},${scheduledJobs.length}`;
 }

@@ -14,9 +14,9 @@ type ExpiredLease = { readonly renewals: number; readonly atMs: number };
  */
 export class LeaseChecker {
   readonly #clockDrift: number;
-  readonly #tracked = new Map<number, TrackedLease>();
+  readonly #trackedLeases = new Map<number, TrackedLease>();
   /** Leases that a leader has expired. */
-  readonly #expired = new Map<number, ExpiredLease>();
+  readonly #expiredLeases = new Map<number, ExpiredLease>();
 
   constructor(clockDrift: number) {
     this.#clockDrift = clockDrift;
@@ -31,16 +31,16 @@ export class LeaseChecker {
     for (const [lease, { renewals, ttlMs }] of leasesAfter) {
       if (leasesBefore.get(lease) === leasesAfter.get(lease)) continue;
       const earliestExpiryMs = this.#earliestExpiry(appendedAtMs, ttlMs);
-      this.#tracked.set(lease, { renewals, earliestExpiryMs });
+      this.#trackedLeases.set(lease, { renewals, earliestExpiryMs });
     }
     for (const [lease, { renewals }] of leasesBefore) {
       if (leasesAfter.has(lease) || !isLeaderTick) continue;
-      const { earliestExpiryMs } = this.#tracked.get(lease) ?? {
+      const { earliestExpiryMs } = this.#trackedLeases.get(lease) ?? {
         earliestExpiryMs: Number.POSITIVE_INFINITY,
       };
       const earlyMs = earliestExpiryMs - appendedAtMs;
       assertInvariant(earlyMs <= 0, `lease ${lease} expired ${earlyMs} ms too early`);
-      this.#expired.set(lease, { renewals, atMs: appendedAtMs });
+      this.#expiredLeases.set(lease, { renewals, atMs: appendedAtMs });
     }
     this.#checkDeadlines(after, appendedAtMs);
   }
@@ -63,19 +63,19 @@ export class LeaseChecker {
   /** Records an acknowledged keep-alive, which guarantees a full TTL from `fromMs`. */
   checkKeepAlive(lease: number, { ttlMs, renewals }: LeaseData, fromMs: number): void {
     const earliestExpiryMs = this.#earliestExpiry(fromMs, ttlMs);
-    const expired = this.#expired.get(lease);
+    const expired = this.#expiredLeases.get(lease);
     const isValid =
       expired === undefined || expired.renewals !== renewals || expired.atMs >= earliestExpiryMs;
     const earlyMs = earliestExpiryMs - (expired?.atMs ?? earliestExpiryMs);
     assertInvariant(isValid, `lease ${lease} expired ${earlyMs} ms too early after a keep-alive`);
-    const tracked = this.#tracked.get(lease);
+    const tracked = this.#trackedLeases.get(lease);
     if (tracked?.renewals !== renewals) return;
     tracked.earliestExpiryMs = Math.max(tracked.earliestExpiryMs, earliestExpiryMs);
   }
 
   /** Returns the earliest time at which the lease may expire, given the keep-alives so far. */
   earliestExpiryMs(lease: number): number {
-    return this.#tracked.get(lease)?.earliestExpiryMs ?? 0;
+    return this.#trackedLeases.get(lease)?.earliestExpiryMs ?? 0;
   }
 
   /** Returns when a TTL that starts at `fromMs` elapses on the fastest allowed clock. */

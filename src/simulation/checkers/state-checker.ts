@@ -112,10 +112,10 @@ export class StateChecker {
     if (!isTouched) return;
     const revision = getRevision(after);
     this.#keysByRevision[revision] = keysAfter;
-    const touched = [...new Set([...keysBefore.keys(), ...keysAfter.keys()])].sort((a, b) =>
+    const allKeys = [...new Set([...keysBefore.keys(), ...keysAfter.keys()])].sort((a, b) =>
       a < b ? -1 : 1,
     );
-    for (const key of touched) {
+    for (const key of allKeys) {
       const record = keysAfter.get(key);
       if (record !== keysBefore.get(key))
         this.#changes.push({ revision, key, value: record?.value });
@@ -254,14 +254,14 @@ export class StateChecker {
     const state = this.#log.at(index);
     assertInvariant(state !== undefined, `a keep-alive was served at uncommitted index ${index}`);
     for (const { lease, ttlMs } of leases) {
-      const granted = getLeases(state).get(lease);
-      const isValidTtl = ttlMs === 0 || ttlMs === granted?.ttlMs;
+      const grantedLease = getLeases(state).get(lease);
+      const isValidTtl = ttlMs === 0 || ttlMs === grantedLease?.ttlMs;
       assertInvariant(
         isValidTtl,
-        `lease ${lease} was kept alive for ${ttlMs} ms, expected ${granted?.ttlMs}`,
+        `lease ${lease} was kept alive for ${ttlMs} ms, expected ${grantedLease?.ttlMs}`,
       );
-      if (granted === undefined) continue;
-      if (ttlMs > 0) this.#leaseChecker.checkKeepAlive(lease, granted, fromMs);
+      if (grantedLease === undefined) continue;
+      if (ttlMs > 0) this.#leaseChecker.checkKeepAlive(lease, grantedLease, fromMs);
       else
         assertInvariant(
           nowMs >= earliestExpiryMs,

@@ -11,8 +11,8 @@ export class SimulatedArchive implements Archive {
   }
 
   get lastSeq(): number {
-    const last = this.#batches.at(-1);
-    return last === undefined ? 0 : last.firstSeq + last.count - 1;
+    const lastBatch = this.#batches.at(-1);
+    return lastBatch === undefined ? 0 : lastBatch.firstSeq + lastBatch.count - 1;
   }
 
   get throughIndex(): number {
@@ -20,9 +20,9 @@ export class SimulatedArchive implements Archive {
   }
 
   async add(batches: AsyncIterable<ArchivedBatch>, throughIndex: number): Promise<void> {
-    const added: ArchivedBatch[] = [];
-    for await (const batch of batches) added.push(batch);
-    this.#append(added, throughIndex);
+    const addedBatches: ArchivedBatch[] = [];
+    for await (const batch of batches) addedBatches.push(batch);
+    this.#append(addedBatches, throughIndex);
   }
 
   drop(): Promise<void> {
@@ -57,9 +57,9 @@ export class SimulatedArchive implements Archive {
     this.#append(other.#batches.filter(isMissing), throughIndex);
   }
 
-  #append(added: readonly ArchivedBatch[], throughIndex: number): void {
+  #append(addedBatches: readonly ArchivedBatch[], throughIndex: number): void {
     if (throughIndex <= this.#throughIndex) return;
-    this.#batches = [...this.#batches, ...added];
+    this.#batches = [...this.#batches, ...addedBatches];
     this.#throughIndex = throughIndex;
   }
 }

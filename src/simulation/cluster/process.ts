@@ -136,9 +136,9 @@ export class SimulatedProcess implements ProcessLifetime {
 
   resume(): void {
     this.isPaused = false;
-    const missed = this.#deferred;
+    const deferredTasks = this.#deferred;
     this.#deferred = [];
-    for (const callback of missed) callback();
+    for (const callback of deferredTasks) callback();
   }
 
   /**

@@ -64,12 +64,12 @@ export class ServerEndpoint {
   /** Opens a client session. Its ID is the index of the entry that opens it. */
   openSession(payload: Uint8Array, respond: (respond: ProposalOutcome) => void): void {
     this.#runIfAlive(({ host: { requests }, replica }) => {
-      const refused = (): void => respond({ type: 'refused', leader: replica.leader });
+      const respondRefused = (): void => respond({ type: 'refused', leader: replica.leader });
       requests.propose([payload], proposed => {
-        if (proposed.type !== 'appended') return refused();
+        if (proposed.type !== 'appended') return respondRefused();
         const session = proposed.position.index;
         return requests.appliedAt(proposed.position, isApplied =>
-          isApplied ? respond({ type: 'opened', session }) : refused(),
+          isApplied ? respond({ type: 'opened', session }) : respondRefused(),
         );
       });
     });
@@ -86,10 +86,10 @@ export class ServerEndpoint {
         unsubscribe();
         respond(outcome);
       };
-      const refused = (): void => end({ type: 'refused', leader: replica.leader });
+      const respondRefused = (): void => end({ type: 'refused', leader: replica.leader });
       const unsubscribe = requests.subscribe(session, {
         acknowledged: ack => ack.sequence === sequence && end({ type: 'acknowledged', ack }),
-        ended: refused,
+        ended: respondRefused,
       });
       const command = decodeCommand(payload);
       const reason = this.#checkAdmission(command);
@@ -97,7 +97,7 @@ export class ServerEndpoint {
       return dispatcher.propose(
         [payload],
         [command],
-        ({ type }) => type === 'appended' || refused(),
+        ({ type }) => type === 'appended' || respondRefused(),
       );
     });
   }
@@ -153,12 +153,12 @@ export class ServerEndpoint {
     const { states, appliedIndex: index } = applyLoop.state;
     const answer = executeQuery(states, 'jobs.claimed', { claim }, queries.view());
     const { stateChecker } = this.#env.checker;
-    const observed = { answer, index, by: this.#server.processName };
+    const observation = { answer, index, by: this.#server.processName };
     stateChecker.checkQuery(
       'jobs.claimed',
       { claim },
-      observed,
-      stateChecker.lastReadIndex(observed.by),
+      observation,
+      stateChecker.lastReadIndex(observation.by),
     );
     return answer.jobs;
   }

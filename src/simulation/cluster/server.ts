@@ -183,9 +183,9 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
     if (process === undefined) return;
     this.#hasPower = hasPower;
     const { pendingCount } = process.store;
-    const surviving = hasPower ? pendingCount : this.#random.below(pendingCount + 1);
-    if (surviving < pendingCount) this.#env.coverage.increment('unsynced writes lost');
-    process.end(surviving);
+    const survivingCount = hasPower ? pendingCount : this.#random.below(pendingCount + 1);
+    if (survivingCount < pendingCount) this.#env.coverage.increment('unsynced writes lost');
+    process.end(survivingCount);
     this.#clock.resume(this.#env.now());
     if (!hasPower) this.#clock.reboot();
     this.#process = undefined;

@@ -156,19 +156,24 @@ export function dispatch(
   for (const peer of replica.peers.values()) peer.confirmedAt = draft.nowMs as MonotonicMs;
   replica.heartbeatDeadline = (draft.nowMs + 1) as MonotonicMs;
   prepare(replica);
-  const before = sampleReplica(server.replica);
+  const sampleBefore = sampleReplica(server.replica);
   const effects = step(replica, event, draft.nowMs as MonotonicMs);
-  const next = { ...server, replica };
+  const nextServer = { ...server, replica };
   const messages: Message[] = [];
   const disk = { vote: server.vote, config: server.config, log: server.log };
-  for (const effect of effects) runEffect(draft, { ...next, ...disk }, effect, disk, messages);
-  draft.servers[serverIndex] = { ...next, ...disk };
+  for (const effect of effects)
+    runEffect(draft, { ...nextServer, ...disk }, effect, disk, messages);
+  draft.servers[serverIndex] = { ...nextServer, ...disk };
   const [violation] = [
     ...findViolations(replica),
-    ...findRegressions(before, sampleReplica(replica)),
+    ...findRegressions(sampleBefore, sampleReplica(replica)),
   ];
   assertInvariant(violation === undefined, `${replica.identity.id}: ${violation}`);
-  draft.history = recordHistory(draft.history, { ...next, ...disk }, before.commit.index);
+  draft.history = recordHistory(
+    draft.history,
+    { ...nextServer, ...disk },
+    sampleBefore.commit.index,
+  );
   return messages;
 }
 
@@ -212,12 +217,12 @@ function checkGossip(draft: StateDraft, server: ExploredServer, fact: Fact | und
   const { owner, term, vote } = fact;
   if (vote === undefined) return;
   const key = `${owner} ${term}`;
-  const other = draft.history.votes.get(key);
+  const priorVote = draft.history.votes.get(key);
   assertInvariant(
-    other === undefined || other === vote,
+    priorVote === undefined || priorVote === vote,
     `I10: ${owner} votes twice in term ${term}`,
   );
-  if (other !== undefined) return;
+  if (priorVote !== undefined) return;
   draft.history = { ...draft.history, votes: new Map(draft.history.votes).set(key, vote) };
 }
 

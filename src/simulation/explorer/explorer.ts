@@ -39,10 +39,10 @@ export type ExplorerReport = {
 };
 
 type Budget = Pick<ExplorerBounds, 'timeouts' | 'proposals' | 'crashes' | 'gossips'>;
-type Visited = {
+type SearchNode = {
   readonly state: ExploredState;
   readonly budget: Budget;
-  readonly parent: Visited | undefined;
+  readonly parent: SearchNode | undefined;
   readonly action: string;
 };
 type Action = {
@@ -54,31 +54,31 @@ type Action = {
 /** Explores breadth-first, so that a counterexample is as short as possible. */
 export function explore(bounds: ExplorerBounds, start: readonly string[] = []): ExplorerReport {
   const root = replay(start, bounds);
-  const seen = new Set([stateKey(root.state, root.budget)]);
-  let frontier: Visited[] = [root];
+  const seenStateKeys = new Set([stateKey(root.state, root.budget)]);
+  let frontier: SearchNode[] = [root];
   let depth = 0;
-  while (frontier.length > 0 && seen.size < bounds.statesMax) {
+  while (frontier.length > 0 && seenStateKeys.size < bounds.statesMax) {
     depth += 1;
-    const next: Visited[] = [];
+    const nextFrontier: SearchNode[] = [];
     for (const visited of frontier) {
-      const violation = expand(visited, bounds, seen, next);
+      const violation = expand(visited, bounds, seenStateKeys, nextFrontier);
       if (violation !== undefined)
-        return { states: seen.size, depth, isComplete: false, violation };
-      if (seen.size >= bounds.statesMax) break;
+        return { states: seenStateKeys.size, depth, isComplete: false, violation };
+      if (seenStateKeys.size >= bounds.statesMax) break;
     }
-    frontier = next;
+    frontier = nextFrontier;
   }
-  const isComplete = seen.size < bounds.statesMax;
-  return { states: seen.size, depth, isComplete, violation: undefined };
+  const isComplete = seenStateKeys.size < bounds.statesMax;
+  return { states: seenStateKeys.size, depth, isComplete, violation: undefined };
 }
 
 /**
  * Runs the named actions from the initial state and returns the result. They do not count toward
  * the exploration limits. Throws if an action is not possible in its state.
  */
-function replay(names: readonly string[], bounds: ExplorerBounds): Visited {
+function replay(names: readonly string[], bounds: ExplorerBounds): SearchNode {
   const ampleBudget = { timeouts: 9, proposals: 9, crashes: 9, gossips: 9 };
-  let visited: Visited = {
+  let visited: SearchNode = {
     state: initialState(),
     budget: ampleBudget,
     parent: undefined,
@@ -98,10 +98,10 @@ function replay(names: readonly string[], bounds: ExplorerBounds): Visited {
 
 /** Adds the unvisited successors of a state to `next`. Returns the first violation, if any. */
 function expand(
-  visited: Visited,
+  visited: SearchNode,
   bounds: ExplorerBounds,
-  seen: Set<string>,
-  next: Visited[],
+  seenStateKeys: Set<string>,
+  nextFrontier: SearchNode[],
 ): ExplorerReport['violation'] {
   for (const action of listActions(visited.state, visited.budget)) {
     const outcome = attempt(visited, action, bounds);
@@ -109,23 +109,23 @@ function expand(
       return { text: outcome.violation, path: [...pathTo(visited), action.name] };
     }
     const key = stateKey(outcome.state, outcome.budget);
-    if (seen.has(key)) continue;
-    seen.add(key);
-    next.push(outcome);
+    if (seenStateKeys.has(key)) continue;
+    seenStateKeys.add(key);
+    nextFrontier.push(outcome);
   }
   return undefined;
 }
 
 function attempt(
-  parent: Visited,
+  parent: SearchNode,
   action: Action,
   { inFlightMax }: ExplorerBounds,
-): Visited | { violation: string } {
+): SearchNode | { violation: string } {
   const draft = createDraft(parent.state);
   draft.nowMs += 1;
   try {
-    const sent = action.run(draft).filter(({ body }) => !isHeartbeatTraffic(body.type));
-    draft.inFlight = [...draft.inFlight, ...sent].slice(-inFlightMax);
+    const sentMessages = action.run(draft).filter(({ body }) => !isHeartbeatTraffic(body.type));
+    draft.inFlight = [...draft.inFlight, ...sentMessages].slice(-inFlightMax);
     return { state: draft, budget: action.budget, parent, action: action.name };
   } catch (error) {
     const isViolation =
@@ -142,9 +142,9 @@ function attempt(
 const isHeartbeatTraffic = (type: Message['body']['type']): boolean =>
   type === 'heartbeat' || type === 'heartbeatReply' || type === 'updatePositionReply';
 
-function pathTo(visited: Visited): string[] {
+function pathTo(visited: SearchNode): string[] {
   const path: string[] = [];
-  for (let at: Visited | undefined = visited; at?.parent !== undefined; at = at.parent) {
+  for (let at: SearchNode | undefined = visited; at?.parent !== undefined; at = at.parent) {
     path.unshift(at.action);
   }
   return path;
@@ -167,17 +167,17 @@ function listServerActions(
   budget: Budget,
 ): Action[] {
   const { role } = server.replica;
-  const others = servers.map((_, other) => other).filter(other => other !== index);
+  const peerIndexes = servers.map((_, other) => other).filter(other => other !== index);
   const actions: Action[] = [];
   if (server.log !== server.durable) {
     actions.push({ name: `sync ${index}`, budget, run: draft => sync(draft, index) });
   }
   if (budget.timeouts > 0 && role !== 'leader') {
-    actions.push(...others.map(other => campaign(index, other, budget)));
+    actions.push(...peerIndexes.map(other => campaign(index, other, budget)));
   }
   if (budget.proposals > 0 && role === 'leader') actions.push(propose(index, budget));
   if (budget.crashes > 0) actions.push(crash(index, budget));
-  if (budget.gossips > 0) actions.push(...others.map(other => gossip(index, other, budget)));
+  if (budget.gossips > 0) actions.push(...peerIndexes.map(other => gossip(index, other, budget)));
   return actions;
 }
 
@@ -246,8 +246,8 @@ const gossip = (from: number, to: number, budget: Budget): Action => ({
   run: draft => {
     const peer = draft.servers[to]?.replica.identity.id;
     if (peer === undefined) return [];
-    const sent = dispatch(draft, from, { type: 'connected', peer });
-    return sent.flatMap(message =>
+    const sentMessages = dispatch(draft, from, { type: 'connected', peer });
+    return sentMessages.flatMap(message =>
       message.body.type === 'heartbeat' && message.envelope.to === peer
         ? dispatch(draft, to, { type: 'message', message })
         : [message],

@@ -245,10 +245,10 @@ export class FaultInjector {
     const groups = Math.floor(chance * 2 ** this.#servers.length);
     const isInSecond = (server: SimulatedServer): boolean =>
       ((groups >> this.#servers.indexOf(server)) & 1) === 1;
-    const first = this.#servers.filter(server => !isInSecond(server));
+    const firstGroup = this.#servers.filter(server => !isInSecond(server));
     const second = this.#servers.filter(isInSecond);
     return this.#blockLinks(
-      first.flatMap(node => second.flatMap(peer => bothDirections(node, peer))),
+      firstGroup.flatMap(node => second.flatMap(peer => bothDirections(node, peer))),
     );
   }
 

@@ -23,8 +23,8 @@ export function createFaultPlan(options: SimulationOptions): Fault[] {
     plan.push(randomFault(kinds, options, random, atMs));
     atMs += random.between(0.2, 1.8) * faultIntervalMs;
   }
-  const added = rareKinds.filter(kind => faultKinds.includes(kind));
-  return [...plan, ...added.flatMap(kind => planAttempts(kind, options))].sort(
+  const enabledRareKinds = rareKinds.filter(kind => faultKinds.includes(kind));
+  return [...plan, ...enabledRareKinds.flatMap(kind => planAttempts(kind, options))].sort(
     (a, b) => a.atMs - b.atMs,
   );
 }

@@ -16,7 +16,7 @@ export type Specification<State, Operation> = {
    * Returns the state after the operation, or undefined if its result is impossible in this state.
    * The operation takes effect by `beforeMs`, the earliest return that is not yet linearized.
    */
-  step(state: State, timed: Timed<Operation>, beforeMs: number): State | undefined;
+  step(state: State, timedOperation: Timed<Operation>, beforeMs: number): State | undefined;
   /**
    * Returns the states reachable by `beforeMs` without a client operation, such as by lease expiry.
    */
@@ -96,10 +96,10 @@ class Search<State, Operation> {
   readonly #stepsMax: number;
   readonly #head: Node;
   readonly #choices: Choice<State>[] = [];
-  readonly #linearized: Uint32Array;
+  readonly #linearizedBitset: Uint32Array;
   readonly #hashes: Int32Array;
   /** The visited combinations of a state and a set of linearized operations. */
-  readonly #visited = new Map<string, Uint32Array[]>();
+  readonly #visitedStates = new Map<string, Uint32Array[]>();
   #hash = 0;
   #state: State;
   /** The number of completed operations that are not yet linearized. */
@@ -119,7 +119,7 @@ class Search<State, Operation> {
     this.#stepsMax = stepsMax;
     this.#state = spec.initial;
     this.#head = buildEventList(operations);
-    this.#linearized = new Uint32Array(Math.ceil(operations.length / 32));
+    this.#linearizedBitset = new Uint32Array(Math.ceil(operations.length / 32));
     this.#hashes = createHashes(operations.length);
     this.#remaining = operations.filter(({ returnedAt }) => returnedAt !== undefined).length;
   }
@@ -178,15 +178,15 @@ class Search<State, Operation> {
 
   /** Linearizes the operation next, unless that is impossible or was already tried. */
   #tryLinearize(call: Node): boolean {
-    const timed = this.#operations[call.index];
-    if (timed === undefined) return false;
-    const after = this.#spec.step(this.#state, timed, this.#beforeMs);
+    const timedOperation = this.#operations[call.index];
+    if (timedOperation === undefined) return false;
+    const after = this.#spec.step(this.#state, timedOperation, this.#beforeMs);
     if (after === undefined) return false;
     const isSame = after === this.#state || this.#stateKey(after) === this.#stateKey(this.#state);
-    const hasReturned = timed.returnedAt !== undefined;
+    const hasReturned = timedOperation.returnedAt !== undefined;
     // An operation that never returned and changes nothing can be treated as not executed.
     if (isSame && !hasReturned) return false;
-    const isReadOnly = isSame && this.#spec.isReadOnly(timed.operation);
+    const isReadOnly = isSame && this.#spec.isReadOnly(timedOperation.operation);
     this.#toggleLinearized(call.index);
     if (!isReadOnly && !this.#markVisited(after)) {
       this.#toggleLinearized(call.index);
@@ -204,9 +204,9 @@ class Search<State, Operation> {
    * `from` is the first candidate to try.
    */
   #trySpontaneous(from: number): boolean {
-    const all = this.#spec.spontaneousSteps(this.#state, this.#beforeMs);
-    for (let index = from; index < all.length; index += 1) {
-      const after = all[index] as State;
+    const spontaneousSteps = this.#spec.spontaneousSteps(this.#state, this.#beforeMs);
+    for (let index = from; index < spontaneousSteps.length; index += 1) {
+      const after = spontaneousSteps[index] as State;
       if (!this.#markVisited(after)) continue;
       this.#choices.push({ type: 'spontaneous', index, stateBefore: this.#state });
       this.#state = after;
@@ -238,7 +238,7 @@ class Search<State, Operation> {
 
   #toggleLinearized(index: number): void {
     const word = index >> 5;
-    this.#linearized[word] = (this.#linearized[word] ?? 0) ^ (1 << (index & 31));
+    this.#linearizedBitset[word] = (this.#linearizedBitset[word] ?? 0) ^ (1 << (index & 31));
     this.#hash ^= this.#hashes[index] ?? 0;
   }
 
@@ -248,15 +248,15 @@ class Search<State, Operation> {
 
   #markVisited(state: State): boolean {
     const key = `${this.#hash} ${this.#stateKey(state)}`;
-    const visitedSets = this.#visited.get(key);
+    const visitedSets = this.#visitedStates.get(key);
     if (visitedSets === undefined) {
-      this.#visited.set(key, [this.#linearized.slice()]);
+      this.#visitedStates.set(key, [this.#linearizedBitset.slice()]);
       return true;
     }
     const isSame = (set: Uint32Array): boolean =>
-      set.every((word, index) => word === this.#linearized[index]);
+      set.every((word, index) => word === this.#linearizedBitset[index]);
     if (visitedSets.some(isSame)) return false;
-    visitedSets.push(this.#linearized.slice());
+    visitedSets.push(this.#linearizedBitset.slice());
     return true;
   }
 }

@@ -14,12 +14,12 @@ type PendingOperation = {
 
 /** Records single-key operations for the linearizability check. */
 export class KeyHistory {
-  readonly #completed: KeyOperation[] = [];
-  readonly #pending = new Set<PendingOperation>();
+  readonly #completedOperations: KeyOperation[] = [];
+  readonly #pendingOperations = new Set<PendingOperation>();
   #time = 0;
 
   get size(): number {
-    return this.#completed.length;
+    return this.#completedOperations.length;
   }
 
   /** Returns a unique, increasing logical timestamp. */
@@ -31,9 +31,9 @@ export class KeyHistory {
   /** Records the start of a write and returns a function that records its result. */
   begin(key: string, operation: RegisterAction): (done: RegisterAction) => void {
     const pending = { key, calledAt: this.now(), operation };
-    this.#pending.add(pending);
+    this.#pendingOperations.add(pending);
     return done => {
-      if (this.#pending.delete(pending)) this.#add({ ...pending, operation: done });
+      if (this.#pendingOperations.delete(pending)) this.#add({ ...pending, operation: done });
     };
   }
 
@@ -43,8 +43,8 @@ export class KeyHistory {
   }
 
   check(): void {
-    const pending = [...this.#pending].map(item => ({ ...item, returnedAt: undefined }));
-    const verdict = checkKeys([...this.#completed, ...pending]);
+    const pending = [...this.#pendingOperations].map(item => ({ ...item, returnedAt: undefined }));
+    const verdict = checkKeys([...this.#completedOperations, ...pending]);
     const detail = 'key' in verdict ? ` (key ${verdict.key}): ${verdict.detail}` : '';
     assertInvariant(
       verdict.type === 'linearizable',
@@ -53,6 +53,6 @@ export class KeyHistory {
   }
 
   #add(operation: PendingOperation): void {
-    this.#completed.push({ ...operation, returnedAt: this.now() });
+    this.#completedOperations.push({ ...operation, returnedAt: this.now() });
   }
 }

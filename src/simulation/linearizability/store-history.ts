@@ -7,8 +7,8 @@ type PendingOperation = { readonly calledAt: number; readonly operation: StoreTr
 
 /** Records key and lease operations for the linearizability check. It must include all writers. */
 export class StoreHistory {
-  readonly #completed: Timed<StoreOperation>[] = [];
-  readonly #pending = new Set<PendingOperation>();
+  readonly #completedOperations: Timed<StoreOperation>[] = [];
+  readonly #pendingOperations = new Set<PendingOperation>();
   /** The IDs of the leases whose grant was acknowledged. */
   readonly #leases: number[] = [];
   #newestRevision = 0;
@@ -21,7 +21,7 @@ export class StoreHistory {
   }
 
   get size(): number {
-    return this.#completed.length;
+    return this.#completedOperations.length;
   }
 
   get leases(): readonly number[] {
@@ -39,12 +39,12 @@ export class StoreHistory {
 
   toString(): string {
     const counts = new Map<string, number>();
-    for (const { operation } of this.#completed) {
+    for (const { operation } of this.#completedOperations) {
       const kind = classify(operation);
       counts.set(kind, (counts.get(kind) ?? 0) + 1);
     }
     const parts = [...counts].sort(([a], [b]) => (a < b ? -1 : 1)).map(entry => entry.join(' '));
-    return `${this.size} operations (${parts.join(', ')}), ${this.#pending.size} of unknown outcome`;
+    return `${this.size} operations (${parts.join(', ')}), ${this.#pendingOperations.size} of unknown outcome`;
   }
 
   /**
@@ -59,13 +59,13 @@ export class StoreHistory {
       calledAt: this.#now(),
       operation: { ...request, told: undefined },
     };
-    this.#pending.add(pending);
+    this.#pendingOperations.add(pending);
     return {
       done: result => {
-        if (!this.#pending.delete(pending)) return;
+        if (!this.#pendingOperations.delete(pending)) return;
         this.record(pending.calledAt, { ...pending.operation, told: result });
       },
-      rejected: () => void this.#pending.delete(pending),
+      rejected: () => void this.#pendingOperations.delete(pending),
     };
   }
 
@@ -73,13 +73,16 @@ export class StoreHistory {
     if (operation.type === 'grant') this.#leases.push(operation.lease);
     const { revision = 0 } = operation.type === 'range' ? operation : {};
     this.#newestRevision = Math.max(this.#newestRevision, revision);
-    this.#completed.push({ calledAt, returnedAt: this.#now(), operation });
+    this.#completedOperations.push({ calledAt, returnedAt: this.#now(), operation });
   }
 
   /** Returns all completed and pending operations, in no particular order. */
   operations(): readonly Timed<StoreOperation>[] {
-    const pending = [...this.#pending].map(entry => ({ ...entry, returnedAt: undefined }));
-    return [...this.#completed, ...pending];
+    const pending = [...this.#pendingOperations].map(entry => ({
+      ...entry,
+      returnedAt: undefined,
+    }));
+    return [...this.#completedOperations, ...pending];
   }
 
   getVerdict(stepsMax?: number): HistoryVerdict {

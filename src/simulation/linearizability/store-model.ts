@@ -58,8 +58,8 @@ export class StoreSpecification implements Specification<StoreState, StoreOperat
       case 'grant': {
         const { lease, ttlMs } = operation;
         if (lease <= state.lastLease) return undefined;
-        const granted = { ttlMs, ...this.#newLease(calledAt, ttlMs) };
-        const leases = new Map(state.leases).set(lease, granted);
+        const grantedLease = { ttlMs, ...this.#newLease(calledAt, ttlMs) };
+        const leases = new Map(state.leases).set(lease, grantedLease);
         return createState({ ...state, leases, lastLease: lease });
       }
       case 'keepAlive':
@@ -233,13 +233,13 @@ function expireObservedLeases(
   operation: StoreOperation,
   beforeMs: number,
 ): StoreState {
-  const expired = findEndedLeases(operation).filter(lease => {
+  const expiredLeases = findEndedLeases(operation).filter(lease => {
     const { earliestExpiryMs = Number.POSITIVE_INFINITY } = state.leases.get(lease) ?? {};
     return earliestExpiryMs <= beforeMs && !hasAttachedKeys(state, lease);
   });
-  if (expired.length === 0) return state;
+  if (expiredLeases.length === 0) return state;
   const draft = new StoreDraft(state);
-  for (const lease of expired) draft.endLease(lease);
+  for (const lease of expiredLeases) draft.endLease(lease);
   return draft.commit();
 }
 

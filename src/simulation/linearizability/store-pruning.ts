@@ -3,7 +3,7 @@ import type { StoreOperation, StoreTransaction } from './store-operations.ts';
 import { hasCount, hasRows, type StoreState } from './store-state.ts';
 
 type Range = Extract<StoreOperation, { readonly type: 'range' }>;
-type Written = { readonly key: string; readonly value: string };
+type KeyWrite = { readonly key: string; readonly value: string };
 
 /**
  * Indexes all responses in a history by revision, so that the search can prune a branch as soon as
@@ -13,7 +13,7 @@ export class SearchPruner {
   /** Revisions created by acknowledged writes. */
   readonly #ackedRevisions = new Set<number>();
   /** The values that readers observed, by the revision that wrote them. */
-  readonly #written = new Map<number, Written[]>();
+  readonly #writesByRevision = new Map<number, KeyWrite[]>();
   /** Range read results, by revision. */
   readonly #ranges = new Map<number, Range[]>();
   /** For each revision, the number of non-writing operations that reported it as current. */
@@ -61,7 +61,7 @@ export class SearchPruner {
   }
 
   #matchesWrites({ keys, revision }: StoreState): boolean {
-    for (const { key, value } of this.#written.get(revision) ?? []) {
+    for (const { key, value } of this.#writesByRevision.get(revision) ?? []) {
       const stored = keys.get(key);
       if (stored?.value !== value || stored.revision !== revision) return false;
     }
@@ -94,7 +94,7 @@ export class SearchPruner {
       if (!isPast) this.#countRead(revision);
     }
     for (const { key, value, revision } of range.rows ?? []) {
-      getOrCreateList(this.#written, revision).push({ key, value });
+      getOrCreateList(this.#writesByRevision, revision).push({ key, value });
       // Only values written by a put are unique. An add may produce the same sum twice.
       if (puts.has(`${key}=${value}`)) this.#revisionByValue.set(`${key}=${value}`, revision);
     }

@@ -103,7 +103,7 @@ export const markObserved = (state: StoreState): StoreState =>
 export class StoreDraft {
   readonly keys: Map<string, Key>;
   readonly leases: Map<number, Lease>;
-  readonly #before: StoreState;
+  readonly #initialState: StoreState;
   readonly #revision: number;
   #privateLeaseCount = 0;
   #hasChanged = false;
@@ -112,7 +112,7 @@ export class StoreDraft {
   constructor(before: StoreState) {
     this.keys = new Map(before.keys);
     this.leases = new Map(before.leases);
-    this.#before = before;
+    this.#initialState = before;
     this.#revision = before.revision + 1;
   }
 
@@ -154,9 +154,15 @@ export class StoreDraft {
   }
 
   commit(): StoreState {
-    if (!this.#hasNewRevision && !this.#hasChanged) return markObserved(this.#before);
+    if (!this.#hasNewRevision && !this.#hasChanged) return markObserved(this.#initialState);
     const { keys, leases } = this;
-    const newest = this.#hasNewRevision ? { revision: this.#revision, looks: 0 } : {};
-    return createState({ ...this.#before, keys, leases, ...newest, ended: undefined });
+    const revisionFields = this.#hasNewRevision ? { revision: this.#revision, looks: 0 } : {};
+    return createState({
+      ...this.#initialState,
+      keys,
+      leases,
+      ...revisionFields,
+      ended: undefined,
+    });
   }
 }

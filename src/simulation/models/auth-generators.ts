@@ -20,7 +20,7 @@ export const randomTokenId = (random: Random): string => `t${random.below(12)}`;
  * Generates a random auth operation. It uses only a few names, so that operations often conflict.
  */
 export function randomAuthOperation(random: Random): Operation {
-  const some = <Item>(items: readonly [Item, ...Item[]], max: number): Item[] =>
+  const pickSome = <Item>(items: readonly [Item, ...Item[]], max: number): Item[] =>
     Array.from({ length: random.below(max + 1) }, () => random.pick(items));
   const [name, role, id] = [random.pick(userNames), random.pick(roleNames), randomTokenId(random)];
   const hash = `hash-${id}`;
@@ -28,10 +28,10 @@ export function randomAuthOperation(random: Random): Operation {
   const certificate = { serial: `${random.below(4)}`, name, expiresAtMs: 0 };
   if (random.chance(0.75)) {
     return random.pick<Operation>([
-      { op: 'auth.addUser', name, roles: some(roleNames, 2) },
-      { op: 'auth.changeUser', name, add: some(roleNames, 1), remove: some(roleNames, 1) },
-      { op: 'auth.putRole', name: role, grants: some(grants, 3) },
-      { op: 'auth.changeRole', name: role, add: some(grants, 1), remove: some(grants, 1) },
+      { op: 'auth.addUser', name, roles: pickSome(roleNames, 2) },
+      { op: 'auth.changeUser', name, add: pickSome(roleNames, 1), remove: pickSome(roleNames, 1) },
+      { op: 'auth.putRole', name: role, grants: pickSome(grants, 3) },
+      { op: 'auth.changeRole', name: role, add: pickSome(grants, 1), remove: pickSome(grants, 1) },
       { op: 'auth.createToken', id, hash, user: name, label: '', ttlMs },
     ]);
   }

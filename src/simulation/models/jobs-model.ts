@@ -65,8 +65,8 @@ export function addJob(draft: ModelDraft, request: NewJob, index: number): numbe
   const { nowMs, wallMs } = draft.at;
   const number = draft.nextToken();
   const { maxJobs = Number.POSITIVE_INFINITY, priority = 500 } = getQueueSettings(draft, queue);
-  const live = listJobs(draft).filter(job => job.queue === queue && !isFinished(job));
-  draft.demand(live.length < maxJobs, `queueAtLimit ${maxJobs}`);
+  const liveJobs = listJobs(draft).filter(job => job.queue === queue && !isFinished(job));
+  draft.demand(liveJobs.length < maxJobs, `queueAtLimit ${maxJobs}`);
   const flow = resolveFlow(draft, request, index);
   const startsLaterMs = startsAtMs > wallMs ? startsAtMs : 0;
   const isBlocked = (flow?.open.length ?? 0) > 0;
@@ -107,16 +107,16 @@ function addAll(draft: ModelDraft, jobs: readonly NewJob[]) {
 
 /** Returns the next job to claim from a queue, or undefined if none is available. */
 function findNextJob(draft: ModelDraft, queue: string): JobRecord | undefined {
-  const all = listJobs(draft).filter(job => job.queue === queue);
-  const claimed = all.filter(({ state }) => state === 'claimed');
+  const queueJobs = listJobs(draft).filter(job => job.queue === queue);
+  const claimed = queueJobs.filter(({ state }) => state === 'claimed');
   const { isPaused, concurrency, groupConcurrency, rate } = getQueueSettings(draft, queue);
   if (isPaused || claimed.length >= (concurrency ?? Number.POSITIVE_INFINITY)) return undefined;
   const { window } = getJobsData(draft).queues.get(queue) ?? {};
   const isRateExhausted = rate !== undefined && window !== undefined && window.count >= rate.count;
   if (isRateExhausted && window.sinceMs + rate.perMs > draft.at.nowMs) return undefined;
-  const eligible = all.filter(({ state, group }) => {
-    const running = claimed.filter(item => item.group === group).length;
-    return state === 'ready' && running < (groupConcurrency ?? Number.POSITIVE_INFINITY);
+  const eligible = queueJobs.filter(({ state, group }) => {
+    const runningCount = claimed.filter(item => item.group === group).length;
+    return state === 'ready' && runningCount < (groupConcurrency ?? Number.POSITIVE_INFINITY);
   });
   const topPriority = Math.max(...eligible.map(({ priority }) => priority));
   const first = sortInQueueOrder(eligible.filter(({ priority }) => priority === topPriority));
@@ -168,10 +168,10 @@ function claimJob(
   const claimedRun = { ...run, attempt: run.attempt + 1, token, claim };
   transition(draft, job, { state: 'claimed', place: token, dueAtMs, run: claimedRun });
   const { lastServed, queues } = getJobsData(draft);
-  const others = listJobs(draft).filter(
+  const otherJobs = listJobs(draft).filter(
     item => item.queue === queue && item.group !== job.group && isReadyOrClaimed(item),
   );
-  if (others.length > 0) {
+  if (otherJobs.length > 0) {
     draft.change<JobsData>('jobs', { lastServed: withKey(lastServed, groupKey(job), token) });
   }
   const existing = queues.get(queue);
@@ -218,13 +218,18 @@ function settleEndedClaim(
   job: JobRecord,
   request: SettleRequest,
 ): 'accepted' | 'cancelled' | 'stale' {
-  const last = job.run.attempts.at(-1);
-  const isLast = last?.token === request.token;
-  if (isLast && last.end === 'cancelled') return 'cancelled';
+  const lastAttempt = job.run.attempts.at(-1);
+  const isLast = lastAttempt?.token === request.token;
+  if (isLast && lastAttempt.end === 'cancelled') return 'cancelled';
   const isRepeat = {
     complete:
-      isLast && last.end === 'done' && (request as { result?: string }).result === job.run.result,
-    fail: isLast && last.end === 'failed' && (request as { error?: string }).error === last.error,
+      isLast &&
+      lastAttempt.end === 'done' &&
+      (request as { result?: string }).result === job.run.result,
+    fail:
+      isLast &&
+      lastAttempt.end === 'failed' &&
+      (request as { error?: string }).error === lastAttempt.error,
     release: !isLast,
     heartbeat: false,
   };
@@ -356,8 +361,11 @@ export const jobsModel: MachineModel<'jobs'> = {
       const matching = sortInQueueOrder(
         listJobs(draft).filter(job => job.queue === queue && job.state === state),
       );
-      const old = matching.filter(job => draft.at.wallMs - job.changedAtMs >= olderThanMs);
-      return { count: old.filter(job => jobActions[action](draft, job)).length, next: undefined };
+      const oldJobs = matching.filter(job => draft.at.wallMs - job.changedAtMs >= olderThanMs);
+      return {
+        count: oldJobs.filter(job => jobActions[action](draft, job)).length,
+        next: undefined,
+      };
     },
     'jobs.finish': (draft, { id, token, result }) => {
       const job = findJob(draft, id);

@@ -64,9 +64,9 @@ export function writeKey(
 ): KeyData {
   touch(draft, {});
   const { keys } = getKeysData(draft);
-  const before = keys.get(key);
+  const previousRecord = keys.get(key);
   const modRevision = getRevision(draft);
-  const { version = 0, createRevision = modRevision } = before ?? {};
+  const { version = 0, createRevision = modRevision } = previousRecord ?? {};
   const record = { ...fields, version: version + 1, createRevision, modRevision };
   touch(draft, { keys: withKey(keys, key, record), touched: touchedWith(draft, [key]) });
   return record;

@@ -150,8 +150,8 @@ export const keysModel: MachineModel<'keys'> = {
   },
   due: () => undefined,
   leaseEnded: (draft, lease) => {
-    const all = listRows(getKeysData(draft).keys, { start: '', end: '' });
-    const attached = all.filter(([, record]) => record.lease === lease);
+    const allRows = listRows(getKeysData(draft).keys, { start: '', end: '' });
+    const attached = allRows.filter(([, record]) => record.lease === lease);
     removeKeys(
       draft,
       attached.map(([key]) => key),
@@ -242,8 +242,10 @@ function randomPut(random: Random, context: GeneratorContext): Operation {
 
 /** Usually returns the lock's current fencing token, and otherwise a random token. */
 function randomToken(random: Random, { draft }: GeneratorContext, lock: string): number {
-  const held = getKeysData(draft).locks.get(lock);
-  return held !== undefined && random.chance(0.7) ? held.token : random.below(draft.token + 2);
+  const heldLock = getKeysData(draft).locks.get(lock);
+  return heldLock !== undefined && random.chance(0.7)
+    ? heldLock.token
+    : random.below(draft.token + 2);
 }
 
 function randomLockOperation(random: Random, context: GeneratorContext): Operation {

@@ -80,10 +80,10 @@ export function renewLease(draft: ModelDraft, lease: number, ttlMs?: number): vo
 
 /** Removes all the given leases before notifying the other models. Returns how many existed. */
 export function endLeases(draft: ModelDraft, leases: readonly number[]): number {
-  const ending = [...new Set(leases)].filter(lease => getLeases(draft).has(lease));
-  for (const lease of ending) put(draft, lease, undefined);
-  for (const lease of ending.sort((a, b) => a - b)) draft.leaseEnded(lease);
-  return ending.length;
+  const leasesToEnd = [...new Set(leases)].filter(lease => getLeases(draft).has(lease));
+  for (const lease of leasesToEnd) put(draft, lease, undefined);
+  for (const lease of leasesToEnd.sort((a, b) => a - b)) draft.leaseEnded(lease);
+  return leasesToEnd.length;
 }
 
 export function endPrivateLease(draft: ModelDraft, lease: number): void {
@@ -92,8 +92,8 @@ export function endPrivateLease(draft: ModelDraft, lease: number): void {
 
 /** Usually returns a live lease ID, and occasionally an expired or unknown one. */
 export function randomLease(random: Random, { draft }: GeneratorContext): number {
-  const live = [...getLeases(draft).keys()];
-  return live[random.below(live.length + 1)] ?? 1 + random.below(draft.token + 1);
+  const liveLeases = [...getLeases(draft).keys()];
+  return liveLeases[random.below(liveLeases.length + 1)] ?? 1 + random.below(draft.token + 1);
 }
 
 const toLeaseInfo = ([lease, { ttlMs, isPrivate }]: readonly [number, LeaseData]) => ({
@@ -114,13 +114,13 @@ export const leasesModel: MachineModel<'leases'> = {
     },
     'leases.expire': (draft, { leases }) => {
       const granted = getLeases(draft);
-      const unrenewed = leases.filter(
+      const unrenewedLeases = leases.filter(
         entry => granted.get(entry.lease)?.renewals === entry.renewals,
       );
       return {
         ended: endLeases(
           draft,
-          unrenewed.map(entry => entry.lease),
+          unrenewedLeases.map(entry => entry.lease),
         ),
       };
     },
@@ -133,12 +133,12 @@ export const leasesModel: MachineModel<'leases'> = {
       draft,
       { start, limit }: { readonly start: number; readonly limit: number },
     ) => {
-      const all = [...getLeases(draft)].sort(([a], [b]) => a - b);
-      const rest = all.filter(([lease]) => lease >= start);
+      const sortedLeases = [...getLeases(draft)].sort(([a], [b]) => a - b);
+      const leasesFromStart = sortedLeases.filter(([lease]) => lease >= start);
       return {
-        leases: rest.slice(0, limit).map(toLeaseInfo),
-        next: rest[limit]?.[0],
-        count: all.length,
+        leases: leasesFromStart.slice(0, limit).map(toLeaseInfo),
+        next: leasesFromStart[limit]?.[0],
+        count: sortedLeases.length,
       };
     },
     'leases.get': (draft, { lease }: { readonly lease: number }) => {

@@ -53,14 +53,14 @@ function releaseLock(draft: ModelDraft, lock: string): void {
 /** Grants the lock to the first waiter with a live lease and renews that lease. */
 function grantToNextWaiter(draft: ModelDraft, lock: string): void {
   const waiters = getWaiters(draft, lock);
-  const next = waiters.find(({ lease }) => getLeases(draft).has(lease));
-  if (next === undefined) return;
+  const nextWaiter = waiters.find(({ lease }) => getLeases(draft).has(lease));
+  if (nextWaiter === undefined) return;
   setWaiters(
     draft,
     lock,
-    waiters.filter(waiter => waiter !== next),
+    waiters.filter(waiter => waiter !== nextWaiter),
   );
-  const { holder, lease } = next;
+  const { holder, lease } = nextWaiter;
   grantLock(draft, lock, { holder, lease, token: draft.nextToken() });
   renewLease(draft, lease);
 }
@@ -125,12 +125,12 @@ function enqueueWaiter(
 export function releaseLeaseLocks(draft: ModelDraft, lease: number): void {
   const { waitQueues, locks } = getKeysData(draft);
   for (const [lock, waiters] of waitQueues) {
-    const rest = waiters.filter(waiter => waiter.lease !== lease);
-    if (rest.length < waiters.length) setWaiters(draft, lock, rest);
+    const otherWaiters = waiters.filter(waiter => waiter.lease !== lease);
+    if (otherWaiters.length < waiters.length) setWaiters(draft, lock, otherWaiters);
   }
-  const freed = [...locks].filter(([, lock]) => lock.lease === lease).map(([name]) => name);
-  for (const lock of freed) releaseLock(draft, lock);
-  for (const lock of freed.sort((a, b) => (a < b ? -1 : 1))) grantToNextWaiter(draft, lock);
+  const freedLocks = [...locks].filter(([, lock]) => lock.lease === lease).map(([name]) => name);
+  for (const lock of freedLocks) releaseLock(draft, lock);
+  for (const lock of freedLocks.sort((a, b) => (a < b ? -1 : 1))) grantToNextWaiter(draft, lock);
 }
 
 export const lockOperations: LockOperations = {

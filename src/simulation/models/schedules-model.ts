@@ -24,16 +24,17 @@ function fireOne(draft: ModelDraft, id: string, slotMs: number): void {
   const existing = getSchedules(draft).get(id);
   if (existing === undefined) return;
   const { queue, type, group, payload, priority, ttlMs, rules, overlap, fires } = existing;
-  const last = fires.filter(({ job }) => job !== undefined).at(-1);
-  const before = getJobsData(draft).jobs.get(last?.job ?? 0);
-  const mayFire = overlap === 'allow' || before === undefined || isFinished(before);
+  const lastFire = fires.filter(({ job }) => job !== undefined).at(-1);
+  const previousJob = getJobsData(draft).jobs.get(lastFire?.job ?? 0);
+  const mayFire = overlap === 'allow' || previousJob === undefined || isFinished(previousJob);
   const spec = { name: undefined, queue, type, group, payload, priority, ttlMs, rules };
   const job = mayFire
     ? addJob(draft, { ...spec, delayMs: 0, startsAtMs: 0, after: undefined }, 0)
     : undefined;
-  const newest = [...fires, { slotMs, job }].slice(-10);
-  const hasJob = newest.some(fire => fire.job !== undefined);
-  const history = hasJob || last === undefined ? newest : [last, ...newest.slice(1)];
+  const recentFires = [...fires, { slotMs, job }].slice(-10);
+  const hasJob = recentFires.some(fire => fire.job !== undefined);
+  const history =
+    hasJob || lastFire === undefined ? recentFires : [lastFire, ...recentFires.slice(1)];
   set(draft, id, { ...existing, fires: history });
 }
 
@@ -60,11 +61,13 @@ export const schedulesModel: MachineModel<'schedules'> = {
     'schedules.fire': (draft, { id, slotsMs, throughMs }) => {
       const existing = getSchedules(draft).get(id);
       if (existing === undefined || existing.throughMs >= throughMs) return { jobs: 0 };
-      const due = slotsMs.filter(slotMs => slotMs > existing.throughMs && slotMs <= throughMs);
-      for (const slotMs of due) fireOne(draft, id, slotMs);
-      const fired = getSchedules(draft).get(id);
-      if (fired !== undefined) set(draft, id, { ...fired, throughMs });
-      return { jobs: due.length };
+      const dueSlotsMs = slotsMs.filter(
+        slotMs => slotMs > existing.throughMs && slotMs <= throughMs,
+      );
+      for (const slotMs of dueSlotsMs) fireOne(draft, id, slotMs);
+      const firedSchedule = getSchedules(draft).get(id);
+      if (firedSchedule !== undefined) set(draft, id, { ...firedSchedule, throughMs });
+      return { jobs: dueSlotsMs.length };
     },
   },
   conditions: {},

@@ -12,12 +12,12 @@ export function rebalance(fleet: ServicesDraft): void {
     .filter(({ standing, isLost, isDraining }) => standing && !isLost && !isDraining)
     .map(({ name, standing, isCordoned }) => ({ name, level: standing?.level ?? 0, isCordoned }))
     .sort((a, b) => (a.name < b.name ? -1 : 1));
-  const highest = Math.max(...nodes.map(({ level }) => level));
-  const schedulable = nodes.filter(({ isCordoned }) => !isCordoned);
-  const lowest = Math.min(...schedulable.map(({ level }) => level));
-  const from = nodes.find(({ level }) => level === highest)?.name;
-  const to = schedulable.find(({ level }) => level === lowest)?.name;
-  const gap = highest - lowest;
+  const maxLoadLevel = Math.max(...nodes.map(({ level }) => level));
+  const schedulableNodes = nodes.filter(({ isCordoned }) => !isCordoned);
+  const minLoadLevel = Math.min(...schedulableNodes.map(({ level }) => level));
+  const from = nodes.find(({ level }) => level === maxLoadLevel)?.name;
+  const to = schedulableNodes.find(({ level }) => level === minLoadLevel)?.name;
+  const gap = maxLoadLevel - minLoadLevel;
   if (from === undefined || to === undefined || levels === 0 || gap < levels) {
     fleet.balance = { last, unevenSinceMs: undefined };
     return;
@@ -29,7 +29,7 @@ export function rebalance(fleet: ServicesDraft): void {
   const sourceInstances = fleet.instances.filter(
     instance => instance.node === from && !isInactive(instance),
   );
-  if (2 * Math.ceil((highest - 1) / sourceInstances.length) - gap >= levels) return;
+  if (2 * Math.ceil((maxLoadLevel - 1) / sourceInstances.length) - gap >= levels) return;
   const [best] = sourceInstances
     .flatMap(instance => {
       const desired = fleet.findDesired(instance);

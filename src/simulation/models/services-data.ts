@@ -29,8 +29,8 @@ export const isInactive = ({ state }: Instance): boolean => inactiveStates.inclu
 
 /** Builds the message that explains, for each node, why the instance cannot be placed there. */
 export const explainUnplaceable = (scores: readonly NodeScore[]): Instance['message'] => {
-  const all = scores.map(({ node, why }) => `${node}: ${why}`);
-  return encodeUtf8(all.join('; ') || 'no server runs services');
+  const nodeReasons = scores.map(({ node, why }) => `${node}: ${why}`);
+  return encodeUtf8(nodeReasons.join('; ') || 'no server runs services');
 };
 
 /** A mutable copy of the services state. `commit` writes it back to the draft. */
@@ -171,7 +171,7 @@ export class ServicesDraft {
     const blocker = this.findBlocker(desired);
     if (blocker !== undefined) match = { scores: [], best: undefined };
     const { version, unit } = desired;
-    const placed = {
+    const placedInstance = {
       ...{ ...instance, version, needs: unit.needs, addresses: [], node: match.best },
       services: unit.services,
       comesFrom: undefined,
@@ -183,14 +183,14 @@ export class ServicesDraft {
           : encodeUtf8('what ran its services before has to end first');
       const isBound = unit.order === 'stopFirst' && instance.prefers === undefined;
       const prefers = isBound ? blocker?.node : instance.prefers;
-      this.put({ ...placed, state: 'pending', dueAtMs: 0, message, prefers });
+      this.put({ ...placedInstance, state: 'pending', dueAtMs: 0, message, prefers });
     } else {
       const epoch = this.draft.nextToken();
       const dueAtMs = this.draft.at.nowMs + unit.startMaxMs;
       const message = instance.state === 'pending' ? encodeUtf8('') : instance.message;
       const starts = instance.starts + 1;
-      this.put({ ...placed, state: 'starting', epoch, dueAtMs, starts, message });
+      this.put({ ...placedInstance, state: 'starting', epoch, dueAtMs, starts, message });
     }
-    return placed;
+    return placedInstance;
   }
 }

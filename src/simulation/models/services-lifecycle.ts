@@ -93,14 +93,15 @@ export function reconcile(fleet: ServicesDraft): void {
   const desired = [...fleet.deployments.values()]
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .flatMap(({ name, plan }) => plan.units.map(unit => ({ of: name, ...unit })));
-  const before = fleet.instances;
+  const instancesBefore = fleet.instances;
   for (const item of desired) {
-    const instances = before.filter(
+    const instances = instancesBefore.filter(
       ({ deployment, unit }) => deployment === item.of && unit === item.unit.name,
     );
     reconcileUnit(fleet, item, instances);
   }
-  for (const item of before) if (fleet.findDesired(item) === undefined) stopInstance(fleet, item);
+  for (const item of instancesBefore)
+    if (fleet.findDesired(item) === undefined) stopInstance(fleet, item);
 }
 
 function reconcileUnit(
@@ -140,8 +141,8 @@ function reconcileReplica(
 
 /** Returns whether the instance is an unfinished replacement whose version is no longer desired. */
 function isObsolete(fleet: ServicesDraft, { version }: DesiredUnit, next: Instance): boolean {
-  const old = fleet.get(next.replaces);
-  return old !== undefined && !isLeaving(old) && next.version !== version;
+  const oldInstance = fleet.get(next.replaces);
+  return oldInstance !== undefined && !isLeaving(oldInstance) && next.version !== version;
 }
 
 /**
@@ -240,9 +241,9 @@ export function markHealthy(
 ): void {
   const message = encodeUtf8('');
   fleet.put({ ...instance, state: 'healthy', dueAtMs: 0, addresses, message });
-  const old = fleet.get(instance.replaces);
-  if (old === undefined || isLeaving(old)) return;
-  drain(fleet, old, fleet.findDesired(instance)?.unit);
+  const oldInstance = fleet.get(instance.replaces);
+  if (oldInstance === undefined || isLeaving(oldInstance)) return;
+  drain(fleet, oldInstance, fleet.findDesired(instance)?.unit);
 }
 
 export function markUnhealthy(
@@ -264,7 +265,7 @@ export function handleExit(
   report: { readonly message: Instance['message']; readonly isSuccess: boolean },
 ): void {
   const hasReplacement = fleet.instances.some(({ replaces }) => replaces === instance.id);
-  const old = fleet.get(instance.replaces);
+  const oldInstance = fleet.get(instance.replaces);
   const desired = fleet.findDesired(instance);
   if (desired === undefined || isLeaving(instance) || hasReplacement) {
     fleet.drop(instance);
@@ -272,10 +273,10 @@ export function handleExit(
   }
   const hasSucceeded =
     report.isSuccess && desired.unit.restart !== 'always' && instance.state !== 'overdue';
-  const isReplacing = old !== undefined && !isLeaving(old);
-  if (isReplacing && !hasSucceeded) abortReplacement(fleet, instance, old, report.message);
+  const isReplacing = oldInstance !== undefined && !isLeaving(oldInstance);
+  if (isReplacing && !hasSucceeded) abortReplacement(fleet, instance, oldInstance, report.message);
   else {
-    if (isReplacing) drain(fleet, old, desired.unit);
+    if (isReplacing) drain(fleet, oldInstance, desired.unit);
     fleet.put({
       ...instance,
       addresses: [],
@@ -289,16 +290,16 @@ export function handleExit(
 function abortReplacement(
   fleet: ServicesDraft,
   instance: Instance,
-  old: Instance,
+  oldInstance: Instance,
   message: Instance['message'],
 ): void {
   fleet.drop(instance);
-  const failures = old.failures + 1;
+  const failures = oldInstance.failures + 1;
   const text = Buffer.from(message, 'latin1').toString();
   const why = encodeUtf8(truncateUtf8(`migration failed: ${text}`, 200));
-  const isUnhealthy = old.state === 'unhealthy' && old.dueAtMs > 0;
-  const dueAtMs = isUnhealthy ? old.dueAtMs : fleet.draft.at.nowMs + getBackoffMs(failures);
-  fleet.put({ ...old, failures, dueAtMs, message: why });
+  const isUnhealthy = oldInstance.state === 'unhealthy' && oldInstance.dueAtMs > 0;
+  const dueAtMs = isUnhealthy ? oldInstance.dueAtMs : fleet.draft.at.nowMs + getBackoffMs(failures);
+  fleet.put({ ...oldInstance, failures, dueAtMs, message: why });
 }
 
 function applyRestartPolicy(
@@ -344,11 +345,11 @@ export function loseNode(fleet: ServicesDraft, name: string): void {
 
 export function reschedule(fleet: ServicesDraft, instance: Instance, why: string): void {
   const desired = fleet.findDesired(instance);
-  const old = fleet.get(instance.replaces);
+  const oldInstance = fleet.get(instance.replaces);
   const hasReplacement = fleet.instances.some(({ replaces }) => replaces === instance.id);
   if (desired === undefined || isLeaving(instance) || hasReplacement) fleet.drop(instance);
-  else if (old !== undefined && !isLeaving(old))
-    abortReplacement(fleet, instance, old, encodeUtf8(why));
+  else if (oldInstance !== undefined && !isLeaving(oldInstance))
+    abortReplacement(fleet, instance, oldInstance, encodeUtf8(why));
   else {
     const node = fleet.nodes.get(instance.node ?? '');
     const agentRestarted = (node?.agentEpoch ?? 0) > instance.epoch;
@@ -362,7 +363,7 @@ export function reschedule(fleet: ServicesDraft, instance: Instance, why: string
       );
       return;
     }
-    const waiting = { state: 'failed', dueAtMs: fleet.draft.at.nowMs + 2000 } as const;
-    fleet.put({ ...instance, ...waiting, addresses: [], message: encodeUtf8(why) });
+    const backoffFields = { state: 'failed', dueAtMs: fleet.draft.at.nowMs + 2000 } as const;
+    fleet.put({ ...instance, ...backoffFields, addresses: [], message: encodeUtf8(why) });
   }
 }

@@ -40,14 +40,14 @@ function deploy(fleet: ServicesDraft, desired: Omit<Op<'services.deploy'>, 'op'>
   const { name, units, source, by } = desired;
   const { draft, deployments } = fleet;
   draft.demand(new Set(units.map(unit => unit.name)).size === units.length, 'doubleUnit');
-  const taken = [...deployments.values()].flatMap(other =>
+  const usedPorts = [...deployments.values()].flatMap(other =>
     other.name === name ? [] : other.plan.units.flatMap(({ unit }) => unit.publishes),
   );
   for (const published of units.flatMap(unit => unit.publishes)) {
     const { port } = published;
     draft.demand(port >= 1024, `lowPort ${port}`);
-    draft.demand(!taken.some(other => other.port === port), `doublePort ${port}`);
-    taken.push(published);
+    draft.demand(!usedPorts.some(other => other.port === port), `doublePort ${port}`);
+    usedPorts.push(published);
   }
   for (const { driver } of units) {
     const nodes = [...fleet.nodes.values()].filter(({ standing }) => standing !== undefined);
@@ -116,8 +116,9 @@ function renew(fleet: ServicesDraft, { nodes, isFirst }: Op<'services.renew'>): 
     const existing = fleet.nodes.get(renewal.name) ?? newNode(renewal.name);
     if (isStale(existing, renewal)) continue;
     const heardAtMs = fleet.draft.at.wallMs;
-    const alive = standing === undefined ? {} : { renewedAtMs: nowMs, heardAtMs, isLost: false };
-    fleet.nodes.set(renewal.name, { ...existing, ...renewal, standing, ...alive });
+    const renewalFields =
+      standing === undefined ? {} : { renewedAtMs: nowMs, heardAtMs, isLost: false };
+    fleet.nodes.set(renewal.name, { ...existing, ...renewal, standing, ...renewalFields });
   }
   for (const node of [...fleet.nodes.values()].sort((a, b) => (a.name < b.name ? -1 : 1))) {
     const silentMs = nowMs - node.renewedAtMs;
@@ -298,12 +299,12 @@ export const servicesModel: MachineModel<'services'> = {
   },
   due: draft => {
     const { nowMs } = draft.at;
-    const due = new ServicesDraft(draft).instances.filter(
+    const dueInstances = new ServicesDraft(draft).instances.filter(
       ({ dueAtMs }) => dueAtMs > 0 && dueAtMs <= nowMs,
     );
-    if (due.length === 0) return;
+    if (dueInstances.length === 0) return;
     updateAndReconcile(draft, fleet => {
-      for (const { id } of due) {
+      for (const { id } of dueInstances) {
         const target = fleet.get(id);
         if (target !== undefined) handleDeadline(fleet, target);
       }

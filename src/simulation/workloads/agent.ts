@@ -150,9 +150,9 @@ export class SimulatedAgent {
   }
 
   #resume(): void {
-    const missed = this.#deferred ?? [];
+    const deferredTasks = this.#deferred ?? [];
     this.#deferred = undefined;
-    for (const callback of missed) callback();
+    for (const callback of deferredTasks) callback();
   }
 
   /** Schedules the next agent fault. */

@@ -329,8 +329,8 @@ export class SimulatedClient {
 
   #followRedirect(response: ProposalOutcome): void {
     const leader = response.type === 'refused' ? response.leader : undefined;
-    const hinted = this.#servers.findIndex(({ id }) => id === leader);
-    if (hinted >= 0) this.#target = hinted;
+    const leaderIndex = this.#servers.findIndex(({ id }) => id === leader);
+    if (leaderIndex >= 0) this.#target = leaderIndex;
     else this.#target = this.#random.below(this.#servers.length);
     this.#scheduleNext();
   }

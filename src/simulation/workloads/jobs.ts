@@ -188,9 +188,9 @@ export class JobWorkload {
   #nextAdd(name: string): Write | undefined {
     const { checker, options } = this.#env;
     const { latest: draft } = checker.stateChecker;
-    const all = listJobs(draft);
-    const openCount = all.filter(job => !isTerminal(job)).length;
-    if (all.length >= jobsMax || openCount >= unfinishedMax) return undefined;
+    const allJobs = listJobs(draft);
+    const openCount = allJobs.filter(job => !isTerminal(job)).length;
+    if (allJobs.length >= jobsMax || openCount >= unfinishedMax) return undefined;
     const { ttlMs } = options.workload;
     const jobs = Array.from({ length: 1 + this.#random.below(4) }, (_, index) => {
       const jobName = `${name}.${index}`;
@@ -206,9 +206,9 @@ export class JobWorkload {
           this.#env.coverage.increment('jobs refused');
           return;
         }
-        const added = requireResult(result, 'jobs.add').jobs;
+        const addedJobs = requireResult(result, 'jobs.add').jobs;
         this.#env.coverage.increment('jobs added');
-        checker.stateChecker.jobs.checkAdded(added.map(({ number }) => number));
+        checker.stateChecker.jobs.checkAdded(addedJobs.map(({ number }) => number));
       },
     };
   }

@@ -64,11 +64,11 @@ function compareAndSet(key: ByteString, value: string): KeyWrite {
     value,
     wrote: undefined,
   };
-  const absent = { start: key, end: endOfKey(key), is: '=', number: 0 } as const;
+  const absentComparison = { start: key, end: endOfKey(key), is: '=', number: 0 } as const;
   return {
     key,
     transaction: {
-      compare: [{ on: 'keys.version', ...absent }],
+      compare: [{ on: 'keys.version', ...absentComparison }],
       success: [put(key, value)],
       failure: [],
     },

@@ -38,9 +38,9 @@ export class SimulatedLeaseHolder {
 
   #keepAlive(): void {
     const { checker, coverage, now } = this.#env;
-    const live = [...getLeases(checker.stateChecker.latest).keys()];
+    const liveLeases = [...getLeases(checker.stateChecker.latest).keys()];
     // Include a lease ID that has not been granted yet.
-    const candidates = [...live, checker.stateChecker.latest.token + 1];
+    const candidates = [...liveLeases, checker.stateChecker.latest.token + 1];
     const count = Math.min(leasesMax, candidates.length);
     const leases = Array.from(
       { length: count },
@@ -50,21 +50,24 @@ export class SimulatedLeaseHolder {
     const demand = { consistency, maxStalenessMs: 0, minIndex: 0 };
     const earliestExpiryMs = checker.stateChecker.earliestExpiryMs(leases);
     const calledAt = checker.store.now();
-    const granted = new Set(checker.store.leases);
+    const grantedLeases = new Set(checker.store.leases);
     this.#pickServer()?.endpoint.query(
       { name: 'leases.keepAlive', query: { leases }, demand },
       response => {
         if (response === undefined) return;
         const { index, fromMs } = response;
-        const renewed = (response.answer as { leases: { lease: number; ttlMs: number }[] }).leases;
-        for (const { ttlMs } of renewed)
+        const renewedLeases = (response.answer as { leases: { lease: number; ttlMs: number }[] })
+          .leases;
+        for (const { ttlMs } of renewedLeases)
           coverage.increment(ttlMs > 0 ? 'lease kept alive' : 'keep-alive of an expired lease');
-        for (const { lease, ttlMs } of renewed.filter(entry => granted.has(entry.lease))) {
+        for (const { lease, ttlMs } of renewedLeases.filter(entry =>
+          grantedLeases.has(entry.lease),
+        )) {
           const aliveMs = ttlMs > 0 ? ttlMs : undefined;
           checker.store.record(calledAt, { type: 'keepAlive', lease, aliveMs });
         }
         checker.stateChecker.checkKeepAlive(
-          { leases: renewed, index, fromMs, earliestExpiryMs },
+          { leases: renewedLeases, index, fromMs, earliestExpiryMs },
           now(),
         );
       },

@@ -31,7 +31,7 @@ export class SimulatedPipeline implements AckSubscriber {
   #sessionRequestedAtMs = Number.NEGATIVE_INFINITY;
   #sequence = 0;
   /** Unacknowledged requests, by sequence number. */
-  readonly #waiting = new Map<number, PendingRequest>();
+  readonly #pendingRequests = new Map<number, PendingRequest>();
   #server: SimulatedServer | undefined;
   #unsubscribe: (() => void) | undefined;
   #isStopped = false;
@@ -58,14 +58,14 @@ export class SimulatedPipeline implements AckSubscriber {
   }
 
   acknowledged({ sequence, result, position }: Acknowledgement): void {
-    if (!this.#waiting.has(sequence) || this.#random.chance(lossRate)) return;
+    if (!this.#pendingRequests.has(sequence) || this.#random.chance(lossRate)) return;
     // The server discards a result only after the client has confirmed receiving it, so the result
     // of this request must still be available.
     assertInvariant(
       result.type === 'done' || result.type === 'aborted',
       `a pipelined command returned ${result.type}, expected done or aborted`,
     );
-    this.#waiting.delete(sequence);
+    this.#pendingRequests.delete(sequence);
     this.#env.coverage.increment('pipelined request acknowledged');
     const answers = result.type === 'done' ? result.answers : [];
     for (const answer of answers) {
@@ -88,10 +88,10 @@ export class SimulatedPipeline implements AckSubscriber {
     }
     if (this.#unsubscribe === undefined || this.#random.chance(0.02))
       this.#subscribe(this.#session);
-    const capacity = (network.isStable ? 1 : this.#depth) - this.#waiting.size;
+    const capacity = (network.isStable ? 1 : this.#depth) - this.#pendingRequests.size;
     if (capacity > 0) this.#send(this.#session, this.#createRequests(Math.min(capacity, itemsMax)));
     const cutoffMs = now() - Math.max(options.clients.timeoutMs, minIntervalMs);
-    const timedOut = [...this.#waiting].filter(([, { sentAtMs }]) => sentAtMs < cutoffMs);
+    const timedOut = [...this.#pendingRequests].filter(([, { sentAtMs }]) => sentAtMs < cutoffMs);
     if (timedOut.length > 0)
       this.#sendAgain(
         this.#session,
@@ -103,7 +103,7 @@ export class SimulatedPipeline implements AckSubscriber {
     return Array.from({ length: 1 + this.#random.below(max) }, () => {
       this.#sequence += 1;
       const request = encodeRequest({ idempotency: undefined, transaction: this.#transaction() });
-      this.#waiting.set(this.#sequence, { request, sentAtMs: 0 });
+      this.#pendingRequests.set(this.#sequence, { request, sentAtMs: 0 });
       return this.#sequence;
     });
   }
@@ -160,14 +160,14 @@ export class SimulatedPipeline implements AckSubscriber {
   /** Sends the given requests as one log entry. */
   #send(session: number, sequences: readonly number[]): void {
     const items = sequences.flatMap(sequence => {
-      const waiting = this.#waiting.get(sequence);
-      if (waiting === undefined) return [];
-      waiting.sentAtMs = this.#env.now();
-      return [{ sequence, request: waiting.request }];
+      const pendingRequest = this.#pendingRequests.get(sequence);
+      if (pendingRequest === undefined) return [];
+      pendingRequest.sentAtMs = this.#env.now();
+      return [{ sequence, request: pendingRequest.request }];
     });
     if (items.length > 1)
       this.#env.coverage.increment('requests batched in one entry', items.length);
-    const ackedBelow = Math.min(...this.#waiting.keys());
+    const ackedBelow = Math.min(...this.#pendingRequests.keys());
     const payload = encodeTransact({ session, ackedBelow }, items);
     if (this.#random.chance(lossRate)) return;
     this.#deliver(payload);

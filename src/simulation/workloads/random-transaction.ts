@@ -11,13 +11,13 @@ import { models } from '../models/models.ts';
  * services, which have their own workload, and auth, since simulated clients have no credentials.
  */
 function randomModel(random: Random, level: number) {
-  const supported = models.filter(
+  const supportedModels = models.filter(
     model =>
       model.name !== servicesSlot.name &&
       model.name !== authSlot.name &&
       machines.some(({ name, since }) => name === model.name && since <= level),
   );
-  return random.pick(supported as [(typeof models)[number], ...typeof models]);
+  return random.pick(supportedModels as [(typeof models)[number], ...typeof models]);
 }
 
 /** Generates a random transaction across the state machines supported at `level`. */

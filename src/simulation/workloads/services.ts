@@ -71,11 +71,11 @@ export class ServiceWorkload {
    * Returns an operation that uncordons a node, if any is cordoned, so that services can converge.
    */
   #nextUncordon(draft: Parameters<typeof randomUserOperation>[1]['draft']) {
-    const cordoned = [...new ServicesDraft(draft).nodes.values()].find(
+    const cordonedNode = [...new ServicesDraft(draft).nodes.values()].find(
       ({ isCordoned }) => isCordoned,
     );
-    if (cordoned === undefined) return undefined;
-    return { op: 'services.mark', node: cordoned.name, as: 'open', by: 'people' } as const;
+    if (cordonedNode === undefined) return undefined;
+    return { op: 'services.mark', node: cordonedNode.name, as: 'open', by: 'people' } as const;
   }
 
   /** Stops all faults and checks that the running instances converge to the desired state. */
@@ -87,12 +87,14 @@ export class ServiceWorkload {
     for (const agent of this.#agents) agent.stabilize();
     const findMismatch = (): string | undefined => {
       const { instances, deployments } = new ServicesDraft(checker.stateChecker.latest);
-      const desired = [...deployments.values()].flatMap(({ plan }) => plan.units);
-      const count = desired.reduce((sum, { unit }) => sum + unit.replicas, 0);
-      const serving = instances.filter(({ state }) => state === 'healthy');
-      const idle = instances.filter(({ state }) => state === 'stopped' || state === 'pending');
-      const names = serving.map(({ id }) => id).sort();
-      if (serving.length + idle.length !== count)
+      const desiredUnits = [...deployments.values()].flatMap(({ plan }) => plan.units);
+      const count = desiredUnits.reduce((sum, { unit }) => sum + unit.replicas, 0);
+      const healthyInstances = instances.filter(({ state }) => state === 'healthy');
+      const idleInstances = instances.filter(
+        ({ state }) => state === 'stopped' || state === 'pending',
+      );
+      const names = healthyInstances.map(({ id }) => id).sort();
+      if (healthyInstances.length + idleInstances.length !== count)
         return `expected ${count} instances, healthy: ${names}`;
       const { running } = this.#runtime;
       return names.join() === running.join()

@@ -47,8 +47,8 @@ export class SimulatedStoreReader {
         this.#env.coverage.increment('store range read');
         const { count, items, revision } = response.answer as QueryResult<'keys.range'>;
         const rows = countOnly ? undefined : items.map(toStoreRow);
-        const seen = { revision, count, rows, isPast: false };
-        checker.store.record(calledAt, { type: 'range', ...bounds, ...seen });
+        const observation = { revision, count, rows, isPast: false };
+        checker.store.record(calledAt, { type: 'range', ...bounds, ...observation });
       },
     );
   }
@@ -57,9 +57,9 @@ export class SimulatedStoreReader {
   #readHistorical(): void {
     const { checker } = this.#env;
     const bounds = randomBounds(this.#random);
-    const newest = checker.store.newestRevision;
-    if (newest === 0) return;
-    const revision = Math.max(1, newest - this.#random.below(8));
+    const newestRevision = checker.store.newestRevision;
+    if (newestRevision === 0) return;
+    const revision = Math.max(1, newestRevision - this.#random.below(8));
     const calledAt = checker.store.now();
     const query = { ...toRangeQuery(bounds), revision };
     const demand = { consistency: 'local', maxStalenessMs: 0, minIndex: 0 } as const;
@@ -67,8 +67,8 @@ export class SimulatedStoreReader {
       if (response === undefined) return;
       this.#env.coverage.increment('store historical read');
       const { count, items } = response.answer as QueryResult<'keys.range'>;
-      const seen = { revision, count, rows: items.map(toStoreRow), isPast: true };
-      checker.store.record(calledAt, { type: 'range', ...bounds, ...seen });
+      const observation = { revision, count, rows: items.map(toStoreRow), isPast: true };
+      checker.store.record(calledAt, { type: 'range', ...bounds, ...observation });
     });
   }
 

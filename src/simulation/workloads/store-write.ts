@@ -36,12 +36,17 @@ export type StoreWriteContext = {
 const stringKeys = ['s0', 's1', 's2', 's3', 's4'] as const;
 const counterKeys = ['t0', 't1'] as const;
 /** The range that covers all keys of this workload. */
-const all: StoreRange = { start: 's', end: 'u' };
+const fullRange: StoreRange = { start: 's', end: 'u' };
 
 /** Returns a random range that covers one key, several keys or all keys. */
 export function randomBounds(random: Random): StoreRange {
   const start = random.pick(stringKeys);
-  return random.pick<StoreRange>([all, all, { start, end: `${start}\0` }, { start, end: 't' }]);
+  return random.pick<StoreRange>([
+    fullRange,
+    fullRange,
+    { start, end: `${start}\0` },
+    { start, end: 't' },
+  ]);
 }
 
 export function randomStoreWrite(random: Random, context: StoreWriteContext): StoreWrite {
@@ -64,9 +69,9 @@ export function randomStoreWrite(random: Random, context: StoreWriteContext): St
     const key = random.pick(stringKeys);
     return createWrite([], [{ type: 'put', key, value: context.value, ttlMs }]);
   }
-  const first = random.below(stringKeys.length);
+  const firstKeyIndex = random.below(stringKeys.length);
   const count = 1 + random.below(3);
-  const keys = [...stringKeys, ...stringKeys].slice(first, first + count);
+  const keys = [...stringKeys, ...stringKeys].slice(firstKeyIndex, firstKeyIndex + count);
   const { value } = context;
   return createWrite(
     [],

@@ -60,10 +60,10 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
     const { stateChecker } = this.#env.checker;
     if (this.#lastRevision === undefined) this.#offset = stateChecker.offsetAfter(through);
     // Changes within one revision are atomic and may arrive in any order.
-    const ordered = [...changes].sort(
+    const sortedChanges = [...changes].sort(
       (a, b) => a.revision - b.revision || (a.key < b.key ? -1 : 1),
     );
-    for (const { key, revision, item } of ordered) {
+    for (const { key, revision, item } of sortedChanges) {
       const next = stateChecker.nextChange(this.#prefix, this.#offset);
       const value = item?.value;
       const actual = `${key} ${revision} ${value}`;
@@ -77,11 +77,11 @@ export class SimulatedWatcher implements Watcher<WatchChange<'keys'>> {
       this.waitingBytes += key.length + (value?.length ?? 0);
       this.#env.coverage.increment('watch event delivered');
     }
-    const missed = stateChecker.nextChange(this.#prefix, this.#offset)?.change;
-    const isComplete = missed === undefined || missed.revision > through;
+    const missedChange = stateChecker.nextChange(this.#prefix, this.#offset)?.change;
+    const isComplete = missedChange === undefined || missedChange.revision > through;
     assertInvariant(
       isComplete,
-      `a watcher advanced to revision ${through} but missed ${missed?.revision}`,
+      `a watcher advanced to revision ${through} but missed ${missedChange?.revision}`,
     );
     this.#lastRevision = Math.max(through, this.#lastRevision ?? 0);
   }

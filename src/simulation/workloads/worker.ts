@@ -93,11 +93,11 @@ export class SimulatedWorker {
       this.#after(options.workload.ttlMs, () => this.#claim());
       return;
     }
-    let remaining = jobs.length;
+    let remainingJobCount = jobs.length;
     for (const job of jobs) {
       this.#work(job, behaviour, () => {
-        remaining -= 1;
-        if (remaining === 0) this.start();
+        remainingJobCount -= 1;
+        if (remainingJobCount === 0) this.start();
       });
     }
   }

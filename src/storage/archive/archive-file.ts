@@ -22,21 +22,21 @@ export async function* readArchiveFile(
   file: ArchiveFile,
 ): AsyncGenerator<ArchivedBatch> {
   const { path, firstSeq, lastSeq } = file;
-  const opened = await fileSystem.openToRead(path);
+  const openedFile = await fileSystem.openToRead(path);
   try {
-    const reader = new FrameReader(opened, path);
+    const reader = new FrameReader(openedFile, path);
     await reader.readMagic(archiveMagic, 'journal archive file');
-    let next = firstSeq;
+    let nextSeq = firstSeq;
     for (let frame = await reader.next(); frame !== undefined; frame = await reader.next()) {
       const batch = decodeBatch(frame);
-      if (batch.firstSeq !== next)
+      if (batch.firstSeq !== nextSeq)
         throw new CorruptFileError(`${path} has unexpected sequence numbers`);
       yield batch;
-      next += batch.count;
+      nextSeq += batch.count;
     }
     // Only this check detects a truncation that falls exactly between two frames.
-    if (next !== lastSeq + 1) throw new CorruptFileError(`${path} is truncated`);
+    if (nextSeq !== lastSeq + 1) throw new CorruptFileError(`${path} is truncated`);
   } finally {
-    await opened.close();
+    await openedFile.close();
   }
 }

@@ -30,25 +30,25 @@ export function computeManifest(
   files: readonly (SeqRange & { readonly throughIndex: number })[],
   stored: ArchiveManifest | undefined,
 ): ArchiveManifest {
-  const newest = files.at(-1);
-  const lastSeq = Math.max(stored?.lastSeq ?? 0, newest?.lastSeq ?? 0);
-  const throughIndex = Math.max(stored?.throughIndex ?? 0, newest?.throughIndex ?? 0);
+  const newestFile = files.at(-1);
+  const lastSeq = Math.max(stored?.lastSeq ?? 0, newestFile?.lastSeq ?? 0);
+  const throughIndex = Math.max(stored?.throughIndex ?? 0, newestFile?.throughIndex ?? 0);
   // After a crash, the newest file may be missing from the manifest. A gap before that file is not
   // data loss: the file was fetched from a peer that had already deleted the entries in between.
   const followsGap =
-    newest !== undefined && stored !== undefined && newest.firstSeq > stored.lastSeq + 1;
-  const firstSeq = followsGap ? newest.firstSeq : (stored?.firstSeq ?? files[0]?.firstSeq ?? 1);
+    newestFile !== undefined && stored !== undefined && newestFile.firstSeq > stored.lastSeq + 1;
+  const firstSeq = followsGap ? newestFile.firstSeq : (stored?.firstSeq ?? files[0]?.firstSeq ?? 1);
   return { firstSeq, lastSeq, throughIndex };
 }
 
 /** Returns the parts of `bounds` that the ascending `ranges` do not cover. */
 export function findGaps(bounds: SeqRange, ranges: readonly SeqRange[]): SeqRange[] {
   const gaps: SeqRange[] = [];
-  let next = bounds.firstSeq;
+  let nextSeq = bounds.firstSeq;
   for (const { firstSeq, lastSeq } of ranges) {
-    if (firstSeq > next) gaps.push({ firstSeq: next, lastSeq: firstSeq - 1 });
-    next = Math.max(next, lastSeq + 1);
+    if (firstSeq > nextSeq) gaps.push({ firstSeq: nextSeq, lastSeq: firstSeq - 1 });
+    nextSeq = Math.max(nextSeq, lastSeq + 1);
   }
-  if (next <= bounds.lastSeq) gaps.push({ firstSeq: next, lastSeq: bounds.lastSeq });
+  if (nextSeq <= bounds.lastSeq) gaps.push({ firstSeq: nextSeq, lastSeq: bounds.lastSeq });
   return gaps;
 }

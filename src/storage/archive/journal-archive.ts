@@ -43,18 +43,18 @@ export class JournalArchive {
   #files: ArchiveFile[];
   #manifest: ArchiveManifest;
   /** Maps the path of each corrupt file to its error message. */
-  readonly #corrupt = new Map<string, string>();
+  readonly #corruptFiles = new Map<string, string>();
   /**
    * The last archived Raft log index. It can exceed the index in the newest file's name, because
    * log entries without journal data produce no file.
    */
   #throughIndex = 0;
   /** Start positions of active readers. Retention drops nothing at or after them. */
-  readonly #holds = new Set<{ readonly fromSeq: number }>();
+  readonly #retentionHolds = new Set<{ readonly fromSeq: number }>();
   /** Serializes writes, so that only one file is written at a time. */
   #writeQueue: Promise<void> = Promise.resolve();
   /** The temporary file currently being written. */
-  #pending: PendingFile | undefined;
+  #pendingFile: PendingFile | undefined;
 
   private constructor(
     fileSystem: FileSystem,
@@ -130,7 +130,7 @@ export class JournalArchive {
 
   /** Names of corrupt files, plus a name pattern for each missing range that has no file. */
   get damagedFiles(): readonly string[] {
-    const names = [...this.#corrupt.keys()].map(path => basename(path));
+    const names = [...this.#corruptFiles.keys()].map(path => basename(path));
     const hasFile = ({ firstSeq, lastSeq }: SeqRange): boolean =>
       names.some(name => name.includes(`-${firstSeq}-${lastSeq}-`));
     const withoutFile = this.missing.filter(range => !hasFile(range));
@@ -170,34 +170,39 @@ export class JournalArchive {
 
   /** Closes and deletes the temporary file after a failed write or an interrupted source. */
   async #abortWrite(): Promise<void> {
-    const pending = this.#pending;
+    const pending = this.#pendingFile;
     if (pending === undefined) return;
-    this.#pending = undefined;
+    this.#pendingFile = undefined;
     await pending.file.close();
     await this.#fileSystem.inBackground.remove(pending.path);
   }
 
   async #add(batches: AsyncIterable<ArchivedBatch>, throughIndex: number): Promise<void> {
     let pending: PendingFile | undefined;
-    let last: ArchivedBatch | undefined;
+    let lastBatch: ArchivedBatch | undefined;
     const { lastSeq } = this;
     for await (const batch of batches) {
       if (batch.firstSeq <= lastSeq) continue;
-      if (last !== undefined) assertContiguous(batch, last);
+      if (lastBatch !== undefined) assertContiguous(batch, lastBatch);
       const isFull = pending !== undefined && pending.frames.sizeBytes > fileMaxBytes;
       // Start a new file only between Raft log entries. A file's name promises that all batches up
       // to its last log index have been archived.
-      if (isFull && pending !== undefined && last !== undefined && batch.index > last.index) {
-        await this.#finishNext(pending, last, last.index);
+      if (
+        isFull &&
+        pending !== undefined &&
+        lastBatch !== undefined &&
+        batch.index > lastBatch.index
+      ) {
+        await this.#finishNext(pending, lastBatch, lastBatch.index);
         pending = undefined;
       }
-      pending ??= await this.#begin(batch.firstSeq);
+      pending ??= await this.#beginFile(batch.firstSeq);
       pending.frames.add(encodeBatchHeader(batch), batch.data);
       if (pending.frames.bufferedBytes >= flushBytes) await pending.frames.flush();
-      last = batch;
+      lastBatch = batch;
     }
-    if (pending !== undefined && last !== undefined) {
-      await this.#finishNext(pending, last, throughIndex);
+    if (pending !== undefined && lastBatch !== undefined) {
+      await this.#finishNext(pending, lastBatch, throughIndex);
     }
     this.#throughIndex = Math.max(this.#throughIndex, throughIndex);
   }
@@ -205,9 +210,9 @@ export class JournalArchive {
   /** Protects entries from `fromSeq` on from retention until the returned function is called. */
   hold(fromSeq: number): () => void {
     const hold = { fromSeq };
-    this.#holds.add(hold);
+    this.#retentionHolds.add(hold);
     return () => {
-      this.#holds.delete(hold);
+      this.#retentionHolds.delete(hold);
     };
   }
 
@@ -221,23 +226,23 @@ export class JournalArchive {
 
   async #finishNext(
     pending: PendingFile,
-    last: ArchivedBatch,
+    lastBatch: ArchivedBatch,
     throughIndex: number,
   ): Promise<void> {
     const { firstSeq, lastSeq } = this.#manifest;
-    const added = await this.#finish(pending, last, throughIndex);
-    this.#files.push(added);
+    const newFile = await this.#finishFile(pending, lastBatch, throughIndex);
+    this.#files.push(newFile);
     // A gap means that the peer we fetched from has deleted all older entries, so delete ours too.
-    const followsGap = added.firstSeq > lastSeq + 1;
-    const { lastSeq: newLastSeq } = added;
-    const newFirstSeq = followsGap ? added.firstSeq : firstSeq;
+    const followsGap = newFile.firstSeq > lastSeq + 1;
+    const { lastSeq: newLastSeq } = newFile;
+    const newFirstSeq = followsGap ? newFile.firstSeq : firstSeq;
     this.#saveManifest({ firstSeq: newFirstSeq, lastSeq: newLastSeq, throughIndex });
     if (followsGap) await this.#removeBefore(newFirstSeq);
   }
 
   /** Restores a missing range of journal entries. Rejects unless the batches cover it exactly. */
   fill(gap: SeqRange, batches: AsyncIterable<ArchivedBatch>): Promise<void> {
-    return this.#enqueue(() => this.#fill(gap, batches));
+    return this.#enqueue(() => this.#fillGap(gap, batches));
   }
 
   /**
@@ -261,48 +266,48 @@ export class JournalArchive {
     batches: AsyncIterable<ArchivedBatch>,
     throughIndex?: number,
   ): Promise<ArchiveFile> {
-    const pending = await this.#begin(gap.firstSeq);
-    let last: ArchivedBatch | undefined;
+    const pending = await this.#beginFile(gap.firstSeq);
+    let lastBatch: ArchivedBatch | undefined;
     for await (const batch of batches) {
-      assertContiguous(batch, last ?? { ...batch, firstSeq: gap.firstSeq, count: 0 });
+      assertContiguous(batch, lastBatch ?? { ...batch, firstSeq: gap.firstSeq, count: 0 });
       pending.frames.add(encodeBatchHeader(batch), batch.data);
       if (pending.frames.bufferedBytes >= flushBytes) await pending.frames.flush();
-      last = batch;
+      lastBatch = batch;
     }
-    if (last === undefined || last.firstSeq + last.count - 1 !== gap.lastSeq) {
+    if (lastBatch === undefined || lastBatch.firstSeq + lastBatch.count - 1 !== gap.lastSeq) {
       throw new Error(
         `journal entries ${gap.firstSeq} to ${gap.lastSeq} were not received completely`,
       );
     }
-    return this.#finish(pending, last, throughIndex ?? last.index);
+    return this.#finishFile(pending, lastBatch, throughIndex ?? lastBatch.index);
   }
 
-  async #fill(gap: SeqRange, batches: AsyncIterable<ArchivedBatch>): Promise<void> {
-    const added = await this.#writeAll(gap, batches);
-    this.#files = [...this.#files, added].sort((a, b) => a.firstSeq - b.firstSeq);
-    for (const path of this.#corrupt.keys()) {
+  async #fillGap(gap: SeqRange, batches: AsyncIterable<ArchivedBatch>): Promise<void> {
+    const newFile = await this.#writeAll(gap, batches);
+    this.#files = [...this.#files, newFile].sort((a, b) => a.firstSeq - b.firstSeq);
+    for (const path of this.#corruptFiles.keys()) {
       const [, firstSeq = 0, lastSeq = 0] = parseFileName(basename(path)) ?? [];
       if (firstSeq < gap.firstSeq || lastSeq > gap.lastSeq) continue;
-      this.#corrupt.delete(path);
-      if (path !== added.path) await this.#fileSystem.inBackground.remove(path);
+      this.#corruptFiles.delete(path);
+      if (path !== newFile.path) await this.#fileSystem.inBackground.remove(path);
     }
   }
 
   /** Yields batches from the one containing `fromSeq` on. Throws a CorruptFileError at a gap. */
   async *read(fromSeq: number): AsyncGenerator<ArchivedBatch> {
-    let next = Math.max(fromSeq, this.#manifest.firstSeq);
+    let nextSeq = Math.max(fromSeq, this.#manifest.firstSeq);
     for (const file of [...this.#files]) {
-      if (file.lastSeq < next) continue;
-      if (file.firstSeq > next)
-        throw new CorruptFileError(`the file with journal entry ${next} is missing`);
+      if (file.lastSeq < nextSeq) continue;
+      if (file.firstSeq > nextSeq)
+        throw new CorruptFileError(`the file with journal entry ${nextSeq} is missing`);
       for await (const batch of this.readFile(file)) {
         const end = batch.firstSeq + batch.count;
         if (end > fromSeq) yield batch;
-        next = Math.max(next, end);
+        nextSeq = Math.max(nextSeq, end);
       }
     }
-    if (next <= this.lastSeq)
-      throw new CorruptFileError(`the file with journal entry ${next} is missing`);
+    if (nextSeq <= this.lastSeq)
+      throw new CorruptFileError(`the file with journal entry ${nextSeq} is missing`);
   }
 
   /** Yields a file's batches. A corrupt or missing file is recorded, and the read throws. */
@@ -317,7 +322,7 @@ export class JournalArchive {
       if (!(error instanceof CorruptFileError) && code !== 'ENOENT') throw error;
       // Retention dropped the file during the read, which is not corruption.
       if (!this.#files.includes(file)) throw error;
-      this.#corrupt.set(file.path, (error as Error).message);
+      this.#corruptFiles.set(file.path, (error as Error).message);
       this.#files = this.#files.filter(other => other !== file);
       throw new CorruptFileError((error as Error).message);
     }
@@ -325,7 +330,7 @@ export class JournalArchive {
 
   /** Applies the retention limits by removing the oldest files. */
   async drop({ maxBytes, maxAgeMs }: Retention, nowMs: number): Promise<void> {
-    const heldSeq = Math.min(...[...this.#holds].map(({ fromSeq }) => fromSeq));
+    const heldSeq = Math.min(...[...this.#retentionHolds].map(({ fromSeq }) => fromSeq));
     let bytes = this.sizeBytes;
     let firstSeq: number | undefined;
     // Measure file ages from the newest file's timestamp if it is behind our clock. Entry
@@ -357,29 +362,29 @@ export class JournalArchive {
     }
   }
 
-  async #begin(firstSeq: number): Promise<PendingFile> {
+  async #beginFile(firstSeq: number): Promise<PendingFile> {
     const path = join(this.#directory, temporaryName);
     this.#fileSystem.remove(path);
     const file = await this.#fileSystem.openLogFile(path);
-    this.#pending = { path, file, firstSeq, frames: new FrameWriter(file, archiveMagic) };
-    return this.#pending;
+    this.#pendingFile = { path, file, firstSeq, frames: new FrameWriter(file, archiveMagic) };
+    return this.#pendingFile;
   }
 
-  async #finish(
+  async #finishFile(
     pending: PendingFile,
-    last: ArchivedBatch,
+    lastBatch: ArchivedBatch,
     throughIndex: number,
   ): Promise<ArchiveFile> {
     const { file, frames, firstSeq } = pending;
     await frames.flush();
     await file.datasync();
     await file.close();
-    const { wallMs } = last;
-    const lastSeq = last.firstSeq + last.count - 1;
+    const { wallMs } = lastBatch;
+    const lastSeq = lastBatch.firstSeq + lastBatch.count - 1;
     const name = `entries-${throughIndex}-${firstSeq}-${lastSeq}-${wallMs}.jrn`;
     const path = join(this.#directory, name);
     await this.#fileSystem.inBackground.rename(pending.path, path);
-    this.#pending = undefined;
+    this.#pendingFile = undefined;
     await this.#fileSystem.inBackground.syncDirectory(this.#directory);
     const { sizeBytes } = frames;
     return { path, throughIndex, firstSeq, lastSeq, wallMs, sizeBytes };
@@ -393,9 +398,10 @@ type PendingFile = {
   readonly frames: FrameWriter;
 };
 
-function assertContiguous({ firstSeq }: ArchivedBatch, last: ArchivedBatch): void {
-  const next = last.firstSeq + last.count;
-  if (firstSeq !== next) throw new Error(`expected journal entry ${next}, but found ${firstSeq}`);
+function assertContiguous({ firstSeq }: ArchivedBatch, lastBatch: ArchivedBatch): void {
+  const nextSeq = lastBatch.firstSeq + lastBatch.count;
+  if (firstSeq !== nextSeq)
+    throw new Error(`expected journal entry ${nextSeq}, but found ${firstSeq}`);
 }
 
 const parseFileName = (name: string): number[] | undefined =>

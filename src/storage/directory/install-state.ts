@@ -24,20 +24,20 @@ const installingName = '.gossip-raft-installing';
 export async function installState(
   fileSystem: FileSystem,
   directory: string,
-  write: (staging: string) => Promise<void>,
+  write: (stagingPath: string) => Promise<void>,
 ): Promise<string | undefined> {
-  const staging = join(directory, stagingName);
+  const stagingPath = join(directory, stagingName);
   await finishInstall(fileSystem, directory);
-  fileSystem.makeDirectory(staging);
+  fileSystem.makeDirectory(stagingPath);
   try {
-    await write(staging);
-    fileSystem.syncDirectory(staging);
+    await write(stagingPath);
+    fileSystem.syncDirectory(stagingPath);
   } catch (error) {
-    await fileSystem.inBackground.removeDirectory(staging);
+    await fileSystem.inBackground.removeDirectory(stagingPath);
     throw error;
   }
   const time = new Date().toISOString().replaceAll(':', '-');
-  fileSystem.rename(staging, join(directory, `${stagedPrefix}${time}`));
+  fileSystem.rename(stagingPath, join(directory, `${stagedPrefix}${time}`));
   return finishInstall(fileSystem, directory);
 }
 
@@ -59,20 +59,20 @@ export async function finishInstall(
   const { removeDirectory } = fileSystem.inBackground;
   const names = fileSystem.list(directory);
   if (names.includes(stagingName)) await removeDirectory(join(directory, stagingName));
-  const pending = names.find(isPendingInstall);
-  if (pending === undefined) return undefined;
+  const pendingName = names.find(isPendingInstall);
+  if (pendingName === undefined) return undefined;
   // The staging directory's name records our progress, so make it durable before moving any files.
   fileSystem.syncDirectory(directory);
-  const installing = join(directory, installingName);
+  const installingPath = join(directory, installingName);
   let backupDirectory: string | undefined;
-  if (pending !== installingName) {
-    backupDirectory = moveOldState(fileSystem, directory, pending.slice(stagedPrefix.length));
-    fileSystem.rename(join(directory, pending), installing);
+  if (pendingName !== installingName) {
+    backupDirectory = moveOldState(fileSystem, directory, pendingName.slice(stagedPrefix.length));
+    fileSystem.rename(join(directory, pendingName), installingPath);
     fileSystem.syncDirectory(directory);
   }
-  const incoming = metadataFirst(fileSystem.list(installing)).toReversed();
-  moveFiles(fileSystem, incoming, installing, directory);
-  await removeDirectory(installing);
+  const incomingFiles = metadataFirst(fileSystem.list(installingPath)).toReversed();
+  moveFiles(fileSystem, incomingFiles, installingPath, directory);
+  await removeDirectory(installingPath);
   fileSystem.syncDirectory(directory);
   return backupDirectory;
 }

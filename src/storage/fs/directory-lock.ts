@@ -132,7 +132,7 @@ function isHeldBy(owner: Owner, path: string): boolean {
   }
 }
 
-const readOwner = (path: string): Owner | undefined => parse(readIfPresent(path) ?? '');
+const readOwner = (path: string): Owner | undefined => parseLockOwner(readIfPresent(path) ?? '');
 
 /** Creating a hard link is atomic, so the lock file is never seen half written. */
 function tryLink(draft: string, path: string): boolean {
@@ -148,7 +148,7 @@ function tryLink(draft: string, path: string): boolean {
 function removeIfDead(directory: string, path: string): void {
   const text = readIfPresent(path);
   if (text === undefined) return;
-  const owner = parse(text);
+  const owner = parseLockOwner(text);
   if (owner !== undefined && isHeldBy(owner, path)) throw inUse(directory, owner);
   // A power loss can leave our own PID file empty or filled with zeros.
   if (owner === undefined && text.replaceAll('\0', '') !== '') {
@@ -179,7 +179,7 @@ function readIfPresent(path: string): string | undefined {
   }
 }
 
-function parse(text: string): Owner | undefined {
+function parseLockOwner(text: string): Owner | undefined {
   try {
     const { pid, startedAt, host } = JSON.parse(text) as Partial<Owner>;
     return Number.isSafeInteger(pid) && typeof startedAt === 'string'

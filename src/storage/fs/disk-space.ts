@@ -61,7 +61,7 @@ export class DiskSpace {
   /** Deletes the log's reserve file if the disk is nearly full. Call it before the first write. */
   freeSpaceForStartup(): void {
     const { freeBytes } = this.#fileSystem.getSpace(this.#directory);
-    if (freeBytes < startBytes) this.#release(logReserveName);
+    if (freeBytes < startBytes) this.#releaseReserveFile(logReserveName);
   }
 
   /**
@@ -76,7 +76,7 @@ export class DiskSpace {
         try {
           fileSystem.writeAndSync(path, text);
         } catch (error) {
-          if (!isOutOfSpace(error) || !this.#release(metadataReserveName)) throw error;
+          if (!isOutOfSpace(error) || !this.#releaseReserveFile(metadataReserveName)) throw error;
           fileSystem.writeAndSync(path, text);
         }
       },
@@ -88,7 +88,7 @@ export class DiskSpace {
       try {
         await file.write(buffer, offset);
       } catch (error) {
-        if (!isOutOfSpace(error) || !this.#release(logReserveName)) throw error;
+        if (!isOutOfSpace(error) || !this.#releaseReserveFile(logReserveName)) throw error;
         await file.write(buffer, offset);
       }
     };
@@ -107,18 +107,18 @@ export class DiskSpace {
   /** Checks the disk now and then periodically. */
   async start(listener: DiskSpaceListener): Promise<void> {
     await this.#poll(listener);
-    const next = (): void => {
+    const scheduleNextPoll = (): void => {
       this.#timer = setTimeout(() => {
         // Ignore a failed poll. The next write will report a broken disk.
         this.#poll(listener)
           .catch(() => undefined)
           .finally(() => {
-            if (this.#timer !== undefined) next();
+            if (this.#timer !== undefined) scheduleNextPoll();
           });
       }, pollMs);
       this.#timer.unref();
     };
-    next();
+    scheduleNextPoll();
   }
 
   stop(): void {
@@ -132,7 +132,7 @@ export class DiskSpace {
     const missingBytes = this.#missingReserves().reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
     // Require extra headroom, or refilling the reserve would make the disk full again.
     const looksFree = freeBytes > missingBytes + 1.5 * this.#reserveBytes;
-    const hasSpace = looksFree && (missingBytes === 0 || (await this.#refill()));
+    const hasSpace = looksFree && (missingBytes === 0 || (await this.#refillReserve()));
     // Treat a missing reserve file as low space, because deleting it is what freed the space.
     const isLow = freeBytes < this.#reserveBytes || missingBytes > 0;
     const isFull = !hasSpace && (this.#isFull || isLow);
@@ -149,7 +149,7 @@ export class DiskSpace {
   }
 
   #missingReserves(): { readonly name: string; readonly sizeBytes: number }[] {
-    const names = this.#names();
+    const names = this.#listFileNames();
     const reserves = [
       { name: logReserveName, sizeBytes: this.#reserveBytes },
       { name: metadataReserveName, sizeBytes: metadataReserveBytes },
@@ -158,7 +158,7 @@ export class DiskSpace {
   }
 
   /** Recreates missing reserves. Returns false if space runs out, for example under a quota. */
-  async #refill(): Promise<boolean> {
+  async #refillReserve(): Promise<boolean> {
     this.#backoffPolls -= 1;
     if (this.#backoffPolls > 0) return false;
     let isComplete = true;
@@ -198,13 +198,13 @@ export class DiskSpace {
   }
 
   /** Deletes a reserve file. Returns false if it was already released. */
-  #release(name: string): boolean {
-    if (!this.#names().includes(name)) return false;
+  #releaseReserveFile(name: string): boolean {
+    if (!this.#listFileNames().includes(name)) return false;
     this.#fileSystem.remove(join(this.#directory, name));
     return true;
   }
 
-  #names(): readonly string[] {
+  #listFileNames(): readonly string[] {
     try {
       return this.#fileSystem.list(this.#directory);
     } catch {

@@ -180,9 +180,10 @@ export const nodeFileSystem: FileSystem = {
   remove: path => fs.rmSync(path, { force: true }),
   makeDirectory: path => fs.mkdirSync(path, { recursive: true, mode: 0o700 }),
   getSpace(path) {
-    let existing = path;
-    while (!fs.existsSync(existing) && dirname(existing) !== existing) existing = dirname(existing);
-    const { bavail, blocks, bsize } = fs.statfsSync(existing);
+    let existingAncestor = path;
+    while (!fs.existsSync(existingAncestor) && dirname(existingAncestor) !== existingAncestor)
+      existingAncestor = dirname(existingAncestor);
+    const { bavail, blocks, bsize } = fs.statfsSync(existingAncestor);
     return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
   },
   inBackground: {

@@ -70,20 +70,20 @@ export class FrameReader {
   }
 
   async readMagic(magic: Uint8Array, fileType: string): Promise<void> {
-    const start = await this.#take(magic.length);
+    const start = await this.#readExactly(magic.length);
     if (start?.equals(magic) !== true)
       throw new CorruptFileError(`${this.#path} is not a ${fileType}`);
   }
 
   /** Returns the next frame's payload, or undefined at the end of the file. */
   async next(): Promise<Buffer | undefined> {
-    const header = await this.#take(frameHeaderBytes);
+    const header = await this.#readExactly(frameHeaderBytes);
     if (header === undefined) return undefined;
     const sizeBytes = header.readUInt32LE(0);
     // Check against the file size, so that a corrupt length cannot cause a huge allocation.
     this.#fileBytes ??= await this.#file.sizeBytes();
     const isWithin = sizeBytes <= this.#fileBytes;
-    const payload = isWithin ? await this.#take(sizeBytes) : undefined;
+    const payload = isWithin ? await this.#readExactly(sizeBytes) : undefined;
     if (payload === undefined) throw new CorruptFileError(`${this.#path} is truncated`);
     this.#crc = crc32(payload, this.#crc);
     if (this.#crc !== header.readUInt32LE(4)) {
@@ -95,15 +95,15 @@ export class FrameReader {
 
   /** Returns true if no bytes remain, not even a partial frame. */
   async isAtEnd(): Promise<boolean> {
-    return (await this.#take(1)) === undefined;
+    return (await this.#readExactly(1)) === undefined;
   }
 
   /** Consumes `sizeBytes` bytes. Returns undefined if the file ends first. */
-  async #take(sizeBytes: number): Promise<Buffer | undefined> {
+  async #readExactly(sizeBytes: number): Promise<Buffer | undefined> {
     while (this.#buffer.length < sizeBytes) {
-      const combined = Buffer.allocUnsafeSlow(Math.max(readBytes, sizeBytes));
-      const leftoverBytes = this.#buffer.copy(combined);
-      const free = combined.subarray(leftoverBytes);
+      const combinedBuffer = Buffer.allocUnsafeSlow(Math.max(readBytes, sizeBytes));
+      const leftoverBytes = this.#buffer.copy(combinedBuffer);
+      const free = combinedBuffer.subarray(leftoverBytes);
       const count = await this.#file.read(free, this.#offset).catch((error: Error) => {
         // Treat an unreadable sector like a corrupt one.
         const isIoError = (error as NodeJS.ErrnoException).code === 'EIO';
@@ -113,7 +113,7 @@ export class FrameReader {
       });
       if (count === 0) return undefined;
       this.#offset += count;
-      this.#buffer = combined.subarray(0, leftoverBytes + count);
+      this.#buffer = combinedBuffer.subarray(0, leftoverBytes + count);
     }
     const bytes = this.#buffer.subarray(0, sizeBytes);
     this.#buffer = this.#buffer.subarray(sizeBytes);

@@ -35,6 +35,7 @@ export async function quarantineFiles(
 
 async function dropOldest(fileSystem: FileSystem, directory: string): Promise<void> {
   const names = fileSystem.list(directory).filter(isQuarantineName);
-  const old = names.sort().slice(0, Math.max(0, names.length - quarantinesMax + 1));
-  for (const name of old) await fileSystem.inBackground.removeDirectory(join(directory, name));
+  const namesToDelete = names.sort().slice(0, Math.max(0, names.length - quarantinesMax + 1));
+  for (const name of namesToDelete)
+    await fileSystem.inBackground.removeDirectory(join(directory, name));
 }

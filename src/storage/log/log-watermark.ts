@@ -57,10 +57,10 @@ export class WatermarkTracker {
   beforeTruncate(fromIndex: number, segments: readonly { readonly firstIndex: number }[]): void {
     const watermark = this.#store.logFloor;
     if (watermark === undefined) return;
-    const newest = segments.findLast(({ firstIndex }) => firstIndex < fromIndex);
+    const newestSegment = segments.findLast(({ firstIndex }) => firstIndex < fromIndex);
     this.set({
       firstIndex: watermark.firstIndex,
-      newestFirstIndex: Math.min(watermark.newestFirstIndex, newest?.firstIndex ?? 0),
+      newestFirstIndex: Math.min(watermark.newestFirstIndex, newestSegment?.firstIndex ?? 0),
       durableIndex: Math.min(watermark.durableIndex, fromIndex - 1),
     });
   }

@@ -26,8 +26,8 @@ export class MemoryStore implements LogStore {
   #base: Position;
   #entries: Entry[];
   #diskBase: Position;
-  #disk: Entry[];
-  #pending: PendingWrite[] = [];
+  #durableEntries: Entry[];
+  #pendingWrites: PendingWrite[] = [];
   #generation = 0;
 
   /** `disk` is the durable content left by the store before a restart. */
@@ -36,7 +36,7 @@ export class MemoryStore implements LogStore {
     this.#base = disk.base;
     this.#entries = [...disk.entries];
     this.#diskBase = disk.base;
-    this.#disk = [...disk.entries];
+    this.#durableEntries = [...disk.entries];
   }
 
   get firstIndex(): LogIndex {
@@ -49,11 +49,11 @@ export class MemoryStore implements LogStore {
 
   /** The content that would survive a power failure now. */
   get durable(): LogContent {
-    return { base: this.#diskBase, entries: this.#disk };
+    return { base: this.#diskBase, entries: this.#durableEntries };
   }
 
   get pendingCount(): number {
-    return this.#pending.length;
+    return this.#pendingWrites.length;
   }
 
   append(entries: readonly Entry[], logGeneration: number): void {
@@ -61,29 +61,29 @@ export class MemoryStore implements LogStore {
     for (const entry of entries) {
       assert(entry.index === this.lastIndex + 1, 'the log must have no gaps');
       this.#entries.push(entry);
-      this.#pending.push({ type: 'append', entry });
+      this.#pendingWrites.push({ type: 'append', entry });
     }
   }
 
   truncate(fromIndex: LogIndex, logGeneration: number): void {
     this.#generation = logGeneration;
     this.#entries.length = fromIndex - 1 - this.#base.index;
-    this.#pending.push({ type: 'truncate', fromIndex });
+    this.#pendingWrites.push({ type: 'truncate', fromIndex });
   }
 
   reset(base: Position, logGeneration: number): void {
     this.#generation = logGeneration;
     this.#base = base;
     this.#entries = [];
-    this.#pending.push({ type: 'reset', base });
+    this.#pendingWrites.push({ type: 'reset', base });
   }
 
   /** Removes the entries up to and including `baseIndex`. The removal is durable immediately. */
   compact(baseIndex: number): void {
-    const last = this.#disk[baseIndex - 1 - this.#diskBase.index];
+    const last = this.#durableEntries[baseIndex - 1 - this.#diskBase.index];
     assert(last !== undefined, 'entries must be durable before they are compacted');
     const base = { term: last.term, index: last.index };
-    this.#disk.splice(0, baseIndex - this.#diskBase.index);
+    this.#durableEntries.splice(0, baseIndex - this.#diskBase.index);
     this.#entries.splice(0, baseIndex - this.#base.index);
     this.#base = base;
     this.#diskBase = base;
@@ -109,10 +109,10 @@ export class MemoryStore implements LogStore {
   }
 
   /** Makes the oldest `count` pending writes durable and notifies the listener. */
-  completeWrites(count: number = this.#pending.length): void {
-    for (const write of this.#pending.splice(0, count)) this.#persist(write);
-    const hasOnlyAppends = !this.#pending.some(({ type }) => type !== 'append');
-    const durableIndex = this.#diskBase.index + this.#disk.length;
+  completeWrites(count: number = this.#pendingWrites.length): void {
+    for (const write of this.#pendingWrites.splice(0, count)) this.#persist(write);
+    const hasOnlyAppends = !this.#pendingWrites.some(({ type }) => type !== 'append');
+    const durableIndex = this.#diskBase.index + this.#durableEntries.length;
     if (hasOnlyAppends && durableIndex > 0) {
       this.#listener.persisted(this.#generation, durableIndex as LogIndex);
     }
@@ -124,8 +124,8 @@ export class MemoryStore implements LogStore {
 
   /** Simulates a power failure that only the first `survivingCount` pending writes survive. */
   crash(survivingCount: number): LogContent {
-    for (const write of this.#pending.splice(0, survivingCount)) this.#persist(write);
-    this.#pending = [];
+    for (const write of this.#pendingWrites.splice(0, survivingCount)) this.#persist(write);
+    this.#pendingWrites = [];
     return this.durable;
   }
 
@@ -136,14 +136,17 @@ export class MemoryStore implements LogStore {
   #persist(write: PendingWrite): void {
     switch (write.type) {
       case 'append':
-        this.#disk.push(write.entry);
+        this.#durableEntries.push(write.entry);
         break;
       case 'truncate':
-        this.#disk.length = Math.min(this.#disk.length, write.fromIndex - 1 - this.#diskBase.index);
+        this.#durableEntries.length = Math.min(
+          this.#durableEntries.length,
+          write.fromIndex - 1 - this.#diskBase.index,
+        );
         break;
       case 'reset':
         this.#diskBase = write.base;
-        this.#disk = [];
+        this.#durableEntries = [];
     }
   }
 }

@@ -48,9 +48,9 @@ const growthFactor = 1.1;
 export async function readLogFiles(
   options: ReadOptions,
   watermark: LogWatermark | undefined,
-  opened: Set<LogFile>,
+  openFiles: Set<LogFile>,
 ): Promise<LogFiles> {
-  const scanner = new LogScanner(options, watermark, opened);
+  const scanner = new LogScanner(options, watermark, openFiles);
   await scanner.readAll();
   scanner.checkWatermark();
   await scanner.makeDurable();
@@ -68,16 +68,16 @@ class LogScanner implements LogFiles {
   readonly #options: ReadOptions;
   readonly #watermark: LogWatermark | undefined;
   /** Files that the caller must close if opening the log fails. */
-  readonly #opened: Set<LogFile>;
+  readonly #openFiles: Set<LogFile>;
   readonly #firstIndexes: readonly number[];
   readonly #snapshotIndex: number;
   #lastEntryBytes = 0;
   #scratch = Buffer.alloc(0);
 
-  constructor(options: ReadOptions, watermark: LogWatermark | undefined, opened: Set<LogFile>) {
+  constructor(options: ReadOptions, watermark: LogWatermark | undefined, openFiles: Set<LogFile>) {
     this.#options = options;
     this.#watermark = watermark;
-    this.#opened = opened;
+    this.#openFiles = openFiles;
     this.tail = new LogTail(0, options.tailMaxBytes);
     this.#snapshotIndex = options.snapshot?.position.index ?? 0;
     this.#firstIndexes = options.fileSystem
@@ -89,13 +89,13 @@ class LogScanner implements LogFiles {
   async readAll(): Promise<void> {
     for (const firstIndex of this.#firstIndexes) {
       const path = this.#segmentPath(firstIndex);
-      const expected = this.tail.lastIndex + 1;
-      if (firstIndex !== expected && firstIndex <= this.#snapshotIndex + 1) {
+      const expectedIndex = this.tail.lastIndex + 1;
+      if (firstIndex !== expectedIndex && firstIndex <= this.#snapshotIndex + 1) {
         await this.#restartAt(firstIndex);
       }
-      if (firstIndex === this.tail.lastIndex + 1) await this.#read(firstIndex, path);
+      if (firstIndex === this.tail.lastIndex + 1) await this.#readSegment(firstIndex, path);
       else {
-        const why = `entries ${expected} to ${firstIndex - 1} are missing before it`;
+        const why = `entries ${expectedIndex} to ${firstIndex - 1} are missing before it`;
         this.corruption ??= { path, why };
         this.unusable.push(path);
       }
@@ -126,10 +126,10 @@ class LogScanner implements LogFiles {
     this.tail = new LogTail(firstIndex - 1, this.#options.tailMaxBytes);
   }
 
-  async #read(firstIndex: number, path: string): Promise<void> {
+  async #readSegment(firstIndex: number, path: string): Promise<void> {
     const { fileSystem, directory, directoryId } = this.#options;
     const file = await fileSystem.openLogFile(path);
-    this.#opened.add(file);
+    this.#openFiles.add(file);
     const nextFirstIndex = this.#firstIndexes[this.#firstIndexes.indexOf(firstIndex) + 1];
     const isKnown = this.#watermark && firstIndex <= this.#watermark.newestFirstIndex;
     const bufferFor = (sizeBytes: number): Buffer => this.#bufferFor(sizeBytes);
@@ -160,7 +160,7 @@ class LogScanner implements LogFiles {
   }
 
   async #close(file: LogFile): Promise<void> {
-    this.#opened.delete(file);
+    this.#openFiles.delete(file);
     await file.close();
   }
 
@@ -217,10 +217,10 @@ class LogScanner implements LogFiles {
    */
   async makeDurable(): Promise<void> {
     const { fileSystem, directory } = this.#options;
-    const newest = this.segments.at(-1);
-    if (newest === undefined) return;
-    await this.#rewriteTail(newest);
-    await newest.file.datasync();
+    const newestSegment = this.segments.at(-1);
+    if (newestSegment === undefined) return;
+    await this.#rewriteTail(newestSegment);
+    await newestSegment.file.datasync();
     fileSystem.syncDirectory(directory);
   }
 }

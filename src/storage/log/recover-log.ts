@@ -70,8 +70,8 @@ export async function recoverLog(
   const folder = await quarantineSegments(options, files, needsReset);
   if (needsReset) await resetToSnapshot(base, files, options, opened);
   // The corrupt segment has been copied to quarantine, so continue with its valid prefix.
-  const [newest] = corruption === undefined ? [] : segments.slice(-1);
-  if (newest !== undefined) await truncateSegment(newest, newest.endOffset);
+  const [newestSegment] = corruption === undefined ? [] : segments.slice(-1);
+  if (newestSegment !== undefined) await truncateSegment(newestSegment, newestSegment.endOffset);
   watermark.set({
     firstIndex: segments[0]?.firstIndex ?? base.index + 1,
     newestFirstIndex: segments.at(-1)?.firstIndex ?? 0,
@@ -117,11 +117,11 @@ async function quarantineSegments(
   { segments, obsolete, unusable, corruption }: LogFiles,
   needsReset: boolean,
 ): Promise<string | undefined> {
-  const moved = [...obsolete, ...unusable].map(path => ({ path, isCopied: false }));
-  const replaced = needsReset ? segments : segments.slice(-1);
-  const copied =
-    corruption === undefined ? [] : replaced.map(({ path }) => ({ path, isCopied: true }));
-  const files = [...moved, ...copied];
+  const filesToMove = [...obsolete, ...unusable].map(path => ({ path, isCopied: false }));
+  const replacedSegments = needsReset ? segments : segments.slice(-1);
+  const filesToCopy =
+    corruption === undefined ? [] : replacedSegments.map(({ path }) => ({ path, isCopied: true }));
+  const files = [...filesToMove, ...filesToCopy];
   return files.length === 0 ? undefined : quarantineFiles(fileSystem, directory, files);
 }
 

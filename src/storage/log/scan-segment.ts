@@ -74,13 +74,13 @@ export async function scanSegment(
     segment.endOffset = record.offset + record.sizeBytes;
     segment.lastCrc = record.crc;
   }
-  const written = trimZeros(content);
-  if (written.length <= segment.endOffset) return { segment, ending: { type: 'clean' } };
+  const writtenContent = trimZeros(content);
+  if (writtenContent.length <= segment.endOffset) return { segment, ending: { type: 'clean' } };
   // If no entry is missing, the trailing bytes are an unsynced marker record, which holds no data.
   const isComplete = options.nextFirstIndex === segment.lastIndex + 1;
   if (isComplete) return { segment, ending: { type: 'clean' } };
   const isLast = options.nextFirstIndex === undefined;
-  if (isLast && !wasDurable(written, segment)) return { segment, ending: { type: 'torn' } };
+  if (isLast && !wasDurable(writtenContent, segment)) return { segment, ending: { type: 'torn' } };
   const why = `invalid record at byte ${segment.endOffset}, in entry ${segment.lastIndex + 1}`;
   return { segment, ending: { type: 'corrupt', why } };
 }

@@ -173,8 +173,8 @@ export class RecordReader {
   async at(offset: number): Promise<LogRecord | undefined> {
     if (this.#missingAt(offset) > 0) await this.#read(offset, this.#chunkBytes);
     // The header is buffered now, and may show that a large record needs a second read.
-    const missing = this.#missingAt(offset);
-    if (missing > 0) await this.#read(offset, this.#chunk.length + missing);
+    const missingBytes = this.#missingAt(offset);
+    if (missingBytes > 0) await this.#read(offset, this.#chunk.length + missingBytes);
     return decodeRecord(this.#chunk, offset - this.#chunkAt);
   }
 
@@ -295,8 +295,8 @@ export async function truncateSegment(segment: Segment, offset: number): Promise
   await segment.file.datasync();
   segment.endOffset = offset;
   segment.filledBytes = offset;
-  const remaining = segment.checkpoints.filter(checkpoint => checkpoint.offset < offset);
-  segment.checkpoints.splice(0, segment.checkpoints.length, ...remaining);
+  const keptCheckpoints = segment.checkpoints.filter(checkpoint => checkpoint.offset < offset);
+  segment.checkpoints.splice(0, segment.checkpoints.length, ...keptCheckpoints);
   segment.readEnd = undefined;
 }
 

@@ -56,7 +56,7 @@ export class WriteAheadLog implements LogStore {
   #durableIndex: number;
   #generation = 0;
   #queue: DiskTask[] = [];
-  #running: Promise<void> | undefined;
+  #activeDrain: Promise<void> | undefined;
   #hasFailed = false;
   #isClosed = false;
   #syncCount = 0;
@@ -69,7 +69,7 @@ export class WriteAheadLog implements LogStore {
    */
   #removalVersion = 0;
   /** Resolves when all in-flight file reads have finished. */
-  #reading: Promise<unknown> = Promise.resolve();
+  #activeReads: Promise<unknown> = Promise.resolve();
   #markTimer: NodeJS.Timeout | undefined;
   readonly #watermark: WatermarkTracker;
 
@@ -83,12 +83,12 @@ export class WriteAheadLog implements LogStore {
 
   /** Opens a directory's log, repairs it where possible, and returns the recovered state. */
   static async open(options: WriteAheadLogOptions): Promise<OpenedLog> {
-    const opened = new Set<LogFile>();
+    const openFiles = new Set<LogFile>();
     try {
-      const { segments, tail, ...recovery } = await recoverLog(options, opened);
+      const { segments, tail, ...recovery } = await recoverLog(options, openFiles);
       return { log: new WriteAheadLog(options, segments, tail), ...recovery };
     } catch (error) {
-      for (const file of opened) await file.close();
+      for (const file of openFiles) await file.close();
       throw error;
     }
   }
@@ -142,7 +142,7 @@ export class WriteAheadLog implements LogStore {
     } else {
       this.#queue.push({ type: 'write', entries: [...entries], logGeneration });
     }
-    this.#start();
+    this.#startDrain();
   }
 
   truncate(fromIndex: LogIndex, logGeneration: number): void {
@@ -150,7 +150,7 @@ export class WriteAheadLog implements LogStore {
     this.#generation = logGeneration;
     this.#tail.truncate(fromIndex);
     this.#queue.push({ type: 'truncate', fromIndex, logGeneration });
-    this.#start();
+    this.#startDrain();
   }
 
   reset({ index }: Position, logGeneration: number): void {
@@ -158,7 +158,7 @@ export class WriteAheadLog implements LogStore {
     this.#resetIndex = index;
     this.#tail.reset(index);
     this.#queue.push({ type: 'reset', baseIndex: index, logGeneration });
-    this.#start();
+    this.#startDrain();
   }
 
   /**
@@ -179,7 +179,7 @@ export class WriteAheadLog implements LogStore {
     );
     while (oldest !== undefined && next !== undefined && next.firstIndex <= index) {
       this.#segments.shift();
-      this.#retire(oldest);
+      this.#retireSegment(oldest);
       // Remove the oldest first, so that a crash leaves no gap.
       await remove(oldest.path);
       await syncDirectory(directory);
@@ -190,8 +190,8 @@ export class WriteAheadLog implements LogStore {
   }
 
   /** Closes a segment once in-flight reads have finished. */
-  #retire(segment: Segment): void {
-    this.#reading = this.#reading.then(() => segment.file.close()).catch(() => undefined);
+  #retireSegment(segment: Segment): void {
+    this.#activeReads = this.#activeReads.then(() => segment.file.close()).catch(() => undefined);
   }
 
   async read(range: {
@@ -212,7 +212,7 @@ export class WriteAheadLog implements LogStore {
       this.#fail(error);
       return { entries: [], endOffset: 0 };
     });
-    this.#reading = Promise.all([this.#reading, reading]).then(() => undefined);
+    this.#activeReads = Promise.all([this.#activeReads, reading]).then(() => undefined);
     const { entries, endOffset } = await reading;
     if (generation !== this.#generation) return [];
     if (entries[0]?.index !== range.fromIndex) {
@@ -227,8 +227,8 @@ export class WriteAheadLog implements LogStore {
     if (this.#isClosed) return;
     this.#isClosed = true;
     clearTimeout(this.#markTimer);
-    await this.#running;
-    await this.#reading;
+    await this.#activeDrain;
+    await this.#activeReads;
     if (!this.#hasFailed) await this.#recordDurableIndex().catch(() => undefined);
     for (const { file } of this.#segments) await file.close();
   }
@@ -242,15 +242,15 @@ export class WriteAheadLog implements LogStore {
     this.#watermark.advance(this.#durableIndex);
   }
 
-  #start(): void {
-    if (this.#running !== undefined || this.#hasFailed || this.#isClosed) return;
+  #startDrain(): void {
+    if (this.#activeDrain !== undefined || this.#hasFailed || this.#isClosed) return;
     clearTimeout(this.#markTimer);
-    this.#running = this.#drain()
+    this.#activeDrain = this.#drain()
       .catch((error: Error) => this.#fail(error))
       .finally(() => {
-        this.#running = undefined;
+        this.#activeDrain = undefined;
         // New work may have been queued just after the drain loop ended.
-        if (this.#queue.length > 0) this.#start();
+        if (this.#queue.length > 0) this.#startDrain();
         else if (!this.#hasFailed && !this.#isClosed) this.#scheduleMark();
       });
   }
@@ -268,7 +268,7 @@ export class WriteAheadLog implements LogStore {
       if (this.#hasFailed) return;
       if (task.type === 'write') await this.#write(task.entries);
       else await this.#remove(task);
-      this.#report();
+      this.#reportDurable();
     }
   }
 
@@ -277,7 +277,7 @@ export class WriteAheadLog implements LogStore {
   }
 
   /** Reports the durable index, unless a queued truncation or reset has made it stale. */
-  #report(): void {
+  #reportDurable(): void {
     if (this.#hasFailed) return;
     const index = Math.min(this.#durableIndex, this.#tail.lastIndex) as LogIndex;
     if (this.#hasOnlyWrites && index > 0) this.#options.listener.persisted(this.#generation, index);
@@ -289,7 +289,7 @@ export class WriteAheadLog implements LogStore {
       const through = groupEnd(entries, from);
       if (!(await this.#tryGroup(entries.slice(from, through)))) continue;
       from = through;
-      if (from < entries.length) this.#report();
+      if (from < entries.length) this.#reportDurable();
     }
   }
 
@@ -379,7 +379,7 @@ export class WriteAheadLog implements LogStore {
     for (let last = this.#segments.at(-1); last !== undefined; last = this.#segments.at(-1)) {
       if (last.firstIndex < fromIndex) break;
       this.#segments.pop();
-      await this.#reading;
+      await this.#activeReads;
       await last.file.close();
       await fileSystem.inBackground.remove(last.path);
       await fileSystem.inBackground.syncDirectory(directory);
@@ -388,12 +388,12 @@ export class WriteAheadLog implements LogStore {
 
   #scheduleMark(): void {
     this.#markTimer = setTimeout(() => {
-      if (this.#running !== undefined || this.#isClosed || this.#hasFailed) return;
-      this.#running = this.#writeMark()
+      if (this.#activeDrain !== undefined || this.#isClosed || this.#hasFailed) return;
+      this.#activeDrain = this.#writeMark()
         .catch((error: Error) => this.#fail(error))
         .finally(() => {
-          this.#running = undefined;
-          if (this.#queue.length > 0) this.#start();
+          this.#activeDrain = undefined;
+          if (this.#queue.length > 0) this.#startDrain();
         });
     }, markDelayMs);
     this.#markTimer.unref();

@@ -152,17 +152,19 @@ async function* readItems(reader: FrameReader, path: string): AsyncGenerator<Bac
   const assembler = new ChunkAssembler();
   const counter = new BackupCounter();
   for (let frame = await reader.next(); frame !== undefined; frame = await reader.next()) {
-    const letter = String.fromCharCode(frame[0] ?? 0);
-    const rest = frame.subarray(1);
-    if (letter === kinds.end) {
-      verifyTrailer(rest, reader, counter.totals);
+    const frameTag = String.fromCharCode(frame[0] ?? 0);
+    const frameBody = frame.subarray(1);
+    if (frameTag === kinds.end) {
+      verifyTrailer(frameBody, reader, counter.totals);
       assertBackupComplete(counter.totals, header);
       if (!assembler.isIdle) throw new CorruptBackupError('the last item is incomplete');
       if (await reader.isAtEnd()) return;
       throw new CorruptFileError(`${path} has extra data after the end of the backup`);
     }
-    const kind = decodeKind(letter);
-    const item = isChunked ? assembler.add(decodeChunk(kind, rest)) : decodeItem(kind, rest);
+    const kind = decodeKind(frameTag);
+    const item = isChunked
+      ? assembler.add(decodeChunk(kind, frameBody))
+      : decodeItem(kind, frameBody);
     if (item === undefined) continue;
     counter.add(item);
     yield item;
@@ -170,9 +172,9 @@ async function* readItems(reader: FrameReader, path: string): AsyncGenerator<Bac
   throw new CorruptFileError(`${path} is truncated`);
 }
 
-function decodeKind(letter: string): BackupItem['type'] {
-  if (letter === kinds.record) return 'record';
-  if (letter === kinds.batch) return 'batch';
+function decodeKind(frameTag: string): BackupItem['type'] {
+  if (frameTag === kinds.record) return 'record';
+  if (frameTag === kinds.batch) return 'batch';
   throw new CorruptBackupError('a frame has an unknown kind');
 }
 

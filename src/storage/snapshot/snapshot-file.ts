@@ -121,12 +121,12 @@ async function installSnapshotFile(
   { index }: Position,
   suffix: string,
 ): Promise<string> {
-  const older = snapshotPaths(fileSystem, directory);
-  const newer = older.find(other => parseIndex(other) > index);
-  if (newer !== undefined) {
+  const existingPaths = snapshotPaths(fileSystem, directory);
+  const newerPath = existingPaths.find(other => parseIndex(other) > index);
+  if (newerPath !== undefined) {
     // A newer snapshot was fetched while this one was being written.
     await fileSystem.inBackground.remove(temporary);
-    return newer;
+    return newerPath;
   }
   const path = snapshotPath(directory, index, suffix);
   const { rename, remove, syncDirectory } = fileSystem.inBackground;
@@ -134,7 +134,7 @@ async function installSnapshotFile(
   await syncFile(fileSystem, temporary);
   await rename(temporary, path);
   await syncDirectory(directory);
-  for (const other of older) if (other !== path) await remove(other);
+  for (const other of existingPaths) if (other !== path) await remove(other);
   return path;
 }
 

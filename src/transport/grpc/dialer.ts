@@ -32,11 +32,11 @@ export const isDialingTls = (dial: Dial | undefined): boolean => selectTls(dial)
  * reopened. Returns an unsubscribe function.
  */
 export function onDialChange(dial: Dial | undefined, run: () => void): (() => void) | undefined {
-  let selected = selectTls(dial);
+  let selectedTls = selectTls(dial);
   return dial?.store.onChange(() => {
-    const previous = selected;
-    selected = selectTls(dial);
-    if (selected !== previous) run();
+    const previous = selectedTls;
+    selectedTls = selectTls(dial);
+    if (selectedTls !== previous) run();
   });
 }
 
@@ -55,8 +55,8 @@ export function prepareChannel(
   const secure = credentials.createFromSecureContext(options.secureContext, {
     rejectUnauthorized: true,
     checkServerIdentity: (host, certificate) => {
-      const misnamed = options.checkServerIdentity(host, certificate);
-      if (misnamed !== undefined) return misnamed;
+      const identityError = options.checkServerIdentity(host, certificate);
+      if (identityError !== undefined) return identityError;
       const reason = inspect?.(describeCertificate(new X509Certificate(certificate.raw)));
       return reason === undefined ? undefined : new Error(reason);
     },

@@ -95,11 +95,11 @@ export async function startGrpcServer(
     setHealth: serving => health.setStatus('', serving),
     listen,
     stopListening: address => {
-      const removed = listeners.get(toGrpcAddress(address));
+      const removedListener = listeners.get(toGrpcAddress(address));
       listeners.delete(toGrpcAddress(address));
-      removed?.listener.close();
-      removed?.injector.drain(drainMs);
-      removed?.injector.destroy();
+      removedListener?.listener.close();
+      removedListener?.injector.drain(drainMs);
+      removedListener?.injector.destroy();
     },
     close: () => {
       for (const { listener, injector } of listeners.values()) {

@@ -74,11 +74,11 @@ function assertSameCluster(own: ClusterReference, envelope: WireEnvelope): void 
       `${sender} belongs to the cluster ${quote(clusterName)}, not to "${own.clusterName}"`,
     );
   }
-  const other = quote(clusterId).slice(1, -1) as ClusterId;
+  const senderClusterId = quote(clusterId).slice(1, -1) as ClusterId;
   throw new ForeignClusterMessage(
     quote(from).slice(1, -1) as NodeId,
-    other,
-    `${sender} belongs to the cluster ${other}, not to ${own.clusterId}`,
+    senderClusterId,
+    `${sender} belongs to the cluster ${senderClusterId}, not to ${own.clusterId}`,
   );
 }
 

@@ -281,9 +281,9 @@ export class InboundStreams {
    * Returns the sender's inbound state, replacing any that belongs to a different data directory.
    */
   #getOrCreatePeer({ from, fromDirectoryId: directoryId }: Envelope): InboundPeer {
-    const known = this.#peers.get(from);
-    if (known?.directoryId === directoryId) return known;
-    for (const stream of known?.streams.values() ?? []) stream.end();
+    const knownPeer = this.#peers.get(from);
+    if (knownPeer?.directoryId === directoryId) return knownPeer;
+    for (const stream of knownPeer?.streams.values() ?? []) stream.end();
     const inbound = { directoryId, streams: new Map(), pullReplies: undefined, votes: [] };
     this.#peers.set(from, inbound);
     return inbound;
@@ -299,20 +299,20 @@ export class InboundStreams {
       return `member ${sender.from} is already connected with another data directory`;
     }
     const inbound = this.#getOrCreatePeer(sender);
-    const older = inbound.streams.get(kind);
-    if (older === call) return undefined;
+    const previousStream = inbound.streams.get(kind);
+    if (previousStream === call) return undefined;
     inbound.streams.set(kind, call);
     if (kind === 'pull') inbound.pullReplies = new PullReplyQueue(call);
-    older?.end();
+    previousStream?.end();
     return undefined;
   }
 
   /** Whether the sender is a non-member that uses the ID of a connected member. */
   #conflictsWithMember({ from, fromDirectoryId }: Envelope): boolean {
-    const known = this.#peers.get(from);
-    if (known === undefined || known.directoryId === fromDirectoryId) return false;
+    const knownPeer = this.#peers.get(from);
+    if (knownPeer === undefined || knownPeer.directoryId === fromDirectoryId) return false;
     const { isMember } = this.#admission;
-    const isTaken = isMember({ id: from, directoryId: known.directoryId });
+    const isTaken = isMember({ id: from, directoryId: knownPeer.directoryId });
     return isTaken && !isMember({ id: from, directoryId: fromDirectoryId });
   }
 

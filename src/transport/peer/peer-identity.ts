@@ -47,8 +47,11 @@ export function authenticateSender(
   certificate: CertificateInfo,
   sender: PeerSender,
 ): void {
-  const misnamed = findIdentityError(certificate.identity, { kind: 'server', name: sender.from });
-  if (misnamed !== undefined) throw new UnauthenticatedPeer(misnamed);
+  const identityError = findIdentityError(certificate.identity, {
+    kind: 'server',
+    name: sender.from,
+  });
+  if (identityError !== undefined) throw new UnauthenticatedPeer(identityError);
   if (Date.now() > certificate.expiresAtMs) {
     throw new UnauthenticatedPeer(`the certificate of ${sender.from} has expired`);
   }

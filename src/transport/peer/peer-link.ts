@@ -261,8 +261,8 @@ export class PeerLink {
    */
   #onRejected({ details, metadata }: ServiceError): void {
     const [clusterId] = metadata.get(clusterIdKey);
-    const own = this.#admission.cluster().clusterId;
-    if (typeof clusterId !== 'string' || own === undefined || clusterId === own) {
+    const ownClusterId = this.#admission.cluster().clusterId;
+    if (typeof clusterId !== 'string' || ownClusterId === undefined || clusterId === ownClusterId) {
       this.#listener.refused(`${this.peer} rejected the connection`, details);
     } else this.#reportForeignCluster(clusterId as ClusterId);
   }

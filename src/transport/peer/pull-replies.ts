@@ -29,7 +29,7 @@ const messageOverheadBytes = 512;
 export class PullReplyQueue {
   readonly #writer: CountedWriter<WireReply>;
   #pullId = 0;
-  #waiting: QueuedReply[] = [];
+  #queuedReplies: QueuedReply[] = [];
   #waitingBytes = 0;
   /** The remaining chunks of the reply being sent. */
   #chunks: Iterator<WireReply> | undefined;
@@ -42,7 +42,7 @@ export class PullReplyQueue {
     if (body.pullId !== this.#pullId) this.#reset(body.pullId);
     const sizeBytes = sizeOf(body);
     if (this.#waitingBytes + sizeBytes > backlogMaxBytes && this.#waitingBytes > 0) return;
-    this.#waiting.push({ envelope, body, sizeBytes });
+    this.#queuedReplies.push({ envelope, body, sizeBytes });
     this.#waitingBytes += sizeBytes;
     this.#pump();
   }
@@ -50,24 +50,24 @@ export class PullReplyQueue {
   /** Discards the queued replies because the puller has opened a new stream. */
   #reset(pullId: number): void {
     this.#pullId = pullId;
-    this.#waiting = [];
+    this.#queuedReplies = [];
     this.#waitingBytes = 0;
     this.#chunks = undefined;
   }
 
   #pump(): void {
     while (this.#writer.isOpen && this.#writer.waitingBytes < inFlightMaxBytes) {
-      const next = this.#next();
+      const next = this.#nextReply();
       if (next === undefined) return;
       this.#writer.write(next, sizeOfMessage(next), () => this.#pump());
     }
   }
 
-  #next(): WireReply | undefined {
+  #nextReply(): WireReply | undefined {
     for (;;) {
       const chunk = this.#chunks?.next();
       if (chunk?.done === false) return chunk.value;
-      const reply = this.#waiting.shift();
+      const reply = this.#queuedReplies.shift();
       if (reply === undefined) return undefined;
       this.#waitingBytes -= reply.sizeBytes;
       this.#chunks = encodeReply(reply);

@@ -54,9 +54,9 @@ type TokenFields = Pick<PutEntriesRequest, 'tokens' | 'tokenIndexes'>;
 
 /** Encodes the tokens of a batch of transactions, each distinct token once. */
 export function writeTokens(items: readonly { readonly token: ForwardedToken }[]): TokenFields {
-  const first = items[0]?.token;
-  if (items.every(({ token }) => token === first))
-    return first === undefined ? {} : { tokens: [first] };
+  const firstToken = items[0]?.token;
+  if (items.every(({ token }) => token === firstToken))
+    return firstToken === undefined ? {} : { tokens: [firstToken] };
   const indexes = new Map<string, number>();
   const tokenIndexes = items.map(({ token }) => {
     if (token === undefined) return 0;

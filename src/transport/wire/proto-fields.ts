@@ -93,9 +93,9 @@ export function readFields<Message>(
   const restBytes = reader.remainingBytes - sizeBytes;
   while (reader.remainingBytes > restBytes) {
     const tag = reader.count();
-    const read = readers[tag];
-    if (read === undefined) skipField(reader, tag);
-    else read(reader, message);
+    const readField = readers[tag];
+    if (readField === undefined) skipField(reader, tag);
+    else readField(reader, message);
   }
   return message;
 }

@@ -115,10 +115,10 @@ const hashFiles = (directory: string): Map<string, string> =>
 function* listCorruptions(path: string): Generator<readonly [string, () => void]> {
   const intact = readFileSync(path);
   // Log segments are padded with zeros after the last record.
-  const used = intact.findLastIndex(byte => byte !== 0) + 1;
+  const usedBytes = intact.findLastIndex(byte => byte !== 0) + 1;
   yield ['gone', () => rmSync(path)];
   for (const part of [0, 0.3, 0.6, 0.9]) {
-    const offset = Math.floor(part * used);
+    const offset = Math.floor(part * usedBytes);
     yield [`truncated at ${offset}`, () => truncateSync(path, offset)];
     const flipped = Buffer.from(intact);
     flipped[offset] = (flipped[offset] ?? 0) ^ 4;
@@ -144,14 +144,14 @@ test('inspecting a corrupt data directory returns the readable entries and repor
       cpSync(intact, copy, { recursive: true });
       for (const [other, corrupt] of listCorruptions(join(copy, name)))
         if (other === label) corrupt();
-      const before = hashFiles(copy);
+      const hashesBefore = hashFiles(copy);
       const { count, wrong, reported } = await read(copy);
       t.deepEqual(wrong, [], `${name} ${label}`);
       t.true(
         count === objectCount || reported > 0,
         `${name} ${label}: unreported loss, read ${count}`,
       );
-      t.deepEqual(hashFiles(copy), before, `${name} ${label}: the directory was modified`);
+      t.deepEqual(hashFiles(copy), hashesBefore, `${name} ${label}: the directory was modified`);
       rmSync(copy, { recursive: true });
       caseCount += 1;
     }

@@ -12,15 +12,25 @@ test.serial('worker --exec runs a command for each job and reports its outcome',
     'case $JOB_TYPE in bad) echo "no $JOB_ATTEMPT" >&2; exit 3;; slow) sleep 60;; esac; cat';
   const worker = start('worker', '--queue', 'mail', '--exec', handle, '--concurrency', '2');
   const payload = '{"n":12345678901234567890}';
-  const done = await run('job', 'add', 'mail', payload, '--wait');
-  t.true(done.text.includes(`"payload":${payload}`), done.text);
-  t.regex(done.text, /"state":"done"/);
-  const bad = await run('job', 'add', 'mail', '1', '--type', 'bad', '--attempts', '1', '--wait');
-  t.regex(bad.text, /"state":"dead".*"error":"exit 3: no 1"/);
-  const slow = (await run('job', 'add', 'mail', '1', '--type', 'slow')).text.trim();
-  await request('GET', `/v1/jobs/${slow}`);
+  const successResult = await run('job', 'add', 'mail', payload, '--wait');
+  t.true(successResult.text.includes(`"payload":${payload}`), successResult.text);
+  t.regex(successResult.text, /"state":"done"/);
+  const failureResult = await run(
+    'job',
+    'add',
+    'mail',
+    '1',
+    '--type',
+    'bad',
+    '--attempts',
+    '1',
+    '--wait',
+  );
+  t.regex(failureResult.text, /"state":"dead".*"error":"exit 3: no 1"/);
+  const slowJobId = (await run('job', 'add', 'mail', '1', '--type', 'slow')).text.trim();
+  await request('GET', `/v1/jobs/${slowJobId}`);
   await worker.waitForOutput(/attempt 1: exit 3/);
-  t.is((await run('job', 'cancel', slow)).code, 0);
+  t.is((await run('job', 'cancel', slowJobId)).code, 0);
   t.regex((await run('job', 'list', '--queue', 'mail')).text, /\tmail\tslow\tcancelled\t/);
   worker.child.kill('SIGTERM');
   t.is((await worker.ended()).code, 0);

@@ -39,8 +39,8 @@ const member = (security: Partial<NonNullable<RolloutMember['security']>> = {}):
 });
 
 test('switching to security mode "require" is reported as unsafe if it would lock out a member or client', t => {
-  const idle = member({ anonymousCallers: [{ host: 'app', ageMs: 60_000 }] });
-  t.deepEqual(assessRollout(local, [idle]), { next: 'security mode require', blockers: [] });
+  const idleMember = member({ anonymousCallers: [{ host: 'app', ageMs: 60_000 }] });
+  t.deepEqual(assessRollout(local, [idleMember]), { next: 'security mode require', blockers: [] });
   const cases: [RolloutMember, RegExp][] = [
     [{ ...member(), reachable: false }, /cannot be reached/],
     [{ ...member(), security: undefined }, /upgrade/],
@@ -52,23 +52,29 @@ test('switching to security mode "require" is reported as unsafe if it would loc
     [member({ anonymousCallers: [{ host: 'app', ageMs: 5 }] }), /without a token from app/],
   ];
   for (const [other, cause] of cases)
-    t.regex(assessRollout(local, [idle, other]).blockers.join(), cause);
-  t.regex(assessRollout({ ...local, hasToken: false }, [idle]).blockers.join(), /--token-file/);
+    t.regex(assessRollout(local, [idleMember, other]).blockers.join(), cause);
+  t.regex(
+    assessRollout({ ...local, hasToken: false }, [idleMember]).blockers.join(),
+    /--token-file/,
+  );
 });
 
 test('a CA rotation advances only when all servers and connected clients have the new certificates', t => {
   const assess = (...members: RolloutMember[]) =>
     assessRollout({ ...local, authorities: ['old', 'new'], nextAuthorities: ['new'] }, members);
   const authorities = [ca('old'), ca('new')];
-  const trusting = member({ authorities });
-  const reissued = member({ authorities, rootFingerprint: 'new' });
-  const serving = member({
+  const memberTrustingBoth = member({ authorities });
+  const reissuedMember = member({ authorities, rootFingerprint: 'new' });
+  const memberWithClients = member({
     authorities: [ca('old', 'gateway g'), ca('new')],
     rootFingerprint: 'new',
   });
   t.regex(assess(member(), member()).blockers.join(), /different ca\.pem/);
-  t.deepEqual(assess(trusting), { next: 'tls rotate-ca reissue', blockers: [] });
-  t.regex(assess(trusting, reissued).blockers.join(), /certificate from the old CA/);
-  t.regex(assess(serving).blockers.join(), /gateway g/);
-  t.deepEqual(assess(reissued), { next: 'tls rotate-ca finish', blockers: [] });
+  t.deepEqual(assess(memberTrustingBoth), { next: 'tls rotate-ca reissue', blockers: [] });
+  t.regex(
+    assess(memberTrustingBoth, reissuedMember).blockers.join(),
+    /certificate from the old CA/,
+  );
+  t.regex(assess(memberWithClients).blockers.join(), /gateway g/);
+  t.deepEqual(assess(reissuedMember), { next: 'tls rotate-ca finish', blockers: [] });
 });

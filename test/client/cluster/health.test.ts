@@ -14,10 +14,14 @@ for (const [title, overrides, health, reason, survives] of healthCases) {
 }
 
 test('the health summary states how many more servers may fail', t => {
-  const three = buildView({ n0: {}, n1: {}, n2: {} });
-  t.is(formatHealth(three), 'GREEN: all 3 servers are healthy; 1 may fail');
-  const two = buildView({ n0: {}, n1: {}, n2: { factAgeMs: staleAgeMs, isReachable: false } });
-  t.is(formatHealth(two), 'YELLOW: n2 cannot be reached; no more server may fail');
+  const healthyView = buildView({ n0: {}, n1: {}, n2: {} });
+  t.is(formatHealth(healthyView), 'GREEN: all 3 servers are healthy; 1 may fail');
+  const degradedView = buildView({
+    n0: {},
+    n1: {},
+    n2: { factAgeMs: staleAgeMs, isReachable: false },
+  });
+  t.is(formatHealth(degradedView), 'YELLOW: n2 cannot be reached; no more server may fail');
 });
 
 test('the health report lists a pending membership change once, even if several servers report it', t => {
@@ -28,20 +32,24 @@ test('the health report lists a pending membership change once, even if several 
 
 test('the health report names the servers that block a pending member removal', t => {
   const leaving = { isLeaving: true };
-  const blocked = buildView({ n0: {}, n1: { member: leaving }, n2: { factAgeMs: staleAgeMs } });
-  t.deepEqual(blocked.changes, ['n1 will be removed once n2 can reach the leader']);
+  const blockedView = buildView({ n0: {}, n1: { member: leaving }, n2: { factAgeMs: staleAgeMs } });
+  t.deepEqual(blockedView.changes, ['n1 will be removed once n2 can reach the leader']);
   t.deepEqual(buildView({ n0: {}, n1: { member: leaving }, n2: {} }).changes, ['n1 is leaving']);
 });
 
 test("a joining server below the cluster's feature level is reported as needing an upgrade", t => {
   const notStarted = { isVoter: false, directoryId: undefined };
-  const added = buildView({ n0: { commandLevel: 2 }, n1: {}, n2: { member: notStarted } });
-  t.deepEqual(added.changes, [
+  const outdatedJoinerView = buildView({
+    n0: { commandLevel: 2 },
+    n1: {},
+    n2: { member: notStarted },
+  });
+  t.deepEqual(outdatedJoinerView.changes, [
     'n2 was added, but supports only feature level 1 and the cluster uses level 2: ' +
       'upgrade that server',
   ]);
-  const same = buildView({ n0: { commandLevel: 1 }, n1: {}, n2: { member: notStarted } });
-  t.deepEqual(same.changes, ['n2 was added: waiting for it to start at localhost:2']);
+  const sameLevelView = buildView({ n0: { commandLevel: 1 }, n1: {}, n2: { member: notStarted } });
+  t.deepEqual(sameLevelView.changes, ['n2 was added: waiting for it to start at localhost:2']);
 });
 
 test('the cluster view reports membership as unknown when no server responds', t => {

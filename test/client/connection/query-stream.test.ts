@@ -33,14 +33,14 @@ function createFakeStream() {
     return call;
   };
   const stream = new QueryStream(open as never, () => cluster);
-  const written = () => new Promise(resolve => setImmediate(resolve));
-  return { stream, calls, written };
+  const waitForFlush = () => new Promise(resolve => setImmediate(resolve));
+  return { stream, calls, written: waitForFlush };
 }
 
 test('queries made in the same event-loop iteration are batched into one message, and each gets its own reply', async t => {
-  const { stream, calls, written } = createFakeStream();
+  const { stream, calls, written: waitForFlush } = createFakeStream();
   const replies = [1, 2, 3].map(() => stream.query(query, 10_000));
-  await written();
+  await waitForFlush();
   t.is(calls[0]?.messages.length, 1);
   t.like(calls[0]?.messages[0], cluster);
   calls[0]?.answerLast(ids => ids.toReversed());
@@ -49,26 +49,26 @@ test('queries made in the same event-loop iteration are batched into one message
 });
 
 test('a stream failure rejects sent queries, and unsent queries open a new stream', async t => {
-  const { stream, calls, written } = createFakeStream();
-  const lost = stream.query(query, 10_000);
-  await written();
-  const unsent = stream.query(query, 10_000);
+  const { stream, calls, written: waitForFlush } = createFakeStream();
+  const sentQuery = stream.query(query, 10_000);
+  await waitForFlush();
+  const unsentQuery = stream.query(query, 10_000);
   calls[0]?.emit('error', new Error('the server has gone'));
-  await t.throwsAsync(lost, { message: 'the server has gone' });
-  await written();
+  await t.throwsAsync(sentQuery, { message: 'the server has gone' });
+  await waitForFlush();
   t.is(calls.length, 2);
   calls[1]?.answerLast(ids => ids);
-  t.is((await unsent).answer?.view?.server, 'n2');
+  t.is((await unsentQuery).answer?.view?.server, 'n2');
 });
 
 test('a query reply that arrives after the timeout is ignored and does not affect later queries', async t => {
-  const { stream, calls, written } = createFakeStream();
-  const late = stream.query(query, 1);
-  await written();
-  await t.throwsAsync(late, { message: 'the query timed out' });
+  const { stream, calls, written: waitForFlush } = createFakeStream();
+  const timedOutQuery = stream.query(query, 1);
+  await waitForFlush();
+  await t.throwsAsync(timedOutQuery, { message: 'the query timed out' });
   calls[0]?.answerLast(ids => ids);
-  const next = stream.query(query, 10_000);
-  await written();
+  const nextQuery = stream.query(query, 10_000);
+  await waitForFlush();
   calls[0]?.answerLast(ids => ids);
-  t.is((await next).answer?.view?.server, 'n2');
+  t.is((await nextQuery).answer?.view?.server, 'n2');
 });

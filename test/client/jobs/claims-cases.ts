@@ -58,7 +58,8 @@ function setUpJobInFlight(refusals: ClusterError[] = []) {
 
 export const jobClaimsCases: readonly Case[] = [
   {
-    title: 'a claimed job that is delivered without a reconnect needs no log entry to renew its lease',
+    title:
+      'a claimed job that is delivered without a reconnect needs no log entry to renew its lease',
     run: async () => {
       const { log, claimed, arrive } = setUpJobInFlight();
       const { appliedIndex } = log.state;
@@ -90,7 +91,8 @@ export const jobClaimsCases: readonly Case[] = [
     },
   },
   {
-    title: 'draining JobClaims releases jobs that are still being delivered and rejects new claim requests',
+    title:
+      'draining JobClaims releases jobs that are still being delivered and rejects new claim requests',
     run: async () => {
       const { claims, claimed, job, arrive } = setUpJobInFlight();
       const drained = claims.drain(60_000);

@@ -18,7 +18,13 @@ type FakeJournal = {
   readonly last?: number;
 };
 
-function fake({ id, leads = false, read, firstKept = 1, last = lastSeq }: FakeJournal): FakeServer {
+function createFakeServer({
+  id,
+  leads = false,
+  read,
+  firstKept = 1,
+  last = lastSeq,
+}: FakeJournal): FakeServer {
   return {
     Query: ({ request }, callback) => {
       const { from, limit } = decodeQuery('journal.entries', request.fields);
@@ -45,8 +51,8 @@ const fullPage = (from: number, limit: number): number[] =>
   Array.from({ length: Math.min(limit, lastSeq - from + 1) }, (_, index) => from + index);
 
 const followers = [
-  fake({ id: 'n1', read: () => undefined }),
-  fake({ id: 'n2', read: fullPage }),
+  createFakeServer({ id: 'n1', read: () => undefined }),
+  createFakeServer({ id: 'n2', read: fullPage }),
 ] as const;
 
 const leaders: readonly (readonly [title: string, shows: FakeJournal['read']])[] = [
@@ -63,7 +69,7 @@ const leaders: readonly (readonly [title: string, shows: FakeJournal['read']])[]
 
 for (const [title, read] of leaders) {
   test.serial(`readEntries falls back to a follower when the leader ${title}`, async t => {
-    const leader = fake({ id: 'n0', leads: true, read });
+    const leader = createFakeServer({ id: 'n0', leads: true, read });
     const client = await connectToFakeServers(t, [leader, ...followers]);
     const page = await client.readEntries({ from: 2, limit: 6 }, 5000);
     t.deepEqual(
@@ -78,9 +84,9 @@ for (const [title, read] of leaders) {
 
 test.serial('readEntries fails with unreadable when no server has a complete page', async t => {
   const client = await connectToFakeServers(t, [
-    fake({ id: 'n0', leads: true, read: () => [] }),
-    fake({ id: 'n1', read: () => undefined }),
-    fake({ id: 'n2', read: (from, limit) => fullPage(from, limit).slice(1) }),
+    createFakeServer({ id: 'n0', leads: true, read: () => [] }),
+    createFakeServer({ id: 'n1', read: () => undefined }),
+    createFakeServer({ id: 'n2', read: (from, limit) => fullPage(from, limit).slice(1) }),
   ]);
   const error = await client.readEntries({ from: 2, limit: 6 }, 5000).then(
     () => undefined,
@@ -96,23 +102,29 @@ test.serial('readEntries fails with unreadable when no server has a complete pag
   );
 });
 
-test.serial("journal entries read from a follower do not go past the leader's last sequence number", async t => {
-  const leader = fake({ id: 'n0', leads: true, read: () => undefined, last: 6 });
-  const client = await connectToFakeServers(t, [leader, ...followers]);
-  const page = await client.readEntries({ from: 4, limit: 100 }, 5000);
-  t.deepEqual(
-    page.entries.map(({ seq }) => seq),
-    [4, 5, 6],
-  );
-});
+test.serial(
+  "journal entries read from a follower do not go past the leader's last sequence number",
+  async t => {
+    const leader = createFakeServer({ id: 'n0', leads: true, read: () => undefined, last: 6 });
+    const client = await connectToFakeServers(t, [leader, ...followers]);
+    const page = await client.readEntries({ from: 4, limit: 100 }, 5000);
+    t.deepEqual(
+      page.entries.map(({ seq }) => seq),
+      [4, 5, 6],
+    );
+  },
+);
 
 test.serial('readEntriesAt rejects a journal page with a gap in its sequence numbers', async t => {
   const client = await connectToFakeServers(t, [
-    fake({ id: 'n0', leads: true, read: fullPage }),
-    fake({ id: 'n1', read: (from, limit) => fullPage(from, limit).filter(n => n !== 3) }),
+    createFakeServer({ id: 'n0', leads: true, read: fullPage }),
+    createFakeServer({
+      id: 'n1',
+      read: (from, limit) => fullPage(from, limit).filter(n => n !== 3),
+    }),
   ]);
-  const good = await client.readEntriesAt('n0', { from: 2, limit: 3 }, 5000);
-  t.is(good.entries.length, 3);
+  const completePage = await client.readEntriesAt('n0', { from: 2, limit: 3 }, 5000);
+  t.is(completePage.entries.length, 3);
   await t.throwsAsync(client.readEntriesAt('n1', { from: 2, limit: 3 }, 5000), {
     message: 'n1 is missing journal entry 3',
   });

@@ -18,7 +18,7 @@ type Stream = { readonly spec: WatchStreamSpec<'keys'>; through: number | undefi
 
 const bytes = (text: string) => text as ByteString;
 const view = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined };
-const everything = {
+const allKeysFilter = {
   start: bytes(''),
   end: bytes(''),
   puts: true,
@@ -95,10 +95,10 @@ class Harness {
   }
 
   endSharedStream(code: 'forgotten' | 'refused'): void {
-    const shared = [...this.streams].find(({ spec }) => spec.after === undefined);
+    const sharedStream = [...this.streams].find(({ spec }) => spec.after === undefined);
     // A stream that starts at the current revision cannot begin with compacted history.
-    if (code === 'forgotten' && shared?.through === undefined) return;
-    shared?.spec.onEnd(new ClusterError(code, 'injected'));
+    if (code === 'forgotten' && sharedStream?.through === undefined) return;
+    sharedStream?.spec.onEnd(new ClusterError(code, 'injected'));
   }
 }
 
@@ -164,8 +164,8 @@ export const watchMultiplexerCases: readonly Case[] = [
     title: 'a watch misses no changes when the callback of another watch pauses it',
     async run() {
       const harness = new Harness();
-      harness.watch(everything, 0, () => second.pause());
-      const second = harness.watch(everything, 0);
+      harness.watch(allKeysFilter, 0, () => second.pause());
+      const second = harness.watch(allKeysFilter, 0);
       await harness.drain();
       harness.write(put('a'));
       await harness.drain();
@@ -180,13 +180,13 @@ export const watchMultiplexerCases: readonly Case[] = [
       'a watch beyond the watch limit fails as overloaded, and ending a watch makes space for another',
     async run() {
       const harness = new Harness({ watchesMax: 1 });
-      const first = harness.watch(everything, 0);
-      const second = harness.watch(everything, 0);
+      const first = harness.watch(allKeysFilter, 0);
+      const second = harness.watch(allKeysFilter, 0);
       assert.equal(await until('the rejection', () => second.errors[0]), 'overloaded');
       harness.endSharedStream('refused');
       first.resume();
       assert.deepEqual([first.errors, harness.streams.size], [['refused'], 0]);
-      harness.watch(everything, 0);
+      harness.watch(allKeysFilter, 0);
       assert.equal(harness.streams.size, 1);
     },
   },
@@ -195,8 +195,8 @@ export const watchMultiplexerCases: readonly Case[] = [
     async run() {
       const harness = new Harness({ catchUpStallMs: 1 });
       harness.write(put('a'));
-      const first = harness.watch(everything, 0);
-      const second = harness.watch(everything, 0);
+      const first = harness.watch(allKeysFilter, 0);
+      const second = harness.watch(allKeysFilter, 0);
       harness.advance([...harness.streams][0]);
       assert.equal(await until('the rejection', () => second.errors[0]), 'overloaded');
       assert.deepEqual(first.errors, []);

@@ -9,7 +9,7 @@ import { inFlightCases } from './in-flight-cases.ts';
 type Transact = Extract<Command, { type: 'transact' }>;
 
 test('a refused command is resent with the same sequence number and is not marked as acknowledged', async t => {
-  const seen: Transact[] = [];
+  const receivedCommands: Transact[] = [];
   let acks: { write(reply: object): void } | undefined;
   const result = encodeResult({ type: 'done', succeeded: true, answers: [] });
   const client = await connectToFakeServers(t, [
@@ -20,7 +20,7 @@ test('a refused command is resent with the same sequence number and is not marke
       },
       PutEntries: call => {
         call.on('data', ({ requestId, commands }: { requestId: number; commands: Buffer[] }) => {
-          seen.push(...commands.map(command => decodeCommand(command) as Transact));
+          receivedCommands.push(...commands.map(command => decodeCommand(command) as Transact));
           // Refuse the first message only after the second has arrived.
           if (requestId === 2) {
             call.write({ requestId: 1, refused: { reason: 'REFUSAL_OVERLOADED' } });
@@ -34,17 +34,17 @@ test('a refused command is resent with the same sequence number and is not marke
     client.transact(txn(append(name, 1, '[{}]')), { timeoutMs: 30_000 }).catch(() => undefined);
   };
   put('a');
-  await until('the first put arrives', () => seen.length === 1);
+  await until('the first put arrives', () => receivedCommands.length === 1);
   put('b');
-  await until('the second put and the retry arrive', () => seen.length === 3);
+  await until('the second put and the retry arrive', () => receivedCommands.length === 3);
   put('c');
   put('d');
-  await until('the last batch arrives', () => seen.length === 4);
+  await until('the last batch arrives', () => receivedCommands.length === 4);
   t.deepEqual(
-    seen.map(({ items }) => items.map(({ sequence }) => sequence)),
+    receivedCommands.map(({ items }) => items.map(({ sequence }) => sequence)),
     [[1], [2], [1], [3, 4]],
   );
-  t.true(seen.every(({ ackedBelow }) => ackedBelow === 1));
+  t.true(receivedCommands.every(({ ackedBelow }) => ackedBelow === 1));
 });
 
 for (const { title, run } of inFlightCases) test(title, t => t.notThrowsAsync(async () => run()));

@@ -46,7 +46,7 @@ function fuzz(
 }
 
 /** The decoded value, or undefined if the decoder throws its documented error. */
-function attempt<Value>(decode: () => Value, expected: new () => Error): Value | undefined {
+function tryDecode<Value>(decode: () => Value, expected: new () => Error): Value | undefined {
   try {
     return decode();
   } catch (error) {
@@ -56,7 +56,9 @@ function attempt<Value>(decode: () => Value, expected: new () => Error): Value |
 }
 
 const parse = (bytes: Uint8Array): unknown =>
-  isUtf8(bytes) ? attempt(() => JSON.parse(Buffer.from(bytes).toString()), SyntaxError) : undefined;
+  isUtf8(bytes)
+    ? tryDecode(() => JSON.parse(Buffer.from(bytes).toString()), SyntaxError)
+    : undefined;
 const documents = [
   ...fc
     .sample(fc.array(fc.jsonValue({ maxDepth: 2 }), { maxLength: 3 }), { seed: 1, numRuns: 12 })
@@ -107,15 +109,15 @@ fuzz('a stored batch reads as JSON with the same count and content', 4000, docum
 
 const commands = Array.from({ length: 24 }, (_, seed) => encodeCommand(generateCommand(seed)));
 fuzz('a mutated command is rejected or re-encodes to the same bytes', 1500, commands, bytes => {
-  const command = attempt(() => decodeCommand(bytes), MalformedBytes);
+  const command = tryDecode(() => decodeCommand(bytes), MalformedBytes);
   if (command !== undefined) assert.deepEqual(encodeCommand(command), bytes);
-  const admitted = attempt(() => readTransactions([bytes]), MalformedMessage);
+  const admitted = tryDecode(() => readTransactions([bytes]), MalformedMessage);
   if (admitted !== undefined) assert.deepEqual(admitted, [command]);
 });
 
 const results = Array.from({ length: 24 }, (_, seed) => encodeResult(generateResult(seed)));
 fuzz('a mutated result is rejected or re-encodes to the same bytes', 1500, results, bytes => {
-  const result = attempt(() => decodeResult(bytes), MalformedBytes);
+  const result = tryDecode(() => decodeResult(bytes), MalformedBytes);
   if (result !== undefined) assert.deepEqual(encodeResult(result), bytes);
 });
 
@@ -125,7 +127,7 @@ fuzz('a mutated command of release 0.1.0 still has a text form', 1500, oldComman
 });
 
 fuzz('a mutated gossip fact is rejected or round-trips', 3000, [writeFact(fact('n0'))], bytes => {
-  const read = attempt(() => readFact(bytes), MalformedMessage);
+  const read = tryDecode(() => readFact(bytes), MalformedMessage);
   if (read !== undefined) assert.equal(readFact(writeFact({ ...read })).owner, read.owner);
 });
 
@@ -153,5 +155,5 @@ log.transact(
 );
 const records = captureRecords(log.state);
 fuzz('a mutated snapshot record loads or throws MalformedBytes', 1000, records, (bytes, index) => {
-  attempt(() => restoreState(records.with(index, bytes), log.state), MalformedBytes);
+  tryDecode(() => restoreState(records.with(index, bytes), log.state), MalformedBytes);
 });

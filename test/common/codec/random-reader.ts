@@ -17,7 +17,7 @@ class RandomReader extends ByteReader {
   }
 
   /** Returns a random integer in `[0, end)` (mulberry32). */
-  #below(end: number): number {
+  #randomBelow(end: number): number {
     this.#seed = (this.#seed + 0x6d2b79f5) | 0;
     let mixed = Math.imul(this.#seed ^ (this.#seed >>> 15), 1 | this.#seed);
     mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed;
@@ -30,20 +30,20 @@ class RandomReader extends ByteReader {
 
   /** Mostly 0 or 1; otherwise codecs with many booleans would rarely get a valid value. */
   override byte(): number {
-    return this.#below(this.#below(10) === 0 ? 9 : 2);
+    return this.#randomBelow(this.#randomBelow(10) === 0 ? 9 : 2);
   }
 
   override count(): number {
-    return counts[this.#below(counts.length)] ?? 0;
+    return counts[this.#randomBelow(counts.length)] ?? 0;
   }
 
   override float(): number {
-    return floats[this.#below(floats.length)] ?? 0;
+    return floats[this.#randomBelow(floats.length)] ?? 0;
   }
 
   override raw(sizeBytes: number): Buffer {
     if (sizeBytes > 2000) throw new MalformedBytes('too many random bytes requested');
-    return Buffer.from(Array.from({ length: sizeBytes }, () => this.#below(256)));
+    return Buffer.from(Array.from({ length: sizeBytes }, () => this.#randomBelow(256)));
   }
 
   override latin1(sizeBytes: number): string {
@@ -51,7 +51,7 @@ class RandomReader extends ByteReader {
   }
 
   override utf8(maxBytes: number): string {
-    const text = texts[this.#below(texts.length)] ?? '';
+    const text = texts[this.#randomBelow(texts.length)] ?? '';
     if (Buffer.byteLength(text) > maxBytes) throw new MalformedBytes('random string too long');
     return text;
   }

@@ -53,24 +53,24 @@ test('a RadixMap snapshot is unaffected by later changes to the map', t => {
 });
 
 test('IndexedHeap orders its items by due time, and breaks ties by item number', t => {
-  const set = fc.record({
+  const updateArbitrary = fc.record({
     number: fc.nat({ max: 30 }),
     atMs: fc.option(fc.nat({ max: 20 }), { nil: undefined }),
   });
-  const property = fc.property(fc.array(set, { maxLength: 100 }), sets => {
-    const alarms = new IndexedHeap();
+  const property = fc.property(fc.array(updateArbitrary, { maxLength: 100 }), updates => {
+    const heap = new IndexedHeap();
     const model = new Map<number, number>();
     const next = () => [...model].sort(([a, atA], [b, atB]) => atA - atB || a - b)[0];
-    for (const { number, atMs } of sets) {
-      alarms.set(number, atMs);
+    for (const { number, atMs } of updates) {
+      heap.set(number, atMs);
       if (atMs === undefined) model.delete(number);
       else model.set(number, atMs);
-      t.deepEqual([alarms.first, alarms.firstMs], next() ?? [undefined, undefined]);
+      t.deepEqual([heap.first, heap.firstMs], next() ?? [undefined, undefined]);
     }
-    t.is(alarms.size, model.size);
+    t.is(heap.size, model.size);
     for (let first = next(); first !== undefined; first = next()) {
-      t.deepEqual([alarms.first, alarms.firstMs], first);
-      alarms.set(first[0], undefined);
+      t.deepEqual([heap.first, heap.firstMs], first);
+      heap.set(first[0], undefined);
       model.delete(first[0]);
     }
   });

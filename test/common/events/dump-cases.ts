@@ -3,18 +3,18 @@ import { DumpFormatter } from '../../../src/common/events/dump-messages.ts';
 import type { NodeId, Term } from '../../../src/common/types.ts';
 
 const term = 2 as Term;
-const won: ClusterEvent = { type: 'electionWon', term };
+const electionWon: ClusterEvent = { type: 'electionWon', term };
 const leaseWait: ClusterEvent = { type: 'waitingForOldLease', waitMs: 400 };
 const round: ClusterEvent = { type: 'roundStarted' };
 const leaseExpired: ClusterEvent = { type: 'oldLeaseOver' };
-const lost: ClusterEvent = { type: 'peerLost', peer: 'n2' as NodeId };
-const deposed: ClusterEvent = { type: 'steppedDown', term, reason: 'newerTerm' };
+const peerLost: ClusterEvent = { type: 'peerLost', peer: 'n2' as NodeId };
+const steppedDown: ClusterEvent = { type: 'steppedDown', term, reason: 'newerTerm' };
 const quorumLost: ClusterEvent = { type: 'steppedDown', term, reason: 'noQuorum' };
 
-const waiting = 'New Leader waiting for Old Leader Lease to timeout.';
-const leads = 'Node 1 became the leader for term 2.';
-const renews = 'Leader 1 sending heartbeat & Renewing Lease';
-const fails = 'Leader 1 lease renewal failed. Stepping Down.';
+const leaseWaitLine = 'New Leader waiting for Old Leader Lease to timeout.';
+const becameLeaderLine = 'Node 1 became the leader for term 2.';
+const renewalLine = 'Leader 1 sending heartbeat & Renewing Lease';
+const renewalFailedLine = 'Leader 1 lease renewal failed. Stepping Down.';
 const stepsDown = '1 Stepping down';
 
 /** Sequences of leadership events and the dump.txt lines expected for them. */
@@ -26,33 +26,35 @@ export const dumpCases: readonly {
   {
     title:
       'dump.txt shows a new leader waiting for the old lease, taking over and renewing its own lease',
-    events: [won, leaseWait, round, round, leaseExpired, round],
-    lines: [waiting, leads, renews],
+    events: [electionWon, leaseWait, round, round, leaseExpired, round],
+    lines: [leaseWaitLine, becameLeaderLine, renewalLine],
   },
   {
-    title: "dump.txt does not show \"became the leader\" while the election winner is waiting for the old leader's lease",
-    events: [won, leaseWait, lost, leaseExpired],
-    lines: [waiting, 'Error occurred while sending RPC to Node 2.', leads],
+    title:
+      'dump.txt does not show "became the leader" while the election winner is waiting for the old leader\'s lease',
+    events: [electionWon, leaseWait, peerLost, leaseExpired],
+    lines: [leaseWaitLine, 'Error occurred while sending RPC to Node 2.', becameLeaderLine],
   },
   {
-    title: 'an election winner is logged as leader immediately if there is no previous leader lease to wait for',
-    events: [won],
-    lines: [leads],
+    title:
+      'an election winner is logged as leader immediately if there is no previous leader lease to wait for',
+    events: [electionWon],
+    lines: [becameLeaderLine],
   },
   {
     title: 'each heartbeat round logs a lease renewal',
-    events: [won, round, round],
-    lines: [leads, renews, renews],
+    events: [electionWon, round, round],
+    lines: [becameLeaderLine, renewalLine, renewalLine],
   },
   {
     title: 'an election winner deposed while waiting for the old lease is never logged as leader',
-    events: [won, leaseWait, round, deposed, round],
-    lines: [waiting, stepsDown, renews],
+    events: [electionWon, leaseWait, round, steppedDown, round],
+    lines: [leaseWaitLine, stepsDown, renewalLine],
   },
   {
     title: 'a leader that loses its quorum logs the failed renewal and the step-down',
-    events: [won, round, quorumLost],
-    lines: [leads, renews, fails, stepsDown],
+    events: [electionWon, round, quorumLost],
+    lines: [becameLeaderLine, renewalLine, renewalFailedLine, stepsDown],
   },
 ];
 

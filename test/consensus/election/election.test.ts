@@ -150,13 +150,13 @@ test('the election timer is reset only by a leader heartbeat round that the serv
 
 test('a follower subtracts the age of a relayed leader heartbeat when it records the last leader contact', t => {
   const server = replica({ term: 1 });
-  const relayed = fact('n1', {
+  const relayedFact = fact('n1', {
     term: 1,
     leader: nodeId('n2'),
     seen: { term: term(1), round: 9 },
     seenAgeMs: 250,
   });
-  receiveFacts(server, 1000, relayed);
+  receiveFacts(server, 1000, relayedFact);
 
   t.is(server.leader, nodeId('n2'));
   t.is(server.evidence.seenAt, monotonicMs(750));
@@ -180,27 +180,34 @@ test('a leader steps down when it learns of a higher term through gossip', t => 
 });
 
 test('check-quorum deposes an isolated leader, but counts relayed acknowledgements', t => {
-  const isolated = replica({ terms: [1] });
-  makeLeader(isolated, 1000);
-  for (let nowMs = 1100; nowMs <= 3200; nowMs += 100) stepAt(isolated, nowMs, { type: 'tick' });
-  t.is(isolated.role, 'follower');
+  const isolatedLeader = replica({ terms: [1] });
+  makeLeader(isolatedLeader, 1000);
+  for (let nowMs = 1100; nowMs <= 3200; nowMs += 100)
+    stepAt(isolatedLeader, nowMs, { type: 'tick' });
+  t.is(isolatedLeader.role, 'follower');
 
-  const heard = replica({ terms: [1] });
-  makeLeader(heard, 1000);
+  const connectedLeader = replica({ terms: [1] });
+  makeLeader(connectedLeader, 1000);
   for (let nowMs = 1100; nowMs <= 5000; nowMs += 100) {
-    stepAt(heard, nowMs, { type: 'tick' });
-    const seen = { term: heard.term, round: heard.leadership?.round ?? 0 };
-    const durable = at(heard.term, heard.log.lastIndex);
-    const fields = { term: heard.term, sequence: nowMs, leader: nodeId('n0'), seen, durable };
+    stepAt(connectedLeader, nowMs, { type: 'tick' });
+    const seen = { term: connectedLeader.term, round: connectedLeader.leadership?.round ?? 0 };
+    const durable = at(connectedLeader.term, connectedLeader.log.lastIndex);
+    const fields = {
+      term: connectedLeader.term,
+      sequence: nowMs,
+      leader: nodeId('n0'),
+      seen,
+      durable,
+    };
     const witness = fact('n2', fields);
     receiveFacts(
-      heard,
+      connectedLeader,
       nowMs,
       fact('n1', { term: 0, sequence: 200 + nowMs, incarnation: 2 }),
       witness,
     );
   }
-  t.is(heard.role, 'leader');
+  t.is(connectedLeader.role, 'leader');
 });
 
 test('a leader whose disk stalls starts no new heartbeat rounds', t => {
@@ -212,11 +219,11 @@ test('a leader whose disk stalls starts no new heartbeat rounds', t => {
     wallMs: 5 as never,
   });
   stepAt(server, 1100, { type: 'tick' });
-  const before = server.leadership?.round;
+  const roundBefore = server.leadership?.round;
 
   const effects = stepAt(server, 1700, { type: 'tick' });
 
-  t.is(server.leadership?.round, before);
+  t.is(server.leadership?.round, roundBefore);
   t.deepEqual(
     ofType(effects, 'tell')
       .map(({ event }) => event.type)
@@ -248,27 +255,35 @@ test('a server halts when a peer remembers a later boot of that server than its 
 test('a pre-vote from a wiped server with a new data directory is ignored', t => {
   const server = replica({ term: 3 });
   fireElectionTimer(server, 1500);
-  const wiped = {
+  const wipedServerFact = {
     ...fact('n1', { term: 3, support: nodeId('n0') }),
     directoryId: 'new' as never,
   };
-  receiveFacts(server, 1501, wiped);
+  receiveFacts(server, 1501, wipedServerFact);
   t.is(server.role, 'preCandidate');
 });
 
 test('a candidate with an older configuration gets neither a vote nor a pre-vote', t => {
   const config = { ...threeServers, id: { term: term(2), version: 5 } };
   const server = replica({ term: 3, config });
-  const older = { configId: { term: term(2), version: 4 }, last: at(3, 9) };
-  const heard = 3000;
-  receiveFacts(server, heard, fact('n1', { term: 3, role: 'preCandidate', ...older }));
+  const olderConfigFields = { configId: { term: term(2), version: 4 }, last: at(3, 9) };
+  const connectedLeader = 3000;
+  receiveFacts(
+    server,
+    connectedLeader,
+    fact('n1', { term: 3, role: 'preCandidate', ...olderConfigFields }),
+  );
   t.is(server.election.preVote, undefined);
-  receiveFacts(server, heard, fact('n1', { term: 4, sequence: 2, role: 'candidate', ...older }));
+  receiveFacts(
+    server,
+    connectedLeader,
+    fact('n1', { term: 4, sequence: 2, role: 'candidate', ...olderConfigFields }),
+  );
   t.is(server.vote, undefined);
   t.is(server.term, term(4));
 
   const current = { configId: config.id, last: at(3, 9) };
-  receiveFacts(server, heard, fact('n2', { term: 4, role: 'candidate', ...current }));
+  receiveFacts(server, connectedLeader, fact('n2', { term: 4, role: 'candidate', ...current }));
   t.is(server.vote, nodeId('n2'));
 });
 

@@ -50,7 +50,8 @@ class Followers {
   readonly all = new Map<NodeId, Replica>();
   readonly leader: NodeId;
   readonly eventTypes: string[] = [];
-  readonly #waiting: { readonly atMs: number; readonly to: NodeId; readonly event: Event }[] = [];
+  readonly #queuedEvents: { readonly atMs: number; readonly to: NodeId; readonly event: Event }[] =
+    [];
   readonly #canDeliver: Link;
   #round = 0;
 
@@ -70,32 +71,33 @@ class Followers {
     this.#round += 1;
     const { leader } = this;
     const seen = { term: 1 as Term, round: this.#round };
-    const own = { role: 'leader', leader, seen, durable: at(1, 1), term: 1 } as const;
+    const leaderFields = { role: 'leader', leader, seen, durable: at(1, 1), term: 1 } as const;
     for (const [index, to] of receivers.entries()) {
       const body = { type: 'heartbeat', probeMs: 0 } as const;
       const envelope = {
         ...{ clusterId: threeServers.clusterId, clusterName: 'test', from: leader, to },
         ...{ fromDirectoryId: directoryIdFor(leader), term: 1 as Term, digest: undefined },
         ...{ config: undefined },
-        facts: [{ fact: fact(leader, { ...own, sequence: this.#round }), ageMs: 0 }],
+        facts: [{ fact: fact(leader, { ...leaderFields, sequence: this.#round }), ageMs: 0 }],
       };
       const event = { type: 'message', message: { envelope, body } } as const;
-      this.#waiting.push({ atMs: nowMs + index / 2, to, event });
+      this.#queuedEvents.push({ atMs: nowMs + index / 2, to, event });
     }
   }
 
   refuse(nowMs: number, refused: readonly NodeId[] = [...this.all.keys()]): void {
     const event = { type: 'connectionRefused', peer: this.leader } as const;
-    for (const to of refused) this.#waiting.push({ atMs: nowMs, to, event });
+    for (const to of refused) this.#queuedEvents.push({ atMs: nowMs, to, event });
   }
 
   runUntil(endMs: number): this {
     for (let nowMs = 1000; nowMs < endMs; nowMs += 0.5) {
       for (const [id, server] of this.all) {
-        const due = this.#waiting.filter(({ atMs, to }) => atMs <= nowMs && to === id);
-        for (const item of due) this.#waiting.splice(this.#waiting.indexOf(item), 1);
+        const dueEvents = this.#queuedEvents.filter(({ atMs, to }) => atMs <= nowMs && to === id);
+        for (const item of dueEvents)
+          this.#queuedEvents.splice(this.#queuedEvents.indexOf(item), 1);
         const isTick = nowMs >= Math.min(server.heartbeatDeadline, server.election.deadline);
-        const events: Event[] = due.map(({ event }) => event);
+        const events: Event[] = dueEvents.map(({ event }) => event);
         if (isTick) events.push({ type: 'tick' });
         for (const event of events) this.#runEffects(stepAt(server, nowMs, event), nowMs);
       }
@@ -112,7 +114,7 @@ class Followers {
     for (const { message } of ofType(effects, 'send')) {
       const { to } = message.envelope;
       if (!this.all.has(to) || !this.#canDeliver(message.envelope.from, to)) continue;
-      this.#waiting.push({ atMs: nowMs + delayMs, to, event: { type: 'message', message } });
+      this.#queuedEvents.push({ atMs: nowMs + delayMs, to, event: { type: 'message', message } });
     }
   }
 }
@@ -276,7 +278,8 @@ export const failoverScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'a leader whose replication is stalled steps down sooner when round-trip times are short',
+    title:
+      'a leader whose replication is stalled steps down sooner when round-trip times are short',
     holds: () =>
       runStalledLeader({ roundTripMs: 5 }).endedAtMs <= 2400 &&
       runStalledLeader({ roundTripMs: 300 }).endedAtMs === runStalledLeader({}).endedAtMs,
@@ -290,7 +293,8 @@ export const failoverScenarios: readonly Scenario[] = [
     holds: () => runStalledLeader({ base: at(1, 40) }).server.role === 'leader',
   },
   {
-    title: 'a leader that cannot commit does not step down if the other voters cannot form a quorum',
+    title:
+      'a leader that cannot commit does not step down if the other voters cannot form a quorum',
     holds: () => runStalledLeader({ others: ['n1'] }).server.role === 'leader',
   },
   {

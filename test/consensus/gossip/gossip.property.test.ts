@@ -29,19 +29,21 @@ const anyFact = fc
     fact(owner, { term: incarnation, durable: at(1, sequence), incarnation, sequence }),
   );
 
-function merged(...batches: Fact[][]): Record<string, Fact> {
+function mergeBatches(...batches: Fact[][]): Record<string, Fact> {
   const server = replica();
   for (const value of batches.flat()) mergeFact(server, makeGossipEntry(value), monotonicMs(0));
-  const known = [...server.facts.values()].map(entry => [entry.fact.owner, entry.fact] as const);
-  return Object.fromEntries(known.toSorted(([a], [b]) => a.localeCompare(b)));
+  const factsByOwner = [...server.facts.values()].map(
+    entry => [entry.fact.owner, entry.fact] as const,
+  );
+  return Object.fromEntries(factsByOwner.toSorted(([a], [b]) => a.localeCompare(b)));
 }
 
 test('merging gossip facts is commutative, associative and idempotent', t => {
   fc.assert(
     fc.property(fc.array(anyFact), fc.array(anyFact), fc.array(anyFact), (a, b, c) => {
-      t.deepEqual(merged(a, b), merged(b, a));
-      t.deepEqual(merged(a, b, a), merged(a, b));
-      t.deepEqual(merged([...a, ...b], c), merged(a, [...b, ...c]));
+      t.deepEqual(mergeBatches(a, b), mergeBatches(b, a));
+      t.deepEqual(mergeBatches(a, b, a), mergeBatches(a, b));
+      t.deepEqual(mergeBatches([...a, ...b], c), mergeBatches(a, [...b, ...c]));
     }),
     { numRuns: 200 },
   );
@@ -86,8 +88,8 @@ test('gossip facts are compared on every field except the sequence number and ti
   const value = fact('n0', { term: 2 });
   const ignoredFields = ['sequence', 'seenAgeMs', 'olderLeaseMs'];
   for (const [field, original] of Object.entries(value)) {
-    const other = { ...value, [field]: mutateValue(original) } as Fact;
-    t.is(hasSameContent(value, other), ignoredFields.includes(field), field);
+    const changedFact = { ...value, [field]: mutateValue(original) } as Fact;
+    t.is(hasSameContent(value, changedFact), ignoredFields.includes(field), field);
   }
 });
 

@@ -117,8 +117,8 @@ const adoption: readonly Scenario[] = [
     holds: () => {
       const { members, ...rest } = makeConfig(['n0', 'n5', 'n6']);
       // Make n0 a learner, so that the two configurations share no voter.
-      const named = members.map(member => ({ ...member, isVoter: member.id !== 'n0' }));
-      return isAdopted({ ...rest, members: named }, fact('n5'));
+      const updatedMembers = members.map(member => ({ ...member, isVoter: member.id !== 'n0' }));
+      return isAdopted({ ...rest, members: updatedMembers }, fact('n5'));
     },
   },
   {

@@ -109,16 +109,16 @@ test('a fresh server accepts the bootstrap configuration from another member, or
 
 test('a wiped server reports the directory mismatch and does not join', t => {
   const server = freshServer();
-  const known = makeMessage({ type: 'heartbeat', probeMs: 0 }, [
+  const heartbeatMessage = makeMessage({ type: 'heartbeat', probeMs: 0 }, [
     fact('n1', { term: 7, role: 'leader' }),
   ]);
   const members = threeServers.members.map(member =>
     member.id === 'n0' ? { ...member, directoryId: 'the old one' as never } : member,
   );
-  const envelope = { ...known.envelope, config: { ...threeServers, members } };
+  const envelope = { ...heartbeatMessage.envelope, config: { ...threeServers, members } };
   const effects = step(
     server,
-    { type: 'message', message: { ...known, envelope } },
+    { type: 'message', message: { ...heartbeatMessage, envelope } },
     monotonicMs(1),
   );
   t.true(ofType(effects, 'tell').some(({ event }) => event.type === 'foreignDirectory'));
@@ -141,7 +141,7 @@ test('messages from another cluster or for another server are ignored', t => {
 
 test('a joining server gossips the ID of the configuration that added it and ignores older configurations', t => {
   const server = freshServer();
-  const configured = (nowMs: number, config: Config): Effect[] => {
+  const receiveConfig = (nowMs: number, config: Config): Effect[] => {
     const { envelope, body } = makeMessage({ type: 'heartbeat', probeMs: 0 }, [fact('n1')]);
     const message = { envelope: { ...envelope, config }, body };
     return step(server, { type: 'message', message }, monotonicMs(nowMs));
@@ -153,11 +153,14 @@ test('a joining server gossips the ID of the configuration that added it and ign
       member.id === 'n0' ? { ...member, directoryId, isVoter: false } : member,
     ),
   });
-  const newer = { term: 4, version: 3 } as Config['id'];
-  const [reply] = ofType(configured(10, withOwnDirectory(newer, undefined)), 'send');
-  t.deepEqual(reply?.message.envelope.facts[0]?.fact.configId, newer);
-  configured(20, withOwnDirectory({ term: 3, version: 9 } as Config['id'], directoryIdFor('n0')));
+  const newerConfigId = { term: 4, version: 3 } as Config['id'];
+  const [reply] = ofType(receiveConfig(10, withOwnDirectory(newerConfigId, undefined)), 'send');
+  t.deepEqual(reply?.message.envelope.facts[0]?.fact.configId, newerConfigId);
+  receiveConfig(
+    20,
+    withOwnDirectory({ term: 3, version: 9 } as Config['id'], directoryIdFor('n0')),
+  );
   t.is(server.config, undefined, 'the older configuration is obsolete');
-  configured(30, withOwnDirectory({ ...newer, version: 4 }, directoryIdFor('n0')));
-  t.deepEqual(server.config?.id, { ...newer, version: 4 });
+  receiveConfig(30, withOwnDirectory({ ...newerConfigId, version: 4 }, directoryIdFor('n0')));
+  t.deepEqual(server.config?.id, { ...newerConfigId, version: 4 });
 });

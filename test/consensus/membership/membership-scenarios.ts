@@ -48,9 +48,9 @@ export const membershipScenarios: readonly Scenario[] = [
     title: 'a removed server remembers its removal after a restart, without contacting peers',
     holds: () => {
       const { remembered, isGone: isRemoved } = removeServer();
-      const restarted = replica({ terms: [1], term: 3, config: configWithoutN0, remembered });
-      const events = emittedTypes(fireHeartbeatTimer(restarted, 10));
-      return isRemoved && restarted.role === 'fresh' && events.includes('leftBefore');
+      const restartedServer = replica({ terms: [1], term: 3, config: configWithoutN0, remembered });
+      const events = emittedTypes(fireHeartbeatTimer(restartedServer, 10));
+      return isRemoved && restartedServer.role === 'fresh' && events.includes('leftBefore');
     },
   },
   {
@@ -92,17 +92,17 @@ export const membershipScenarios: readonly Scenario[] = [
       const server = leaderAdding('n3');
       // Deliver stale gossip from n3's previous data directory, which was joining under an older
       // configuration.
-      const fresh = { role: 'fresh', configId: threeServers.id } as const;
+      const joinerFields = { role: 'fresh', configId: threeServers.id } as const;
       receiveFacts(
         server,
         1115,
-        nextFact('n3', { ...fresh, directoryId: directoryIdFor('given-up') }),
+        nextFact('n3', { ...joinerFields, directoryId: directoryIdFor('given-up') }),
       );
       const isEarly = isAdmitted(server);
       receiveFacts(
         server,
         1120,
-        nextFact('n3', { ...fresh, configId: server.config?.id as never }),
+        nextFact('n3', { ...joinerFields, configId: server.config?.id as never }),
       );
       const isAdded = server.config?.members.length === 4;
       return isAdded && !isEarly && isAdmitted(server);

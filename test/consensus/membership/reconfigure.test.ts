@@ -205,9 +205,17 @@ test('a replaced server stops being a voter and cannot rejoin automatically with
   t.is(server.facts.get(nodeId('n2')), undefined, 'facts from the old directory are ignored');
   acknowledge(server, 1130, 'n2', { ...freshFact('n2'), directoryId: 'another' as never });
   t.is(server.config?.members.at(-1)?.directoryId, 'another' as never);
-  const own = { type: 'replace', id: nodeId('n0'), directoryId: directoryIdFor('n0') } as const;
+  const replaceLeaderChange = {
+    type: 'replace',
+    id: nodeId('n0'),
+    directoryId: directoryIdFor('n0'),
+  } as const;
   acknowledge(server, 1140, 'n1');
-  t.is(firstResponse(change(server, 1150, own))?.type, 'refused', 'the leader cannot be replaced');
+  t.is(
+    firstResponse(change(server, 1150, replaceLeaderChange))?.type,
+    'refused',
+    'the leader cannot be replaced',
+  );
 });
 
 test('a deposed leader reports an unknown outcome for a pending membership change', t => {

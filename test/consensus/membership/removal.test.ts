@@ -43,10 +43,10 @@ test('a removed server stops once a majority has both the new configuration and 
   const effects = receiveConfig(server, 10, configWithoutN0);
   t.is(ofType(effects, 'persistConfig')[0]?.config, configWithoutN0);
   t.false(isRemoved(effects));
-  const first = fireHeartbeatTimer(server, 20);
-  t.true(emittedTypes(first).includes('notNamed'));
+  const firstEffects = fireHeartbeatTimer(server, 20);
+  t.true(emittedTypes(firstEffects).includes('notNamed'));
   t.deepEqual(
-    sentMessages(first).flatMap(({ type, to }) => (type === 'heartbeat' ? [to] : [])),
+    sentMessages(firstEffects).flatMap(({ type, to }) => (type === 'heartbeat' ? [to] : [])),
     ['n1', 'n2'],
     'n0 keeps sending heartbeats',
   );
@@ -65,9 +65,9 @@ test('a removed server stops once a majority has both the new configuration and 
     t.false(emittedTypes(effect).includes('notNamed'), 'the event is emitted only once');
   }
   receiveFacts(server, 70, ackFact('n2'));
-  const last = fireHeartbeatTimer(server, 80);
-  t.true(isRemoved(last));
-  t.true(emittedTypes(last).includes('removed'));
+  const lastEffects = fireHeartbeatTimer(server, 80);
+  t.true(isRemoved(lastEffects));
+  t.true(emittedTypes(lastEffects).includes('removed'));
   t.false(isRemoved(fireHeartbeatTimer(server, 90)), 'once');
 });
 
@@ -87,8 +87,8 @@ test('a server is a voter again when a newer configuration undoes its removal', 
   receiveConfig(server, 10, configWithoutN0);
   fireHeartbeatTimer(server, 20);
   t.false(isVoter(server));
-  const next = { ...threeServers, id: { term: 4 as Term, version: 1 } };
-  receiveConfig(server, 30, next);
+  const nextConfig = { ...threeServers, id: { term: 4 as Term, version: 1 } };
+  receiveConfig(server, 30, nextConfig);
   t.true(isVoter(server));
   const effects = fireHeartbeatTimer(server, 40);
   t.true(emittedTypes(effects).includes('namedAgain'));
@@ -136,12 +136,16 @@ test('a removed server persists its removal before it stops, and logs the remova
   );
   t.deepEqual(effects, [{ type: 'remember', what: { isDeparted: true } }, { type: 'removed' }]);
 
-  const restarted = restartRemoved(configWithoutN0);
-  t.is(restarted.role, 'fresh');
-  t.deepEqual([...restarted.peers.keys()], ['n1', 'n2'], 'n0 contacts the last known members');
-  t.deepEqual(emittedTypes(fireHeartbeatTimer(restarted, 10)), ['leftBefore']);
-  t.deepEqual(emittedTypes(fireHeartbeatTimer(restarted, 20)), [], 'once');
-  t.false(isVoter(restarted));
+  const restartedServer = restartRemoved(configWithoutN0);
+  t.is(restartedServer.role, 'fresh');
+  t.deepEqual(
+    [...restartedServer.peers.keys()],
+    ['n1', 'n2'],
+    'n0 contacts the last known members',
+  );
+  t.deepEqual(emittedTypes(fireHeartbeatTimer(restartedServer, 10)), ['leftBefore']);
+  t.deepEqual(emittedTypes(fireHeartbeatTimer(restartedServer, 20)), [], 'once');
+  t.false(isVoter(restartedServer));
 });
 
 test('a removed server rejoins with its log when it is added again', t => {

@@ -86,14 +86,14 @@ test('a clock jump invalidates the leader lease until the next heartbeat round i
 
 test('replies to heartbeats sent before a clock jump are not used to bound read staleness', t => {
   const server = replica();
-  const answer = { type: 'heartbeatReply', staleMs: 5, upTo: at(0, 0) } as const;
-  learnHorizon(server, { ...answer, probeMs: 1000 });
+  const heartbeatReply = { type: 'heartbeatReply', staleMs: 5, upTo: at(0, 0) } as const;
+  learnHorizon(server, { ...heartbeatReply, probeMs: 1000 });
   t.not(getHorizon(server), undefined);
   stepAt(server, 1020, { type: 'clockJumped' });
   t.is(getHorizon(server), undefined);
-  learnHorizon(server, { ...answer, probeMs: 1010 });
+  learnHorizon(server, { ...heartbeatReply, probeMs: 1010 });
   t.is(getHorizon(server), undefined);
-  learnHorizon(server, { ...answer, probeMs: 1030 });
+  learnHorizon(server, { ...heartbeatReply, probeMs: 1030 });
   t.not(getHorizon(server), undefined);
 });
 
@@ -131,13 +131,13 @@ test('a new leader defers commits until a timer signals that the previous leader
 
 test('a restarted voter assumes that a leader holds a full lease, unless the voter is still in term 0', t => {
   const candidate = fact('n1', { term: 2, role: 'candidate', last: at(9, 9) });
-  const restarted = replica({ term: 1 });
-  receiveFacts(restarted, 100, candidate);
-  t.is(restarted.vote, nodeId('n1'));
-  t.is(restarted.facts.get(nodeId('n0'))?.fact.olderLeaseMs, timings.leaseMs - 100);
-  const fresh = replica();
-  receiveFacts(fresh, 100, candidate);
-  t.is(fresh.facts.get(nodeId('n0'))?.fact.olderLeaseMs, 0);
+  const restartedVoter = replica({ term: 1 });
+  receiveFacts(restartedVoter, 100, candidate);
+  t.is(restartedVoter.vote, nodeId('n1'));
+  t.is(restartedVoter.facts.get(nodeId('n0'))?.fact.olderLeaseMs, timings.leaseMs - 100);
+  const newVoter = replica();
+  receiveFacts(newVoter, 100, candidate);
+  t.is(newVoter.facts.get(nodeId('n0'))?.fact.olderLeaseMs, 0);
 });
 
 /** Returns n0 after it has received a heartbeat from a leader with the given lease duration. */
@@ -179,9 +179,9 @@ test('a follower persists an increased leader lease duration before it acknowled
   t.deepEqual(ofType(effects, 'remember'), [{ type: 'remember', what: { leaseOwedMs: 5000 } }]);
   const kinds = effects.map(({ type }) => type);
   t.true(kinds.indexOf('remember') < kinds.indexOf('send'));
-  const again = { ...leader, seen: { ...seen, round: 2 }, sequence: 2 };
+  const nextRoundFact = { ...leader, seen: { ...seen, round: 2 }, sequence: 2 };
   t.deepEqual(
-    ofType(receiveFacts(server, 110, fact('n1', again)), 'remember'),
+    ofType(receiveFacts(server, 110, fact('n1', nextRoundFact)), 'remember'),
     [],
     'persisted only once',
   );
@@ -192,11 +192,11 @@ test('a restarted voter honours the longest persisted lease until it expires', t
   receiveFacts(server, 200, fact('n2', { term: 2, role: 'candidate', last: at(9, 9) }));
   t.is(server.facts.get(nodeId('n0'))?.fact.olderLeaseMs, 4800);
 
-  const later = followerWithLease(900, { remembered: { leaseOwedMs: 5000 } });
+  const restartedFollower = followerWithLease(900, { remembered: { leaseOwedMs: 5000 } });
   const beat = (nowMs: number): unknown[] => {
-    later.heartbeatDeadline = monotonicMs(nowMs);
-    later.election.deadline = monotonicMs(9999);
-    return ofType(stepAt(later, nowMs, { type: 'tick' }), 'remember');
+    restartedFollower.heartbeatDeadline = monotonicMs(nowMs);
+    restartedFollower.election.deadline = monotonicMs(9999);
+    return ofType(stepAt(restartedFollower, nowMs, { type: 'tick' }), 'remember');
   };
   t.deepEqual(beat(4999), []);
   t.deepEqual(beat(5000), [{ type: 'remember', what: { leaseOwedMs: 900 } }]);
@@ -243,18 +243,18 @@ test('during a leadership transfer, the leader releases its lease and refuses wr
   const messages = sentMessages(effects).filter(({ to }) => to === 'n1');
   t.true(messages.length > 0);
   t.is(server.facts.get(nodeId('n0'))?.fact.transferee, nodeId('n1'));
-  const refused = stepAt(server, 1013, {
+  const refusalEffects = stepAt(server, 1013, {
     type: 'propose',
     proposals: [{ id: 1, payload: new Uint8Array(1) }],
     wallMs: 1 as never,
   });
-  t.like(getResponses(refused)[0], { type: 'refused', reason: 'transferring' });
-  const deposed = receiveFacts(
+  t.like(getResponses(refusalEffects)[0], { type: 'refused', reason: 'transferring' });
+  const stepDownEffects = receiveFacts(
     server,
     1014,
     fact('n1', { term: server.term + 1, sequence: 202, role: 'candidate', isTransferee: true }),
   );
-  t.deepEqual(ofType(deposed, 'answered'), [
+  t.deepEqual(ofType(stepDownEffects, 'answered'), [
     { type: 'answered', id: 7, answer: { type: 'transferred' } },
   ]);
   t.is(server.role, 'follower');
@@ -268,9 +268,14 @@ test('after a leadership transfer times out, the leader stays leader but holds n
   stepAt(server, 1500, { type: 'tick' });
   acknowledge(server, 1510, 250);
   server.heartbeatDeadline = monotonicMs(1012 + timings.electionTimeoutMs);
-  const [ended] = getResponses(stepAt(server, 1012 + timings.electionTimeoutMs, { type: 'tick' }));
-  t.is(ended?.type, 'refused');
-  t.regex(ended !== undefined && 'problem' in ended ? ended.problem : '', /did not take over/);
+  const [timeoutResponse] = getResponses(
+    stepAt(server, 1012 + timings.electionTimeoutMs, { type: 'tick' }),
+  );
+  t.is(timeoutResponse?.type, 'refused');
+  t.regex(
+    timeoutResponse !== undefined && 'problem' in timeoutResponse ? timeoutResponse.problem : '',
+    /did not take over/,
+  );
   acknowledge(server, 2020, 300);
   t.is(server.role, 'leader');
   t.is(leaseRemainingMs(server, monotonicMs(2020)), 0);

@@ -59,12 +59,14 @@ export const leaseScenarios: readonly Scenario[] = [
         ofType(effects, 'answered').length > 0;
       const isEarly = isAnswered(stepAt(server, 1020, { type: 'read', id: 7 }));
       const { term, leadership, log } = server;
-      const follows = { term, leader: nodeId('n0'), durable: at(term, log.lastIndex) };
+      const followerFields = { term, leader: nodeId('n0'), durable: at(term, log.lastIndex) };
       const round = leadership?.round ?? 0;
-      const before = nextFact('n1', { ...follows, seen: { term, round: round - 1 } });
-      const isAnsweredByOldRound = isAnswered(receiveFacts(server, 1021, before));
-      const after = nextFact('n1', { ...follows, seen: { term, round } });
-      return !isEarly && !isAnsweredByOldRound && isAnswered(receiveFacts(server, 1022, after));
+      const oldRoundAck = nextFact('n1', { ...followerFields, seen: { term, round: round - 1 } });
+      const isAnsweredByOldRound = isAnswered(receiveFacts(server, 1021, oldRoundAck));
+      const newRoundAck = nextFact('n1', { ...followerFields, seen: { term, round } });
+      return (
+        !isEarly && !isAnsweredByOldRound && isAnswered(receiveFacts(server, 1022, newRoundAck))
+      );
     },
   },
   {
@@ -129,7 +131,8 @@ export const leaseScenarios: readonly Scenario[] = [
     },
   },
   {
-    title: 'a restarted voter assumes that the leader’s lease was renewed at the moment of the restart',
+    title:
+      'a restarted voter assumes that the leader’s lease was renewed at the moment of the restart',
     holds: () => {
       const server = replica({ term: 1 });
       receiveFacts(server, 100, nextFact('n1', { term: 2, role: 'candidate', last: at(9, 9) }));

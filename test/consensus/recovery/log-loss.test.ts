@@ -115,8 +115,8 @@ test('a recovering server acknowledges entries again once it reaches the leader�
 });
 
 test('a server starts in recovery if its log ends before the saved commit position', t => {
-  const short = replica({ terms: [1, 1], remembered: { committed: at(1, 3) } });
-  t.true(short.recovery.isRecovering);
+  const shortLogServer = replica({ terms: [1, 1], remembered: { committed: at(1, 3) } });
+  t.true(shortLogServer.recovery.isRecovering);
   const intact = replica({ terms: [1, 1, 1], remembered: { committed: at(1, 2) } });
   t.false(intact.recovery.isRecovering);
   t.deepEqual(intact.commit, at(1, 2), 'the commit position is restored');
@@ -229,8 +229,11 @@ test('a server with a rolled-back data directory halts before it votes', t => {
     t.regex(ofType(effects, 'halt')[0]?.reason ?? '', /restored from an older copy/);
     t.deepEqual(ofType(effects, 'persistVote'), []);
   }
-  const another = fact('n0', { incarnation: 9, directoryId: directoryIdFor('another') });
-  t.deepEqual(ofType(receiveFacts(replica({ term: 1 }), 20, candidate, another), 'halt'), []);
+  const otherDirectoryFact = fact('n0', { incarnation: 9, directoryId: directoryIdFor('another') });
+  t.deepEqual(
+    ofType(receiveFacts(replica({ term: 1 }), 20, candidate, otherDirectoryFact), 'halt'),
+    [],
+  );
 });
 
 test('a server sends a peer’s last known state back to that peer until the peer reports state at least as new', t => {
@@ -239,8 +242,8 @@ test('a server sends a peer’s last known state back to that peer until the pee
     ofType(effects, 'send')
       .filter(({ message }) => message.envelope.to === 'n1')
       .map(({ message }) => message.envelope.facts.some(({ fact: { owner } }) => owner === 'n1'));
-  const known = fact('n1', { term: 1, incarnation: 3, sequence: 7 });
-  receiveFacts(server, 10, fact('n2', { term: 1 }), known);
+  const knownPeerFact = fact('n1', { term: 1, incarnation: 3, sequence: 7 });
+  receiveFacts(server, 10, fact('n2', { term: 1 }), knownPeerFact);
   const connect = (nowMs: number): Effect[] =>
     stepAt(server, nowMs, { type: 'connected', peer: nodeId('n1') });
   t.deepEqual(echoesN1Fact(connect(20)), [true]);

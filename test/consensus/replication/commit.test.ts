@@ -13,7 +13,7 @@ import {
   stepAt,
 } from '../fixtures.ts';
 
-const committed = (effects: readonly Effect[]): Position[] =>
+const getCommitPositions = (effects: readonly Effect[]): Position[] =>
   ofType(effects, 'tell').flatMap(({ event }) =>
     event.type === 'committed' ? [event.position] : [],
   );
@@ -23,7 +23,7 @@ test('a leader commits an entry once a majority holds it on disk, its own disk i
   makeLeader(server, 1000);
   const durable = at(2, 2);
   t.deepEqual(
-    committed(receiveFacts(server, 1001, fact('n1', { term: 2, sequence: 200, durable }))),
+    getCommitPositions(receiveFacts(server, 1001, fact('n1', { term: 2, sequence: 200, durable }))),
     [durable],
   );
 });
@@ -38,35 +38,42 @@ test('the leader counts itself toward a commit only once the entry is durable', 
   });
   const durable = at(2, 3);
   const effects = receiveFacts(server, 1002, fact('n1', { term: 2, sequence: 200, durable }));
-  t.deepEqual(committed(effects), [at(2, 2)], 'two disks hold the no-op, one the proposal');
-  t.deepEqual(committed(persistAll(server, 1003)), [at(2, 3)]);
+  t.deepEqual(
+    getCommitPositions(effects),
+    [at(2, 2)],
+    'two disks hold the no-op, one the proposal',
+  );
+  t.deepEqual(getCommitPositions(persistAll(server, 1003)), [at(2, 3)]);
 });
 
 test('a leader ignores an acknowledgement from another term', t => {
   const server = replica({ terms: [1, 1] });
   makeLeader(server, 1000);
   const effects = receiveFacts(server, 1001, fact('n2', { term: 1, durable: at(2, 3) }));
-  t.deepEqual(committed(effects), []);
+  t.deepEqual(getCommitPositions(effects), []);
 });
 
 test('a leader does not commit an entry of an older term by counting replicas', t => {
   const server = replica({ terms: [1, 1] });
   makeLeader(server, 1000);
-  const old = at(1, 2);
+  const oldTermPosition = at(1, 2);
   const effects = receiveFacts(
     server,
     1001,
-    fact('n1', { term: 2, sequence: 200, durable: old }),
-    fact('n2', { term: 2, durable: old }),
+    fact('n1', { term: 2, sequence: 200, durable: oldTermPosition }),
+    fact('n2', { term: 2, durable: oldTermPosition }),
   );
-  t.deepEqual(committed(effects), []);
+  t.deepEqual(getCommitPositions(effects), []);
 });
 
 test('a leader ignores an acknowledgement from a server with an unexpected data directory ID', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
-  const wiped = { ...fact('n2', { term: 2, durable: at(2, 2) }), directoryId: 'new' as never };
-  t.deepEqual(committed(receiveFacts(server, 1001, wiped)), []);
+  const wipedServerFact = {
+    ...fact('n2', { term: 2, durable: at(2, 2) }),
+    directoryId: 'new' as never,
+  };
+  t.deepEqual(getCommitPositions(receiveFacts(server, 1001, wipedServerFact)), []);
 });
 
 test('a leader counts a follower’s most recently reported log position, even if an earlier report was higher', t => {
@@ -80,7 +87,7 @@ test('a leader counts a follower’s most recently reported log position, even i
   receiveFacts(server, 1002, fact('n1', { term: 2, sequence: 300, durable: at(1, 1) }));
   receiveFacts(server, 1003, fact('n1', { term: 2, sequence: 200, durable: at(2, 3) }));
   t.deepEqual(
-    committed(persistAll(server, 1004)),
+    getCommitPositions(persistAll(server, 1004)),
     [],
     'the delayed report has an older sequence number',
   );
@@ -90,7 +97,7 @@ test('a leader ignores an acknowledgement beyond the end of its log', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   t.deepEqual(
-    committed(
+    getCommitPositions(
       receiveFacts(server, 1001, fact('n1', { term: 2, sequence: 200, durable: at(2, 99) })),
     ),
     [],
@@ -134,11 +141,11 @@ test('a linearizable read waits until a majority confirms a heartbeat round star
       durable: at(2, 2),
     });
   const round = server.leadership?.round ?? 0;
-  const early = receiveFacts(server, 1003, seen(round - 1, 201));
-  t.deepEqual(getResponses(early), [], 'a round from before the read proves nothing');
+  const oldRoundEffects = receiveFacts(server, 1003, seen(round - 1, 201));
+  t.deepEqual(getResponses(oldRoundEffects), [], 'a round from before the read proves nothing');
   stepAt(server, 1004, { type: 'tick' });
-  const confirmed = receiveFacts(server, 1005, seen(server.leadership?.round ?? 0, 202));
-  t.deepEqual(ofType(confirmed, 'answered'), [
+  const newRoundEffects = receiveFacts(server, 1005, seen(server.leadership?.round ?? 0, 202));
+  t.deepEqual(ofType(newRoundEffects, 'answered'), [
     { type: 'answered', id: 7, answer: { type: 'readable', index: 2 as never } },
   ]);
 });

@@ -56,7 +56,7 @@ function refusedBy(server: Replica, reason: PullRefused['reason']): Effect[] {
 const isTooOld = (body: MessageBody): boolean =>
   body.type === 'pullRefused' && body.reason === 'tooOld';
 
-const fetched = (server: Replica, nowMs: number, position: Position | undefined): Effect[] =>
+const completeFetch = (server: Replica, nowMs: number, position: Position | undefined): Effect[] =>
   stepAt(server, nowMs, { type: 'snapshotFetched', position });
 
 test('a follower that needs compacted entries fetches a snapshot and pauses pulling', t => {
@@ -71,7 +71,7 @@ test('a follower that needs compacted entries fetches a snapshot and pauses pull
 test('installing a snapshot beyond the end of the log resets the log and increments its generation', t => {
   const server = replica({ terms: [1, 1, 1] });
   refusedBy(server, 'tooOld');
-  const effects = fetched(server, 100, at(4, 800));
+  const effects = completeFetch(server, 100, at(4, 800));
   const kinds = effects.map(({ type }) => type).filter(type => /Log|Snapshot/.test(type));
   t.deepEqual(kinds, ['resetLog', 'loadSnapshot']);
   t.deepEqual(lastPosition(server.log), at(4, 800));
@@ -89,7 +89,7 @@ test('installing a snapshot beyond the end of the log resets the log and increme
 test('installing a snapshot keeps the log if the snapshot’s last entry is already durable in it', t => {
   const server = replica({ terms: [1, 1, 1, 1] });
   refusedBy(server, 'tooOld');
-  const effects = fetched(server, 100, at(1, 2));
+  const effects = completeFetch(server, 100, at(1, 2));
   t.is(ofType(effects, 'resetLog').length, 0);
   t.is(ofType(effects, 'loadSnapshot').length, 1);
   t.deepEqual(lastPosition(server.log), at(1, 4));
@@ -99,7 +99,7 @@ test('installing a snapshot keeps the log if the snapshot’s last entry is alre
 test('a sync source is temporarily avoided after a failed snapshot fetch', t => {
   const server = replica({ terms: [1] });
   refusedBy(server, 'tooOld');
-  fetched(server, 100, undefined);
+  completeFetch(server, 100, undefined);
   t.is(server.pulling.stream, undefined);
   t.true(server.pulling.deniedSources.has(nodeId('n1')));
 });
@@ -113,8 +113,8 @@ test('a sync source refuses pulls for compacted entries, on new and open streams
   const { term } = server;
   const follower = fact('n1', { term, sequence: 300, durable: at(term, 10) });
   const pull = { type: 'pullEntries', logGeneration: 0, consumedBytes: 0 } as const;
-  const slow = { ...pull, pullId: 1, prev: at(0, 0), windowBytes: 1 };
-  receive(server, 1030, slow, fact('n2', { term, sequence: 300 }));
+  const smallWindowPull = { ...pull, pullId: 1, prev: at(0, 0), windowBytes: 1 };
+  receive(server, 1030, smallWindowPull, fact('n2', { term, sequence: 300 }));
   receiveFacts(server, 1040, follower);
   t.is(server.commit.index, 10 as LogIndex);
   stepAt(server, 1050, { type: 'applied', index: 10 as LogIndex, commandLevel: 1 });
@@ -123,9 +123,18 @@ test('a sync source refuses pulls for compacted entries, on new and open streams
   t.is(server.pullers.size, 0);
   t.true(hasPosition(server.log, at(term, 8)), 'the base itself is known');
   t.false(hasPosition(server.log, at(term, 7)));
-  const late = receive(server, 1070, { ...slow, pullId: 2 }, fact('n2', { term, sequence: 301 }));
-  t.true(sentMessages(late).some(isTooOld));
-  const near = { ...slow, pullId: 3, prev: at(term, 8) };
-  const served = receive(server, 1080, near, fact('n2', { term, sequence: 302 }));
-  t.true(sentMessages(served).some(body => body.type === 'pullBatch' && body.entries.length > 0));
+  const compactedPullEffects = receive(
+    server,
+    1070,
+    { ...smallWindowPull, pullId: 2 },
+    fact('n2', { term, sequence: 301 }),
+  );
+  t.true(sentMessages(compactedPullEffects).some(isTooOld));
+  const recentPull = { ...smallWindowPull, pullId: 3, prev: at(term, 8) };
+  const servedPullEffects = receive(server, 1080, recentPull, fact('n2', { term, sequence: 302 }));
+  t.true(
+    sentMessages(servedPullEffects).some(
+      body => body.type === 'pullBatch' && body.entries.length > 0,
+    ),
+  );
 });

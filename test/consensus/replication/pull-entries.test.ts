@@ -103,8 +103,12 @@ test('a follower appends a matching batch and acknowledges it once it is durable
     'not before it is on disk',
   );
 
-  const after = stepAt(server, 21, { type: 'persisted', logGeneration: 0, index: 4 as never });
-  t.deepEqual(sentMessages(after), [{ type: 'updatePosition', isOneWay: true, to: 'n1' }]);
+  const persistEffects = stepAt(server, 21, {
+    type: 'persisted',
+    logGeneration: 0,
+    index: 4 as never,
+  });
+  t.deepEqual(sentMessages(persistEffects), [{ type: 'updatePosition', isOneWay: true, to: 'n1' }]);
 });
 
 test('a follower keeps only one UpdatePosition in flight on a high-latency link', t => {
@@ -112,13 +116,13 @@ test('a follower keeps only one UpdatePosition in flight on a high-latency link'
   const leader = server.peers.get(nodeId('n1'));
   if (leader !== undefined) leader.roundTripMs = 90;
   deliver(server, { prev: at(1, 2), entries: makeEntries([2, 2], 3), sourceLast: at(2, 4) });
-  const persisted = (now: number, index: number): unknown[] =>
+  const persistUpTo = (now: number, index: number): unknown[] =>
     sentMessages(
       stepAt(server, now, { type: 'persisted', logGeneration: 0, index: index as never }),
     );
   const report = { type: 'updatePosition', isOneWay: false, to: 'n1' };
-  t.deepEqual(persisted(21, 3), [report]);
-  t.deepEqual(persisted(22, 4), []);
+  t.deepEqual(persistUpTo(21, 3), [report]);
+  t.deepEqual(persistUpTo(22, 4), []);
   const effects = receive(server, 111, { type: 'updatePositionReply' }, leaderFact(2, 3));
   t.deepEqual(sentMessages(effects), [report]);
 });
@@ -147,13 +151,13 @@ test('a follower ignores a duplicate batch', t => {
 
 test('a follower that misses a batch opens a new replication stream from the end of its log', t => {
   const server = createFollower([1, 1], 2);
-  const before = server.pulling.stream?.pullId ?? 0;
-  const late = { prev: at(2, 5), entries: makeEntries([2], 6), sourceLast: at(2, 6) };
-  t.deepEqual(sentMessages(deliver(server, late)), [], 'once per heartbeat at most');
+  const previousPullId = server.pulling.stream?.pullId ?? 0;
+  const laterBatch = { prev: at(2, 5), entries: makeEntries([2], 6), sourceLast: at(2, 6) };
+  t.deepEqual(sentMessages(deliver(server, laterBatch)), [], 'once per heartbeat at most');
   t.deepEqual(logTerms(server), [1, 1]);
   const effects = sentMessages(stepAt(server, 400, { type: 'tick' }));
   const request = effects.find(({ type }) => type === 'pullEntries');
-  t.like(request, { type: 'pullEntries', prev: at(1, 2), pullId: before + 1 });
+  t.like(request, { type: 'pullEntries', prev: at(1, 2), pullId: previousPullId + 1 });
 });
 
 test('a follower drops a batch from a superseded replication stream', t => {

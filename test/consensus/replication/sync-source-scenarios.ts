@@ -43,13 +43,13 @@ class Follower {
     this.#sequence += 1;
     const seen = { term: 1 as Term, round: this.#sequence };
     const common = { term: 1, leader: nodeId('n1'), seen, sequence: this.#sequence } as const;
-    const known: Fact =
+    const peerFact: Fact =
       from === 'n1'
         ? fact('n1', { ...common, role: 'leader', last: at(1, lastIndex) })
         : fact('n2', { ...common, source: nodeId('n1'), depth: 1, last: at(1, 1) });
     const probeMs = nowMs - roundTripMs;
     const body = { type: 'heartbeatReply', probeMs, staleMs: undefined, upTo: at(0, 0) };
-    receive(this.server, nowMs, body as never, known);
+    receive(this.server, nowMs, body as never, peerFact);
   }
 
   tick(nowMs: number): void {
@@ -94,11 +94,11 @@ function measureSwitchMs(id: 'n0' | 'n2'): number {
       sequence: nowMs,
       last: at(1, 1),
     } as const;
-    const answer = { type: 'heartbeatReply', staleMs: undefined, upTo: at(0, 0) } as const;
+    const heartbeatReply = { type: 'heartbeatReply', staleMs: undefined, upTo: at(0, 0) } as const;
     const leader = fact('n1', { ...common, role: 'leader' });
-    const other = fact(neighbour, { ...common, source: nodeId('n1'), depth: 1 });
-    receive(server, nowMs, { ...answer, probeMs: nowMs - 60 }, leader);
-    receive(server, nowMs, { ...answer, probeMs: nowMs - 1 }, other);
+    const neighbourFact = fact(neighbour, { ...common, source: nodeId('n1'), depth: 1 });
+    receive(server, nowMs, { ...heartbeatReply, probeMs: nowMs - 60 }, leader);
+    receive(server, nowMs, { ...heartbeatReply, probeMs: nowMs - 1 }, neighbourFact);
     const { source, pullId = 0 } = server.pulling.stream ?? {};
     if (source === neighbour) return nowMs;
     const batch = { type: 'pullBatch', pullId, prev: at(1, 1), entries: [] } as const;
@@ -151,8 +151,8 @@ const latencyScenarios: readonly Scenario[] = [
       const entries = makeEntries([1, 1, 1], 2);
       const batch = { type: 'pullBatch', pullId, prev: at(1, 1), entries } as const;
       const body = { ...batch, sourceLast: at(1, 4), path: [nodeId('n1')] };
-      const served = receive(server, 30, body, fact('n1', { term: 1, role: 'leader' }));
-      return repliesToN2(effects).length === 0 && repliesToN2(served).includes('pullBatch');
+      const catchUpEffects = receive(server, 30, body, fact('n1', { term: 1, role: 'leader' }));
+      return repliesToN2(effects).length === 0 && repliesToN2(catchUpEffects).includes('pullBatch');
     },
   },
   {

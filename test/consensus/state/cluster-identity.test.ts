@@ -41,7 +41,7 @@ const eventsOfType = (effects: readonly Effect[], type: string): object[] =>
 
 test('a message with another cluster ID is dropped and reported once per minute', t => {
   const server = replica();
-  const before = structuredClone({ ...server, lastEmittedAt: undefined });
+  const stateBefore = structuredClone({ ...server, lastEmittedAt: undefined });
   const config = {
     ...threeServers,
     clusterId: otherClusterId,
@@ -52,7 +52,7 @@ test('a message with another cluster ID is dropped and reported once per minute'
   const effects = receiveEnvelope(server, 10, fields, foreignFact);
   t.deepEqual(sentMessages(effects), []);
   t.like(eventsOfType(effects, 'foreignCluster')[0], { server: 'n1', clusterId: otherClusterId });
-  t.deepEqual({ ...server, lastEmittedAt: undefined }, before, 'the replica is unchanged');
+  t.deepEqual({ ...server, lastEmittedAt: undefined }, stateBefore, 'the replica is unchanged');
   t.deepEqual(receiveEnvelope(server, 11, fields, foreignFact), []);
   t.is(
     eventsOfType(receiveEnvelope(server, 70_000, fields, foreignFact), 'foreignCluster').length,
@@ -70,10 +70,10 @@ test('cluster names are compared only if one side has no cluster ID', t => {
 });
 
 test('every leader derives the same cluster ID when the configuration has no cluster ID', t => {
-  const older = { ...threeServers, clusterId: undefined };
-  const server = replica({ config: older });
+  const legacyConfig = { ...threeServers, clusterId: undefined };
+  const server = replica({ config: legacyConfig });
   makeLeader(server, 1000);
-  t.is(server.config?.clusterId, deriveClusterId(older));
+  t.is(server.config?.clusterId, deriveClusterId(legacyConfig));
   t.is(server.config?.clusterId, `of-${directoryIdFor('n0')}` as ClusterId);
   t.is(deriveClusterId(threeServers), clusterId, 'an existing ID is kept');
   const other = createReplica({
@@ -81,7 +81,7 @@ test('every leader derives the same cluster ID when the configuration has no clu
     persistent: {
       term: 0 as never,
       vote: undefined,
-      config: older,
+      config: legacyConfig,
       remembered: emptyMetadata,
       applied: server.commit,
       log: { base: server.commit, runs: [], lastIndex: 0 as never, tail: [] },
@@ -97,8 +97,17 @@ test('every leader derives the same cluster ID when the configuration has no clu
 
 test('a server keeps its cluster ID when it adopts a configuration without one', t => {
   const server = replica();
-  const newer = { ...threeServers, clusterId: undefined, id: { term: 3, version: 1 } as never };
-  const effects = receiveEnvelope(server, 10, { clusterId: undefined, config: newer }, fact('n1'));
-  t.like(ofType(effects, 'persistConfig')[0]?.config, { clusterId, id: newer.id });
+  const newerConfig = {
+    ...threeServers,
+    clusterId: undefined,
+    id: { term: 3, version: 1 } as never,
+  };
+  const effects = receiveEnvelope(
+    server,
+    10,
+    { clusterId: undefined, config: newerConfig },
+    fact('n1'),
+  );
+  t.like(ofType(effects, 'persistConfig')[0]?.config, { clusterId, id: newerConfig.id });
   t.true(sentMessages(receiveFacts(server, 20, fact('n1', { sequence: 2 }))).length > 0);
 });

@@ -14,8 +14,11 @@ test('the server and its agent listen on --bind and advertise the configured hos
   const directory = createDirectory();
   const config = join(directory, 'cluster.json');
   const [port = 0, advertisedPort, http, gatewayPort] = await freePorts(4);
-  const advertised = `127.0.0.2:${advertisedPort}`;
-  writeFileSync(config, JSON.stringify({ nodes: { n0: advertised }, workloads: { gatewayPort } }));
+  const advertisedAddress = `127.0.0.2:${advertisedPort}`;
+  writeFileSync(
+    config,
+    JSON.stringify({ nodes: { n0: advertisedAddress }, workloads: { gatewayPort } }),
+  );
   const flags = [`--config=${config}`, `--bind=127.0.0.1:${port}`, `--http=${http}`];
   const server = spawn(process.execPath, ['dist/main.js', 'server', 'n0', ...flags]);
   const exited = once(server, 'exit');
@@ -42,8 +45,8 @@ test('the server and its agent listen on --bind and advertise the configured hos
   );
   t.is(parseAddress(agent).host, '127.0.0.2');
   await once(connect(parseAddress(agent).port, '127.0.0.1').end(), 'connect');
-  t.is((await client.describe('n0', 5000)).config?.members[0]?.address, advertised);
+  t.is((await client.describe('n0', 5000)).config?.members[0]?.address, advertisedAddress);
   t.is((await fetch(`http://127.0.0.1:${http}/readyz`)).status, 200);
   const view = await (await fetch(`http://127.0.0.1:${http}/v1/cluster`)).json();
-  t.like(view, { members: [{ address: advertised }] });
+  t.like(view, { members: [{ address: advertisedAddress }] });
 });

@@ -43,25 +43,32 @@ if (isIsolated) {
   // The files disappear with the namespace.
   test.after.always(() => podman.stop());
 
-  test.serial('the container image runs as a non-root user that can write only to its data directory', async t => {
-    const flags = ['run', '--network=none', '--entrypoint=node', 'gossip-raft', '-p'];
-    t.is(await podman.run(...flags, 'fs.mkdirSync("/data/n0"), process.getuid()'), '10001');
-    await t.throwsAsync(podman.run(...flags, 'fs.mkdirSync("/app/x")'), { message: /EACCES/ });
-  });
+  test.serial(
+    'the container image runs as a non-root user that can write only to its data directory',
+    async t => {
+      const flags = ['run', '--network=none', '--entrypoint=node', 'gossip-raft', '-p'];
+      t.is(await podman.run(...flags, 'fs.mkdirSync("/data/n0"), process.getuid()'), '10001');
+      await t.throwsAsync(podman.run(...flags, 'fs.mkdirSync("/app/x")'), { message: /EACCES/ });
+    },
+  );
 
   for (const owner of [1234, 0]) {
-    test.serial(`run.sh starts containers when the data directory is owned by user ${owner}`, async t => {
-      const directory = createDirectory();
-      mkdirSync(join(directory, 'n0'), { mode: 0o700 });
-      // Simulate user 1234 running the script against a container engine that runs as root.
-      writeFileSync(join(directory, 'cluster-configuration.json'), '');
-      await run('chown', '-R', '1234:1234', directory);
-      chownSync(join(directory, 'n0'), owner, owner);
-      const script = (...args: string[]) => run('env', `RAFT_RUN_DIR=${directory}`, 'sh', ...args);
-      t.regex(await script('scripts/run.sh', '1'), /run as containers/);
-      await script('scripts/stop.sh');
-      t.is(statSync(join(directory, 'n0/raft.db')).uid, owner);
-    });
+    test.serial(
+      `run.sh starts containers when the data directory is owned by user ${owner}`,
+      async t => {
+        const directory = createDirectory();
+        mkdirSync(join(directory, 'n0'), { mode: 0o700 });
+        // Simulate user 1234 running the script against a container engine that runs as root.
+        writeFileSync(join(directory, 'cluster-configuration.json'), '');
+        await run('chown', '-R', '1234:1234', directory);
+        chownSync(join(directory, 'n0'), owner, owner);
+        const script = (...args: string[]) =>
+          run('env', `RAFT_RUN_DIR=${directory}`, 'sh', ...args);
+        t.regex(await script('scripts/run.sh', '1'), /run as containers/);
+        await script('scripts/stop.sh');
+        t.is(statSync(join(directory, 'n0/raft.db')).uid, owner);
+      },
+    );
   }
 
   test.serial('compose.yaml starts a server in a directory that root owns', async t => {
@@ -90,32 +97,35 @@ if (isIsolated) {
     for (const origin of origins) t.is(await client.get(origin, 'greeting'), 'hello');
   });
 
-  test.serial("pods started with the StatefulSet's arguments and Secret pass its health probes", async t => {
-    const documents = parseAllDocuments(readFileSync('scripts/kubernetes.yaml', 'utf8'));
-    const { containers, volumes }: PodSpec = documents.at(-1)?.toJS().spec.template.spec ?? {};
-    const [{ image, args, startupProbe, livenessProbe, readinessProbe }] = containers;
-    const pods = [0, 1, 2].map(index => `gossip-raft-${index}`);
-    const directory = await initCluster(pods.map(pod => `${pod}=${pod}.gossip-raft:7051`));
-    const secret = createDirectory();
-    for (const { path } of volumes[0].secret.items)
-      cpSync(join(directory, path), join(secret, path));
-    await run('sh', '-c', 'chgrp -R 10001 "$0" && chmod -R ug=rX,o= "$0"', secret);
-    await podman.run('network', 'create', 'pods');
-    for (const [index, pod] of pods.entries()) {
-      await podman.run(
-        ...['run', '--detach', '--read-only', '--read-only-tmpfs=false', '--cap-drop=ALL'],
-        ...['--network=pods', `--network-alias=${pod}.gossip-raft`, `--volume=${pod}:/data`],
-        ...[`--publish=127.0.0.1:${9000 + index}:8081`, `--volume=${secret}:/etc/gossip-raft:ro`],
-        ...[image, ...args.map(arg => arg.replace('$(POD_NAME)', pod))],
-      );
-    }
-    const client = createAdminClient(directory);
-    await until('a healthy cluster', () => client.isHealthy('https://127.0.0.1:9000'), 60_000);
-    for (const { httpGet } of [startupProbe, livenessProbe, readinessProbe]) {
-      const url = `${httpGet.scheme.toLowerCase()}://127.0.0.1:9000${httpGet.path}`;
-      t.is((await client.request(url, { headers: {} })).status, 200);
-    }
-  });
+  test.serial(
+    "pods started with the StatefulSet's arguments and Secret pass its health probes",
+    async t => {
+      const documents = parseAllDocuments(readFileSync('scripts/kubernetes.yaml', 'utf8'));
+      const { containers, volumes }: PodSpec = documents.at(-1)?.toJS().spec.template.spec ?? {};
+      const [{ image, args, startupProbe, livenessProbe, readinessProbe }] = containers;
+      const pods = [0, 1, 2].map(index => `gossip-raft-${index}`);
+      const directory = await initCluster(pods.map(pod => `${pod}=${pod}.gossip-raft:7051`));
+      const secret = createDirectory();
+      for (const { path } of volumes[0].secret.items)
+        cpSync(join(directory, path), join(secret, path));
+      await run('sh', '-c', 'chgrp -R 10001 "$0" && chmod -R ug=rX,o= "$0"', secret);
+      await podman.run('network', 'create', 'pods');
+      for (const [index, pod] of pods.entries()) {
+        await podman.run(
+          ...['run', '--detach', '--read-only', '--read-only-tmpfs=false', '--cap-drop=ALL'],
+          ...['--network=pods', `--network-alias=${pod}.gossip-raft`, `--volume=${pod}:/data`],
+          ...[`--publish=127.0.0.1:${9000 + index}:8081`, `--volume=${secret}:/etc/gossip-raft:ro`],
+          ...[image, ...args.map(arg => arg.replace('$(POD_NAME)', pod))],
+        );
+      }
+      const client = createAdminClient(directory);
+      await until('a healthy cluster', () => client.isHealthy('https://127.0.0.1:9000'), 60_000);
+      for (const { httpGet } of [startupProbe, livenessProbe, readinessProbe]) {
+        const url = `${httpGet.scheme.toLowerCase()}://127.0.0.1:9000${httpGet.path}`;
+        t.is((await client.request(url, { headers: {} })).status, 200);
+      }
+    },
+  );
 } else {
   const programs = ['podman', 'runc', 'busybox', 'iptables', 'docker-compose'];
   await rerunIsolated('the image runs under podman and Compose', 'image.test.ts', programs);

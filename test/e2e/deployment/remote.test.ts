@@ -48,16 +48,19 @@ if (isIsolated) {
   // The files disappear with the namespace.
   test.after.always(() => podman.run('rm', '--all', '--force').finally(() => podman.stop()));
 
-  test.serial('a remote deployment changes nothing in a dry run or when a host fails its preflight check', async t => {
-    t.regex(await deploy('--dry-run'), /n0 .*start the systemd unit\nn1 .*start the process/);
-    await hosts.setReachable(2, false);
-    await t.throwsAsync(run(script, ...flags, 'guest@10.77.0.2', ...targets.slice(1)), {
-      message: /n0 .*allow sudo.*n2 \(root@10.77.2.2\) is unreachable.*Nothing was changed/s,
-    });
-    await hosts.setReachable(2, true);
-    t.false(existsSync(directory));
-    t.deepEqual(await onAll('test -e /opt/gossip-raft; echo $?'), ['1', '1', '1']);
-  });
+  test.serial(
+    'a remote deployment changes nothing in a dry run or when a host fails its preflight check',
+    async t => {
+      t.regex(await deploy('--dry-run'), /n0 .*start the systemd unit\nn1 .*start the process/);
+      await hosts.setReachable(2, false);
+      await t.throwsAsync(run(script, ...flags, 'guest@10.77.0.2', ...targets.slice(1)), {
+        message: /n0 .*allow sudo.*n2 \(root@10.77.2.2\) is unreachable.*Nothing was changed/s,
+      });
+      await hosts.setReachable(2, true);
+      t.false(existsSync(directory));
+      t.deepEqual(await onAll('test -e /opt/gossip-raft; echo $?'), ['1', '1', '1']);
+    },
+  );
 
   test.serial('one command deploys a secured cluster, including a host behind NAT', async t => {
     t.notRegex(await deploy(), /grt_|PRIVATE KEY/);
@@ -76,22 +79,28 @@ if (isIsolated) {
     );
   });
 
-  test.serial('repeating an unchanged deployment restarts no server, even if the hosts are listed in another order', async t => {
-    const before = await listPids();
-    await run(script, ...flags, ...targets.toReversed());
-    t.deepEqual(await listPids(), before);
-  });
+  test.serial(
+    'repeating an unchanged deployment restarts no server, even if the hosts are listed in another order',
+    async t => {
+      const pidsBefore = await listPids();
+      await run(script, ...flags, ...targets.toReversed());
+      t.deepEqual(await listPids(), pidsBefore);
+    },
+  );
 
-  test.serial('the deploy script rejects arguments that conflict with the already deployed cluster', async t => {
-    await t.throwsAsync(deploy('--dir', createDirectory()), { message: /another deployment/ });
-    await t.throwsAsync(deploy('--insecure'), { message: /is secured/ });
-    await t.throwsAsync(deploy('--prefix', '/srv/raft'), { message: /--prefix differs/ });
-    await t.throwsAsync(deploy('10.77.0.2:22'), { message: /invalid host/ });
-    await t.throwsAsync(run(script, ...flags, ...targets.slice(1)), { message: /n0 .* missing/ });
-  });
+  test.serial(
+    'the deploy script rejects arguments that conflict with the already deployed cluster',
+    async t => {
+      await t.throwsAsync(deploy('--dir', createDirectory()), { message: /another deployment/ });
+      await t.throwsAsync(deploy('--insecure'), { message: /is secured/ });
+      await t.throwsAsync(deploy('--prefix', '/srv/raft'), { message: /--prefix differs/ });
+      await t.throwsAsync(deploy('10.77.0.2:22'), { message: /invalid host/ });
+      await t.throwsAsync(run(script, ...flags, ...targets.slice(1)), { message: /n0 .* missing/ });
+    },
+  );
 
   test.serial('editing the configuration removes and adds a server without restarts', async t => {
-    const before = await listPids();
+    const pidsBefore = await listPids();
     const path = join(directory, 'cluster-configuration.json');
     const original = readFileSync(path, 'utf8');
     const { nodes, ...rest } = JSON.parse(original);
@@ -103,27 +112,30 @@ if (isIsolated) {
     await run(process.execPath, 'dist/main.js', 'tls', 'issue', 'server', 'n2', '--config', path);
     await deploy();
     t.is(await client.get(origin(2), 'greeting'), 'hello');
-    t.deepEqual((await listPids()).slice(0, 2), before.slice(0, 2));
+    t.deepEqual((await listPids()).slice(0, 2), pidsBefore.slice(0, 2));
   });
 
-  test.serial('deploying a release that crashes takes down only one server and is rolled back', async t => {
-    const before = await listPids();
-    await t.throwsAsync(deploy('--from', createRelease("throw new Error('broken build')")), {
-      message: /the server exited.*broken build/s,
-    });
-    t.is((await listPids()).filter((pid, index) => pid === before[index]).length, 2);
-    await deploy();
-    await until('a healthy cluster', () => client.isHealthy(origin(0)));
-  });
+  test.serial(
+    'deploying a release that crashes takes down only one server and is rolled back',
+    async t => {
+      const pidsBefore = await listPids();
+      await t.throwsAsync(deploy('--from', createRelease("throw new Error('broken build')")), {
+        message: /the server exited.*broken build/s,
+      });
+      t.is((await listPids()).filter((pid, index) => pid === pidsBefore[index]).length, 2);
+      await deploy();
+      await until('a healthy cluster', () => client.isHealthy(origin(0)));
+    },
+  );
 
   test.serial('an upgrade restarts nothing while a server is unresponsive', async t => {
-    const before = await listPids();
-    await hosts.exec(2, `kill -STOP ${before[2]}`);
+    const pidsBefore = await listPids();
+    await hosts.exec(2, `kill -STOP ${pidsBefore[2]}`);
     await t.throwsAsync(deploy('--from', nextRelease, '--timeout', '1'), {
       message: /not healthy after 1 s/,
     });
-    await hosts.exec(2, `kill -CONT ${before[2]}`);
-    t.deepEqual(await listPids(), before);
+    await hosts.exec(2, `kill -CONT ${pidsBefore[2]}`);
+    t.deepEqual(await listPids(), pidsBefore);
   });
 
   /** Starts an upgrade. At the first restart, another host becomes unreachable. */
@@ -141,45 +153,51 @@ if (isIsolated) {
     return { lost, stderr, code: child.exitCode };
   };
 
-  test.serial('rerunning the deploy script completes an interrupted upgrade, and no write fails', async t => {
-    const upgrade = { isRunning: true };
-    const write = async (): Promise<number> => {
-      let count = 0;
-      for (; upgrade.isRunning; count += 1) {
-        const put = (index: number) =>
-          client.put(origin(index), `key${count}`, `${count}`).catch(() => false);
-        // At most one server is down at a time.
-        t.true((await put(count)) || (await put(count + 1)));
-        await sleep(100);
+  test.serial(
+    'rerunning the deploy script completes an interrupted upgrade, and no write fails',
+    async t => {
+      const upgrade = { isRunning: true };
+      const write = async (): Promise<number> => {
+        let count = 0;
+        for (; upgrade.isRunning; count += 1) {
+          const put = (index: number) =>
+            client.put(origin(index), `key${count}`, `${count}`).catch(() => false);
+          // At most one server is down at a time.
+          t.true((await put(count)) || (await put(count + 1)));
+          await sleep(100);
+        }
+        return count;
+      };
+      const writeLoop = write();
+      try {
+        const { lost, stderr, code } = await interruptUpgrade();
+        t.is(code, 1);
+        t.regex(stderr, new RegExp(`n${lost} .* is unreachable.*run the same command again`, 's'));
+        t.is(new Set(await onAll('readlink /opt/gossip-raft/current')).size, 2);
+        await deploy('--from', nextRelease);
+      } finally {
+        upgrade.isRunning = false;
       }
-      return count;
-    };
-    const writing = write();
-    try {
-      const { lost, stderr, code } = await interruptUpgrade();
-      t.is(code, 1);
-      t.regex(stderr, new RegExp(`n${lost} .* is unreachable.*run the same command again`, 's'));
-      t.is(new Set(await onAll('readlink /opt/gossip-raft/current')).size, 2);
-      await deploy('--from', nextRelease);
-    } finally {
-      upgrade.isRunning = false;
-    }
-    const count = await writing;
-    for (let key = 0; key < count; key += 1) {
-      t.is(await client.get(origin(key), `key${key}`), `${key}`);
-    }
-    const logs = await onAll('cat /opt/gossip-raft/server.out || journalctl -u gossip-raft');
-    for (const log of logs) t.regex(log, /next release/);
-    t.deepEqual(await onAll('ls /opt/gossip-raft/releases | wc -l'), ['2', '2', '2']);
-  });
+      const count = await writeLoop;
+      for (let key = 0; key < count; key += 1) {
+        t.is(await client.get(origin(key), `key${key}`), `${key}`);
+      }
+      const logs = await onAll('cat /opt/gossip-raft/server.out || journalctl -u gossip-raft');
+      for (const log of logs) t.regex(log, /next release/);
+      t.deepEqual(await onAll('ls /opt/gossip-raft/releases | wc -l'), ['2', '2', '2']);
+    },
+  );
 
-  test.serial("systemd restarts a server after a reboot, and the deploy script's --stop flag stops all servers", async t => {
-    await hosts.reboot(0);
-    await until('a healthy cluster', () => client.isHealthy(origin(0)));
-    t.is(await client.get(origin(0), 'greeting'), 'hello');
-    await deploy('--stop');
-    t.deepEqual(await listPids(), ['', '', '']);
-  });
+  test.serial(
+    "systemd restarts a server after a reboot, and the deploy script's --stop flag stops all servers",
+    async t => {
+      await hosts.reboot(0);
+      await until('a healthy cluster', () => client.isHealthy(origin(0)));
+      t.is(await client.get(origin(0), 'greeting'), 'hello');
+      await deploy('--stop');
+      t.deepEqual(await listPids(), ['', '', '']);
+    },
+  );
 } else {
   await rerunIsolated('deploy_remote.sh deploys and upgrades three hosts', 'remote.test.ts', [
     ...['podman', 'runc', 'busybox', 'iptables', 'ssh', 'sshd', 'sudo', 'systemctl', 'pgrep'],

@@ -17,8 +17,8 @@ async function checkOwnData(gateway: SecuredGateway): Promise<void> {
     assert.equal(await gateway.status('', request), 401, request);
   }
   assert.equal(await gateway.status('', 'GET /unknown'), 401);
-  const wrong = `${token.slice(0, -8)}AAAAAAAA`;
-  assert.equal(await gateway.status(wrong, 'GET /hello'), 401);
+  const wrongToken = `${token.slice(0, -8)}AAAAAAAA`;
+  assert.equal(await gateway.status(wrongToken, 'GET /hello'), 401);
 }
 
 async function checkSharedWatch(gateway: SecuredGateway): Promise<void> {
@@ -27,28 +27,32 @@ async function checkSharedWatch(gateway: SecuredGateway): Promise<void> {
     await gateway.addUserWithGrants('keys:read:app/'),
     await gateway.addUserWithGrants('keys:read:app/'),
   ];
-  const kept = collect(await gateway.send(first.token, watch));
-  const revoked = collect(await gateway.send(second.token, watch));
+  const validStream = collect(await gateway.send(first.token, watch));
+  const revokedStream = collect(await gateway.send(second.token, watch));
   await gateway.admin('PUT /v1/kv/app/before', {});
   await until('both events', () =>
-    [kept, revoked].every(({ text }) => text.includes('app/before')),
+    [validStream, revokedStream].every(({ text }) => text.includes('app/before')),
   );
   const outsider = await gateway.addUserWithGrants('keys:read:app/x');
   assert.equal(await gateway.status(outsider.token, `${watch}&after=0`), 403);
   await gateway.revoke(second);
   await gateway.admin('PUT /v1/kv/app/later', {});
-  await until('the end or a leak', () => revoked.isEnded || revoked.text.includes('app/later'));
-  assert.doesNotMatch(revoked.text, /app\/later/);
-  assert.match(revoked.text, /event:end\ndata:{"code":"unauthenticated".*revoked/);
-  await until('the other watch to continue', () => kept.text.includes('app/later'));
+  await until(
+    'the end or a leak',
+    () => revokedStream.isEnded || revokedStream.text.includes('app/later'),
+  );
+  assert.doesNotMatch(revokedStream.text, /app\/later/);
+  assert.match(revokedStream.text, /event:end\ndata:{"code":"unauthenticated".*revoked/);
+  await until('the other watch to continue', () => validStream.text.includes('app/later'));
   await gateway.admin(`PUT /v1/auth/roles/${first.name}`, { grants: [] });
-  await until('the other watch to end', () => kept.isEnded);
-  assert.match(kept.text, /event:end\ndata:{"code":"permissionDenied"/);
+  await until('the other watch to end', () => validStream.isEnded);
+  assert.match(validStream.text, /event:end\ndata:{"code":"permissionDenied"/);
 }
 
 export const gatewayAccessCases: readonly Case[] = [
   {
-    title: "a gateway embedded in a server does not let callers use the server's identity, read gateway data without permission or share each other's watches",
+    title:
+      "a gateway embedded in a server does not let callers use the server's identity, read gateway data without permission or share each other's watches",
     run: () =>
       withEmbeddedGateway('require', async gateway => {
         await checkOwnData(gateway);
@@ -61,7 +65,8 @@ export const gatewayAccessCases: readonly Case[] = [
       }),
   },
   {
-    title: "when authentication is optional, a request with a token still requires TLS and gets only that token's permissions",
+    title:
+      "when authentication is optional, a request with a token still requires TLS and gets only that token's permissions",
     run: () =>
       withEmbeddedGateway('connect', async gateway => {
         const { token } = await gateway.addUser(['reader']);

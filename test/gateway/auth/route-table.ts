@@ -5,8 +5,8 @@ const monitors = [...admins, 'monitor'];
 const observers = [...readers, 'monitor'];
 const users = [...observers, 'no role'];
 /** Callers that get a 401 from every route that is not public. */
-export const strangers = ['no token', 'wrong token', 'revoked token'];
-const everyone = [...users, ...strangers];
+export const unauthenticatedCallers = ['no token', 'wrong token', 'revoked token'];
+const everyone = [...users, ...unauthenticatedCallers];
 
 type Row = readonly [
   allowed: readonly string[],

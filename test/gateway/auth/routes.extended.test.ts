@@ -4,7 +4,7 @@ import { builtInRoles } from '../../../src/machines/auth/grant.ts';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { TestCluster } from '../../fixtures/test-cluster.ts';
 import { until } from '../../fixtures/until.ts';
-import { fillParameters, routeTable, strangers } from './route-table.ts';
+import { fillParameters, routeTable, unauthenticatedCallers } from './route-table.ts';
 import { collect, readUnlessStream, SecuredGateway, type TestUser } from './secured-gateway.ts';
 
 const tokens = new Map([['no token', '']]);
@@ -16,9 +16,9 @@ test.before(async () => {
   for (const role of builtInRoles.keys()) tokens.set(role, (await gateway.addUser([role])).token);
   tokens.set('no role', (await gateway.addUser([])).token);
   tokens.set('wrong token', `${tokens.get('admin')?.slice(0, -8)}AAAAAAAA`);
-  const revoked = await gateway.addUser(['admin']);
-  await gateway.revoke(revoked);
-  tokens.set('revoked token', revoked.token);
+  const revokedUser = await gateway.addUser(['admin']);
+  await gateway.revoke(revokedUser);
+  tokens.set('revoked token', revokedUser.token);
 });
 test.after.always(() => scope.end());
 
@@ -43,7 +43,7 @@ for (const [allowed, pattern, content] of routeTable) {
       const { status, headers } = response;
       const label = `${caller}: ${status} ${text.slice(0, 400)}`;
       if (allowed.includes(caller)) t.true(servedStatuses.includes(status), label);
-      else if (strangers.includes(caller)) {
+      else if (unauthenticatedCallers.includes(caller)) {
         t.is(status, 401, label);
         t.regex(headers.get('www-authenticate') ?? '', /^Bearer realm=/);
       } else {
@@ -60,8 +60,8 @@ for (const [allowed, pattern, content] of routeTable) {
     ) ?? {};
   if (!permission.includes(':')) continue;
   test.serial(`${pattern} is allowed by its declared permission, ${permission}`, async t => {
-    const extra = additionalGrants[pattern] ?? [];
-    const { token } = await gateway.addUserWithGrants(permission, ...extra);
+    const extraGrants = additionalGrants[pattern] ?? [];
+    const { token } = await gateway.addUserWithGrants(permission, ...extraGrants);
     const status = await gateway.status(token, request, getBody());
     t.true(servedStatuses.includes(status), `status ${status}`);
   });
@@ -87,8 +87,8 @@ test("revoking a token ends that caller's long polls and event streams without a
   const lock = await gateway.admin<{ token: number }>(acquire, { holder: 'admin', ttl: 60 });
   await gateway.admin('POST /v1/jobs', { id: 'awaited', queue: 'shared-a', payload: 1 });
   const grants = ['locks:write:shared', 'queues:work:shared'];
-  const revoked = await gateway.addUserWithGrants(...grants);
-  const kept = await gateway.addUserWithGrants(...grants);
+  const revokedUser = await gateway.addUserWithGrants(...grants);
+  const validUser = await gateway.addUserWithGrants(...grants);
   const wait = ({ token, name }: TestUser) =>
     Promise.all([
       gateway.status(token, acquire, { holder: name, ttl: 60, waitMs: 30_000 }),
@@ -104,15 +104,15 @@ test("revoking a token ends that caller's long polls and event streams without a
       const { body } = await gateway.cluster.send('GET', '/metrics');
       return ['lock', 'job'].every(kind => body.includes(`${kind}_waiters ${count}`));
     });
-  const keptWaits = wait(kept);
+  const keptWaits = wait(validUser);
   await waitForWaiters(1);
-  const revokedWaits = wait(revoked);
+  const revokedWaits = wait(revokedUser);
   const streams = [
-    collect(await gateway.send(revoked.token, 'GET /v1/locks/shared/watch')),
-    collect(await gateway.send(revoked.token, 'GET /v1/jobs/events?queue=shared-a')),
+    collect(await gateway.send(revokedUser.token, 'GET /v1/locks/shared/watch')),
+    collect(await gateway.send(revokedUser.token, 'GET /v1/jobs/events?queue=shared-a')),
   ];
   await waitForWaiters(2);
-  await gateway.revoke(revoked);
+  await gateway.revoke(revokedUser);
   t.deepEqual(await revokedWaits, [401, 401, 401]);
   await until('the streams to end', () => streams.every(({ isEnded }) => isEnded));
   for (const { text } of streams) t.regex(text, /event:end\ndata:{"code":"unauthenticated"/);
@@ -138,11 +138,16 @@ test('users, roles and tokens can be managed over HTTP, and the audit log contai
   t.like(await gateway.admin(`GET /v1/auth/tokens?user=${name}`), {
     tokens: [{ id, revoked_at: null }],
   });
-  const brief = await gateway.admin<TestUser>('POST /v1/auth/tokens', { user: name, ttlMs: 1 });
+  const shortLivedToken = await gateway.admin<TestUser>('POST /v1/auth/tokens', {
+    user: name,
+    ttlMs: 1,
+  });
   await until('the expiry', async () =>
-    /401.*expired/.test(await (await gateway.send(brief.token, 'GET /v1/entries')).text()),
+    /401.*expired/.test(
+      await (await gateway.send(shortLivedToken.token, 'GET /v1/entries')).text(),
+    ),
   );
-  const mistakes: readonly (readonly [string, string, object?])[] = [
+  const invalidRequests: readonly (readonly [string, string, object?])[] = [
     ['userExists', 'POST /v1/auth/users', { name }],
     ['roleNotFound', `PATCH /v1/auth/users/${name}`, { add: ['missing'] }],
     ['notGranted', `PATCH /v1/auth/users/${name}`, { remove: ['reader'] }],
@@ -154,7 +159,7 @@ test('users, roles and tokens can be managed over HTTP, and the audit log contai
     ['badParameter', `DELETE /v1/auth/tokens/${token}`],
     ['badParameter', `GET /v1/kv?token=${token}`],
   ];
-  for (const [code, request, body] of mistakes) {
+  for (const [code, request, body] of invalidRequests) {
     const text = await (
       await gateway.send(gateway.cluster.security.adminToken, request, body)
     ).text();

@@ -60,7 +60,12 @@ class RawClient {
 
 const get = 'GET / HTTP/1.1\r\nHost: 127.0.0.1\r\n';
 
-const framing: readonly (readonly [title: string, sent: string, status: number, code: string])[] = [
+const malformedRequests: readonly (readonly [
+  title: string,
+  sent: string,
+  status: number,
+  code: string,
+])[] = [
   ['plain text', 'hello there\r\n\r\n', 400, 'badRequest'],
   ['a TLS handshake', '\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03', 400, 'badRequest'],
   ['an unknown method', 'FLY / HTTP/1.1\r\nHost: a\r\n\r\n', 400, 'badRequest'],
@@ -80,7 +85,7 @@ const framing: readonly (readonly [title: string, sent: string, status: number, 
   ['large headers', `${get}X: ${'x'.repeat(20_000)}\r\n\r\n`, 431, 'headersTooLarge'],
 ];
 
-for (const [title, sent, status, code] of framing) {
+for (const [title, sent, status, code] of malformedRequests) {
   test(`malformed HTTP gets a JSON error response: ${title}`, async t => {
     const client = new RawClient(t, await startServer(t));
     client.socket.write(sent, 'latin1');
@@ -125,14 +130,14 @@ test('connections over the limit get 503 until another connection closes', async
   await until('five are served', () =>
     clients.every(({ received }) => received.includes('served')),
   );
-  const late = new RawClient(t, port);
-  late.socket.write(`${get}\r\n`);
-  await until('the sixth is rejected', () => late.isClosed);
-  t.regex(late.received, /^HTTP\/1.1 503 /);
-  t.regex(late.received, /Retry-After: 1\r\n/);
-  t.regex(late.received, /"tooManyConnections"/);
-  const silent = new RawClient(t, port);
-  await until('an idle connection over the limit is closed', () => silent.isClosed);
+  const excessClient = new RawClient(t, port);
+  excessClient.socket.write(`${get}\r\n`);
+  await until('the sixth is rejected', () => excessClient.isClosed);
+  t.regex(excessClient.received, /^HTTP\/1.1 503 /);
+  t.regex(excessClient.received, /Retry-After: 1\r\n/);
+  t.regex(excessClient.received, /"tooManyConnections"/);
+  const silentClient = new RawClient(t, port);
+  await until('an idle connection over the limit is closed', () => silentClient.isClosed);
   clients[0]?.socket.destroy();
   await until('a new connection is served', async () => {
     const next = new RawClient(t, port);
@@ -159,28 +164,31 @@ test('open connections stay bounded during a connection flood', async t => {
 });
 
 test('busy connections do not starve new connections', async t => {
-  let served = 0;
+  let servedCount = 0;
   const port = await listen(
     t,
     createHttpServer((_, response) => {
-      served += 1;
+      servedCount += 1;
       response.end('served');
     }),
   );
-  const busy = Array.from({ length: 300 }, () => new RawClient(t, port));
-  for (const { socket } of busy) {
+  const busyClients = Array.from({ length: 300 }, () => new RawClient(t, port));
+  for (const { socket } of busyClients) {
     socket.on('data', () => socket.write(`${get}\r\n`));
     socket.write(`${get}\r\n`);
   }
-  await until('all are served', () => busy.every(({ received }) => received !== ''));
-  const before = served;
+  await until('all are served', () => busyClients.every(({ received }) => received !== ''));
+  const servedBefore = servedCount;
   const newClients = Array.from({ length: 100 }, () => new RawClient(t, port));
   for (const { socket } of newClients) socket.write(`${get}\r\n`);
   await until('all new connections are served', () =>
     newClients.every(({ received }) => received !== ''),
   );
   // Without the scheduler, Node.js serves all 300 clients per new connection: 30,000 requests.
-  t.true(served - before < 10_000, `${served - before} requests were served in the meantime`);
+  t.true(
+    servedCount - servedBefore < 10_000,
+    `${servedCount - servedBefore} requests were served in the meantime`,
+  );
 });
 
 /** Starts an app whose writes stay in flight until the test ends them. */

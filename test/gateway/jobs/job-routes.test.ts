@@ -7,14 +7,14 @@ import { InMemoryGateway } from '../in-memory-gateway.ts';
 const ndjson = { 'content-type': 'application/x-ndjson' };
 const getId = ({ body }: InjectedResponse): string => String(body['id']);
 
-type Claimed = { readonly id: string; readonly token: number };
-async function claim(app: InMemoryGateway, fields: object = {}): Promise<Claimed[]> {
+type ClaimedJob = { readonly id: string; readonly token: number };
+async function claim(app: InMemoryGateway, fields: object = {}): Promise<ClaimedJob[]> {
   const { body } = await app.post('/v1/jobs/claim', { worker: 'w1', ...fields });
-  return body['jobs'] as Claimed[];
+  return body['jobs'] as ClaimedJob[];
 }
 const settle = (
   app: InMemoryGateway,
-  { id, token }: Claimed,
+  { id, token }: ClaimedJob,
   action: string,
   fields: object = {},
 ) => app.post(`/v1/jobs/${id}/${action}`, { token, ...fields });
@@ -27,7 +27,7 @@ test("a job's payload and result are returned byte for byte", async t => {
   t.regex(getId(added), /^j-\d+$/);
   const claimed = await app.post('/v1/jobs/claim', { worker: 'w1', queues: ['mail'] });
   t.true(claimed.text.includes(`"payload":${payload}`));
-  const [job = { id: '', token: 0 }] = claimed.body['jobs'] as Claimed[];
+  const [job = { id: '', token: 0 }] = claimed.body['jobs'] as ClaimedJob[];
   const result = '[1.0, 1.00]';
   const path = `/v1/jobs/${job.id}`;
   const done = `{"result":${result},"token":${job.token}}`;
@@ -41,8 +41,8 @@ const json = { 'content-type': 'application/json' };
 
 test('a batch of jobs can be added as a JSON array or as NDJSON', async t => {
   const app = new InMemoryGateway();
-  const three = [{ payload: 1 }, { payload: null, delayMs: 5 }, { payload: 3, id: 'own' }];
-  const added = await app.post('/v1/jobs', three);
+  const threeJobs = [{ payload: 1 }, { payload: null, delayMs: 5 }, { payload: 3, id: 'own' }];
+  const added = await app.post('/v1/jobs', threeJobs);
   t.is(added.status, 201);
   const [first, second, third] = added.body['jobs'] as Record<string, unknown>[];
   t.like(first, { state: 'ready' });
@@ -51,7 +51,7 @@ test('a batch of jobs can be added as a JSON array or as NDJSON', async t => {
   const fromNdjson = await app.post('/v1/jobs', '{"payload": 4}\r\n\n{"payload":\t5}\n', ndjson);
   t.is((fromNdjson.body['jobs'] as unknown[]).length, 2);
   const payloads = await Promise.all(
-    (fromNdjson.body['jobs'] as Claimed[]).map(
+    (fromNdjson.body['jobs'] as ClaimedJob[]).map(
       async ({ id }) => (await app.get(`/v1/jobs/${id}`)).body,
     ),
   );
@@ -65,18 +65,18 @@ test('a custom job ID deduplicates identical jobs and rejects conflicting ones',
   const app = new InMemoryGateway();
   const job = { id: 'order-7', payload: { n: 1 } };
   t.like(await app.post('/v1/jobs', job), { status: 201, body: { id: 'order-7' } });
-  const again = await app.post('/v1/jobs', job);
-  t.like(again, { status: 200, body: { id: 'order-7', duplicate: true, state: 'ready' } });
+  const retryResponse = await app.post('/v1/jobs', job);
+  t.like(retryResponse, { status: 200, body: { id: 'order-7', duplicate: true, state: 'ready' } });
   const other = { ...job, payload: { n: 2 } };
   const conflict = await app.post('/v1/jobs', other);
   t.like(conflict, { status: 409, body: { code: 'idConflict' } });
   t.notRegex(String(conflict.body['detail']), /job 0/);
-  const many = await app.post('/v1/jobs', [{ payload: 1 }, job, other]);
-  t.like(many, { status: 409, body: { code: 'idConflict' } });
-  t.regex(String(many.body['detail']), /^job 2 \(counted from 0\)/);
-  const mixed = await app.post('/v1/jobs', [{ payload: 1 }, job]);
-  t.is(mixed.status, 201);
-  t.like(mixed.body['jobs'], [{ state: 'ready' }, { id: 'order-7', duplicate: true }]);
+  const batchConflict = await app.post('/v1/jobs', [{ payload: 1 }, job, other]);
+  t.like(batchConflict, { status: 409, body: { code: 'idConflict' } });
+  t.regex(String(batchConflict.body['detail']), /^job 2 \(counted from 0\)/);
+  const mixedBatch = await app.post('/v1/jobs', [{ payload: 1 }, job]);
+  t.is(mixedBatch.status, 201);
+  t.like(mixedBatch.body['jobs'], [{ state: 'ready' }, { id: 'order-7', duplicate: true }]);
   t.is(((await app.get('/v1/jobs')).body['jobs'] as unknown[]).length, 2);
 });
 
@@ -88,9 +88,9 @@ test('a job retried with its Idempotency-Key is added once, with the same respon
   t.is(first.body['state'], 'scheduled');
   // The response is replayed even after `runAt` has passed.
   app.log.wallMs += 2000;
-  const again = await add();
-  t.deepEqual(again.body, first.body);
-  t.is(again.headers.get('idempotent-replayed'), 'true');
+  const retryResponse = await add();
+  t.deepEqual(retryResponse.body, first.body);
+  t.is(retryResponse.headers.get('idempotent-replayed'), 'true');
   t.is(((await app.get('/v1/jobs')).body['jobs'] as unknown[]).length, 1);
 });
 
@@ -98,15 +98,19 @@ test('adding a job returns 429 with the byte limit when job storage is full', as
   const app = new InMemoryGateway();
   app.log.tick([{ op: 'jobs.limit', bytesMax: 1000 }]);
   t.is((await app.post('/v1/jobs', { payload: 1 })).status, 201);
-  const full = await app.post('/v1/jobs', { payload: 'x'.repeat(1000) });
-  t.like(full, { status: 429, body: { code: 'queueFull' } });
-  t.regex(String(full.body['detail']), /1000 bytes/);
+  const fullResponse = await app.post('/v1/jobs', { payload: 'x'.repeat(1000) });
+  t.like(fullResponse, { status: 429, body: { code: 'queueFull' } });
+  t.regex(String(fullResponse.body['detail']), /1000 bytes/);
 });
 
 test('a claim token can finish a job attempt only once, and only an identical retry is accepted', async t => {
   const app = new InMemoryGateway();
   await app.post('/v1/jobs', [{ payload: 1 }, { payload: 2 }, { payload: 3 }]);
-  const [job1, job2, three] = (await claim(app, { max: 5 })) as [Claimed, Claimed, Claimed];
+  const [job1, job2, threeJobs] = (await claim(app, { max: 5 })) as [
+    ClaimedJob,
+    ClaimedJob,
+    ClaimedJob,
+  ];
   t.like(await settle(app, job1, 'heartbeat', { progress: 0.5 }), {
     status: 200,
     body: { state: 'claimed', cancelled: false },
@@ -117,40 +121,40 @@ test('a claim token can finish a job attempt only once, and only an identical re
   const stale = { status: 409, body: { code: 'staleToken' } };
   t.like(await settle(app, job1, 'complete', { result: 'other' }), stale);
   t.like(await settle(app, job1, 'heartbeat'), stale);
-  t.like(await settle(app, { id: job2.id, token: three.token }, 'complete'), stale);
+  t.like(await settle(app, { id: job2.id, token: threeJobs.token }, 'complete'), stale);
   t.like(await settle(app, job2, 'fail', { error: 'no', retry: false }), {
     body: { state: 'dead' },
   });
-  t.like(await settle(app, three, 'release'), { body: { state: 'ready' } });
-  const [again] = await claim(app);
-  t.is(again?.id, three.id);
-  t.true(Number(again?.token) > three.token);
-  t.like(await settle(app, three, 'complete'), stale);
+  t.like(await settle(app, threeJobs, 'release'), { body: { state: 'ready' } });
+  const [retryResponse] = await claim(app);
+  t.is(retryResponse?.id, threeJobs.id);
+  t.true(Number(retryResponse?.token) > threeJobs.token);
+  t.like(await settle(app, threeJobs, 'complete'), stale);
 });
 
 test('cancelling a claimed job is reported in the heartbeat response and invalidates the claim token', async t => {
   const app = new InMemoryGateway();
-  const { id } = (await app.post('/v1/jobs', { payload: 1 })).body as Claimed;
-  const [job] = (await claim(app)) as [Claimed];
+  const { id } = (await app.post('/v1/jobs', { payload: 1 })).body as ClaimedJob;
+  const [job] = (await claim(app)) as [ClaimedJob];
   const cancel = () => app.request({ method: 'DELETE', path: `/v1/jobs/${id}` });
   t.like(await cancel(), { status: 200, body: { id, state: 'cancelled' } });
   t.like(await cancel(), { status: 200, body: { id, state: 'cancelled' } });
   t.like(await settle(app, job, 'heartbeat'), { status: 200, body: { cancelled: true } });
-  const late = await settle(app, job, 'complete');
-  t.like(late, { status: 409, body: { code: 'staleToken' } });
-  t.regex(String(late.body['detail']), /was cancelled/);
+  const lateCompletion = await settle(app, job, 'complete');
+  t.like(lateCompletion, { status: 409, body: { code: 'staleToken' } });
+  t.regex(String(lateCompletion.body['detail']), /was cancelled/);
   t.like(await app.post(`/v1/jobs/${id}/retry`), { status: 200, body: { state: 'ready' } });
   const wrongState = { status: 409, body: { code: 'wrongState' } };
   t.like(await app.post(`/v1/jobs/${id}/promote`), wrongState);
-  const [again] = (await claim(app)) as [Claimed];
-  await settle(app, again, 'complete');
+  const [retryResponse] = (await claim(app)) as [ClaimedJob];
+  await settle(app, retryResponse, 'complete');
   t.like(await cancel(), wrongState);
 });
 
 test('POST /v1/jobs/settle returns a separate result for each job', async t => {
   const app = new InMemoryGateway();
   await app.post('/v1/jobs', [{ payload: 1 }, { payload: 2 }]);
-  const [job1, job2] = (await claim(app, { max: 2 })) as [Claimed, Claimed];
+  const [job1, job2] = (await claim(app, { max: 2 })) as [ClaimedJob, ClaimedJob];
   const jobs = [
     { id: job1.id, token: job1.token, action: 'complete', result: { a: 1 } },
     { id: job2.id, token: job1.token, action: 'release' },
@@ -221,15 +225,15 @@ test('long polls on jobs share one watch and return when their job finishes', as
     await app.post('/v1/jobs', { payload: 2 }),
   ];
   const responses = ids.map(added => app.get(`/v1/jobs/${getId(added)}?wait=60`));
-  const [job1, job2] = (await claim(app, { max: 2 })) as [Claimed, Claimed];
+  const [job1, job2] = (await claim(app, { max: 2 })) as [ClaimedJob, ClaimedJob];
   t.is(app.watchCount, 1);
   await settle(app, job1, 'fail', { error: 'once' });
   await settle(app, job2, 'complete');
   t.like(await responses[1], { status: 200, body: { state: 'done' } });
   t.is(app.watchCount, 1);
   await app.post(`/v1/jobs/${job1.id}/promote`);
-  const [again] = (await claim(app)) as [Claimed];
-  await settle(app, again, 'complete');
+  const [retryResponse] = (await claim(app)) as [ClaimedJob];
+  await settle(app, retryResponse, 'complete');
   t.like(await responses[0], { status: 200, body: { state: 'done', attempt: 2 } });
   t.is(app.watchCount, 0);
   t.like(await app.get(`/v1/jobs/${job1.id}?wait=60`), { body: { state: 'done' } });

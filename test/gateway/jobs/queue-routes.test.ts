@@ -4,22 +4,22 @@ import { InMemoryGateway } from '../in-memory-gateway.ts';
 
 /* Tests queue settings, job dependencies and jobs in transactions. */
 
-type Claimed = { readonly id: string; readonly token: number; readonly payload: unknown };
-async function claim(app: InMemoryGateway, max = 10): Promise<Claimed[]> {
+type ClaimedJob = { readonly id: string; readonly token: number; readonly payload: unknown };
+async function claim(app: InMemoryGateway, max = 10): Promise<ClaimedJob[]> {
   const { body } = await app.post('/v1/jobs/claim', { worker: 'w1', max });
-  return body['jobs'] as Claimed[];
+  return body['jobs'] as ClaimedJob[];
 }
 const claimPayloads = async (app: InMemoryGateway, max = 10): Promise<unknown[]> =>
   (await claim(app, max)).map(({ payload }) => payload);
-const set = (app: InMemoryGateway, body: object): Promise<InjectedResponse> =>
+const patchSettings = (app: InMemoryGateway, body: object): Promise<InjectedResponse> =>
   app.request({ method: 'PATCH', path: '/v1/queues/default', body });
 
 test('a paused queue accepts jobs but does not deliver them', async t => {
   const app = new InMemoryGateway();
-  t.like(await set(app, { paused: true }), { status: 200, body: { paused: true } });
+  t.like(await patchSettings(app, { paused: true }), { status: 200, body: { paused: true } });
   t.is((await app.post('/v1/jobs', { payload: 1 })).status, 201);
   t.deepEqual(await claimPayloads(app), []);
-  t.like((await set(app, { paused: false })).body, { paused: false });
+  t.like((await patchSettings(app, { paused: false })).body, { paused: false });
   t.deepEqual(await claimPayloads(app), [1]);
 });
 
@@ -27,8 +27,8 @@ test('PATCH changes only the given queue settings, and null resets one', async t
   const app = new InMemoryGateway();
   const rate = { count: 5, perMs: 1000 };
   const defaults = { maxAttempts: 7, backoff: { kind: 'fixed', ms: 5 }, priority: 9 };
-  await set(app, { concurrency: 4, rate, defaults, keep: { done: 3 }, maxJobs: 10 });
-  await set(app, { rate: null, groupConcurrency: 2 });
+  await patchSettings(app, { concurrency: 4, rate, defaults, keep: { done: 3 }, maxJobs: 10 });
+  await patchSettings(app, { rate: null, groupConcurrency: 2 });
   const { body } = await app.get('/v1/queues/default');
   const expected = {
     concurrency: 4,
@@ -47,7 +47,7 @@ test('PATCH changes only the given queue settings, and null resets one', async t
   t.like(body, expected);
   const { id } = (await app.post('/v1/jobs', { payload: 1 })).body;
   t.like((await app.get(`/v1/jobs/${id}`)).body, { priority: 9, max_attempts: 7 });
-  await set(app, { defaults: { leaseMs: 50 } });
+  await patchSettings(app, { defaults: { leaseMs: 50 } });
   const { defaults: after } = (await app.get('/v1/queues/default')).body;
   t.like(after, { priority: null, max_attempts: null, lease_ms: 50 });
 });
@@ -56,18 +56,18 @@ test('an unused queue can be read but is not listed until it is configured', asy
   const app = new InMemoryGateway();
   t.like(await app.get('/v1/queues/new'), { status: 200, body: { queue: 'new', paused: false } });
   t.like((await app.get('/v1/queues')).body, { queues: [] });
-  await set(app, { paused: true });
+  await patchSettings(app, { paused: true });
   t.like((await app.get('/v1/queues')).body, { queues: [{ queue: 'default', paused: true }] });
 });
 
 test("adding jobs to a full queue returns 429 and states the queue's job limit", async t => {
   const app = new InMemoryGateway();
-  await set(app, { maxJobs: 2 });
-  const three = [{ payload: 1 }, { payload: 2 }, { payload: 3 }];
-  const { status, body } = await app.post('/v1/jobs', three);
+  await patchSettings(app, { maxJobs: 2 });
+  const threeJobs = [{ payload: 1 }, { payload: 2 }, { payload: 3 }];
+  const { status, body } = await app.post('/v1/jobs', threeJobs);
   t.is(`${status} ${body['code']}`, '429 queueFull');
   t.regex(String(body['detail']), /at most 2 unfinished jobs/);
-  t.is((await app.post('/v1/jobs', three.slice(1))).status, 201);
+  t.is((await app.post('/v1/jobs', threeJobs.slice(1))).status, 201);
 });
 
 test('jobs are claimed round-robin across groups', async t => {
@@ -106,13 +106,13 @@ test('a transaction completes a job, writes a key and adds a job exactly once', 
   const app = new InMemoryGateway();
   await app.post('/v1/jobs', { id: 'first', payload: 1 });
   const [{ token } = { token: 0 }] = await claim(app);
-  const finish = `{"compare": [{"job": "first", "token": ${token}}], "then": [
+  const transactionJson = `{"compare": [{"job": "first", "token": ${token}}], "then": [
     {"op": "complete_job", "job": "first", "token": ${token}, "result": 1.50},
     {"op": "put", "key": "outcome", "value": "fine"},
     {"op": "add_jobs", "jobs": [{"id": "next", "payload": {"n": 1e400}}]}
   ]}`;
   const json = { 'content-type': 'application/json' };
-  const done = await app.post('/v1/txn', finish, json);
+  const done = await app.post('/v1/txn', transactionJson, json);
   t.like(done, { status: 200, body: { succeeded: true } });
   t.deepEqual((done.body['results'] as object[])[2], {
     op: 'add_jobs',
@@ -120,11 +120,11 @@ test('a transaction completes a job, writes a key and adds a job exactly once', 
   });
   t.true((await app.get('/v1/jobs/first')).text.includes('"result":1.50'));
   t.true((await app.get('/v1/jobs/next')).text.includes('"payload":{"n": 1e400}'));
-  t.like((await app.post('/v1/txn', finish, json)).body, { succeeded: false });
-  const again = { op: 'complete_job', job: 'first', token };
+  t.like((await app.post('/v1/txn', transactionJson, json)).body, { succeeded: false });
+  const repeatCompletion = { op: 'complete_job', job: 'first', token };
   const increment = { op: 'incr', key: 'count' };
   // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
-  const refused = await app.post('/v1/txn', { then: [increment, again] });
+  const refused = await app.post('/v1/txn', { then: [increment, repeatCompletion] });
   t.is(`${refused.status} ${refused.body['code']}`, '409 staleToken');
   t.regex(String(refused.body['detail']), /^operation 1 .*does not hold the job/);
   t.is(app.log.value('count'), undefined);

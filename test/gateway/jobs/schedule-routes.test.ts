@@ -14,9 +14,9 @@ test('a schedule can be created, read, listed, replaced and deleted', async t =>
   const text = `{"payload": {"n": 1.0}, ${JSON.stringify(daily).slice(1)}`;
   t.is((await put('/v1/schedules/daily', text)).status, 201);
   t.is((await put('/v1/schedules/daily', text)).status, 200);
-  const shown = await app.get('/v1/schedules/daily');
-  t.true(shown.text.includes('"payload":{"n": 1.0}'));
-  t.like(shown.body, {
+  const getResponse = await app.get('/v1/schedules/daily');
+  t.true(getResponse.text.includes('"payload":{"n": 1.0}'));
+  t.like(getResponse.body, {
     ...daily,
     id: 'daily',
     // It is Friday 09:00 in Rome, so the next run is on Monday at 08:00 CEST (06:00 UTC).
@@ -28,8 +28,8 @@ test('a schedule can be created, read, listed, replaced and deleted', async t =>
   await put('/v1/schedules/often', '{"payload":1,"everyMs":60000,"overlap":"skip"}');
   const { body } = await app.get('/v1/schedules?limit=1');
   t.like(body, { schedules: [{ id: 'daily' }], count: 2, next: 'often' });
-  const rest = await app.get('/v1/schedules?start=often');
-  t.like(rest.body, { schedules: [{ id: 'often', every_ms: 60_000 }], next: null });
+  const nextPage = await app.get('/v1/schedules?start=often');
+  t.like(nextPage.body, { schedules: [{ id: 'often', every_ms: 60_000 }], next: null });
   const slotMs = app.log.wallMs + 60_000;
   app.log.tick([{ op: 'schedules.fire', id: 'often', slotsMs: [slotMs], throughMs: slotMs }]);
   const { fires, next_at: nextAt } = (await app.get('/v1/schedules/often')).body;

@@ -11,7 +11,7 @@ type InvalidCase = readonly [
   detail: RegExp,
 ];
 
-const year = 366 * 24 * 60 * 60 * 1000;
+const yearMs = 366 * 24 * 60 * 60 * 1000;
 const long = 'x'.repeat(10_000);
 const json = { 'content-type': 'application/json' };
 const ndjson = { 'content-type': 'application/x-ndjson' };
@@ -26,7 +26,7 @@ const post = (path: string, body: object): Partial<InjectedRequest> => ({
 });
 const claim = (fields: object) => post('claim', { worker: 'w', ...fields });
 const get = (path: string): Partial<InjectedRequest> => ({ method: 'GET', path });
-const deep = '['.repeat(100_000) + ']'.repeat(100_000);
+const deepJson = '['.repeat(100_000) + ']'.repeat(100_000);
 
 const addCases: readonly InvalidCase[] = [
   ['a NaN priority', text('{"payload":1,"priority":NaN}'), '400 badJson', /not JSON/],
@@ -35,7 +35,7 @@ const addCases: readonly InvalidCase[] = [
   ['a priority above 1000', job({ priority: 1001 }), '422 wrongShape', /"priority" is 1001/],
   ['a fractional priority', job({ priority: 0.5 }), '422 wrongShape', /an integer/],
   ['a delay of -1', job({ delayMs: -1 }), '422 wrongShape', /"delayMs" is -1/],
-  ['a delay beyond a year', job({ delayMs: year + 1 }), '422 wrongShape', /to 31622400000/],
+  ['a delay beyond a year', job({ delayMs: yearMs + 1 }), '422 wrongShape', /to 31622400000/],
   ['an unparsable date', job({ runAt: 'tomorrow' }), '422 wrongShape', /"runAt".*time zone/],
   ['an impossible date', job({ runAt: '2027-02-31T25:00:00Z' }), '422 wrongShape', /"runAt"/],
   ['a date without a zone', job({ runAt: '2027-01-31T08:00:00' }), '422 wrongShape', /time zone/],
@@ -57,7 +57,7 @@ const addCases: readonly InvalidCase[] = [
     '400 badBody',
     /UTF-8/,
   ],
-  ['a deep payload', text(`{"payload":${deep}}`), '422 wrongShape', /deeper than 100/],
+  ['a deep payload', text(`{"payload":${deepJson}}`), '422 wrongShape', /deeper than 100/],
   [
     'a form',
     text('payload=1', { 'content-type': 'text/plain', 'sec-fetch-site': 'same-origin' }),
@@ -212,7 +212,7 @@ const workerCases: readonly InvalidCase[] = [
   ],
 ];
 
-const set = (body: object, queue = 'mail'): Partial<InjectedRequest> => ({
+const configure = (body: object, queue = 'mail'): Partial<InjectedRequest> => ({
   method: 'PATCH',
   path: `/v1/queues/${queue}`,
   body,
@@ -224,17 +224,27 @@ const schedule = (fields: object, id = 'nightly'): Partial<InjectedRequest> => (
 });
 
 const settingsCases: readonly InvalidCase[] = [
-  ['no setting', set({}), '422 wrongShape', /the body/],
-  ['an unknown setting', set({ pause: true }), '422 wrongShape', /did you mean "paused"/],
-  ['a non-boolean paused', set({ paused: 'yes' }), '422 wrongShape', /true or false/],
-  ['zero concurrency', set({ concurrency: 0 }), '422 wrongShape', /"concurrency" is 0/],
-  ['no rate period', set({ rate: { count: 5 } }), '422 wrongShape', /"rate.perMs" is missing/],
-  ['a zero rate', set({ rate: { count: 0, perMs: 5 } }), '422 wrongShape', /"rate.count"/],
-  ['an unknown default', set({ defaults: { id: 'x' } }), '422 wrongShape', /field "id"/],
-  ['excessive retention', set({ keep: { done: 1e9 } }), '422 wrongShape', /"keep.done".*1000000/],
+  ['no setting', configure({}), '422 wrongShape', /the body/],
+  ['an unknown setting', configure({ pause: true }), '422 wrongShape', /did you mean "paused"/],
+  ['a non-boolean paused', configure({ paused: 'yes' }), '422 wrongShape', /true or false/],
+  ['zero concurrency', configure({ concurrency: 0 }), '422 wrongShape', /"concurrency" is 0/],
+  [
+    'no rate period',
+    configure({ rate: { count: 5 } }),
+    '422 wrongShape',
+    /"rate.perMs" is missing/,
+  ],
+  ['a zero rate', configure({ rate: { count: 0, perMs: 5 } }), '422 wrongShape', /"rate.count"/],
+  ['an unknown default', configure({ defaults: { id: 'x' } }), '422 wrongShape', /field "id"/],
+  [
+    'excessive retention',
+    configure({ keep: { done: 1e9 } }),
+    '422 wrongShape',
+    /"keep.done".*1000000/,
+  ],
   [
     'a dot segment as the queue',
-    set({ paused: true }, '%2e%2e'),
+    configure({ paused: true }, '%2e%2e'),
     '400 badParameter',
     /the queue in the path/,
   ],

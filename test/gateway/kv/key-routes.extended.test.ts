@@ -180,8 +180,8 @@ test('a binary value round-trips with its content type, history and ETag', async
   const changed = await cluster.send('PUT', path, 'x', { 'if-match': etag });
   t.is(changed.status, 200);
   t.is((await cluster.send('PUT', path, 'y', { 'if-match': etag })).status, 412);
-  const past = await fetch(`${cluster.url}${path}?revision=${etag.slice(1, -1)}`);
-  t.deepEqual(new Uint8Array(await past.arrayBuffer()), bytes);
+  const historicalRead = await fetch(`${cluster.url}${path}?revision=${etag.slice(1, -1)}`);
+  t.deepEqual(new Uint8Array(await historicalRead.arrayBuffer()), bytes);
   const head = await fetch(`${cluster.url}${path}`, { method: 'HEAD' });
   t.is(head.status, 200);
   t.is(head.headers.get('content-length'), '1');
@@ -195,21 +195,21 @@ test('a paginated key listing is in byte order, and every page is read at the re
   for (const name of names.toReversed()) {
     await cluster.send('PUT', `/v1/kv/${encodeURIComponent(name)}`, 'x');
   }
-  const seen: string[] = [];
+  const listedKeys: string[] = [];
   type Page = {
     readonly keys: readonly { readonly key: string }[];
     readonly cursor: string | null;
   };
-  for (let cursor = ''; seen.length < names.length; ) {
+  for (let cursor = ''; listedKeys.length < names.length; ) {
     const { body } = await cluster.send('GET', `/v1/kv?limit=2&cursor=${cursor}`);
     const page = JSON.parse(body) as Page;
-    for (const { key } of page.keys) seen.push(key);
-    await cluster.send('PUT', `/v1/kv/later-${seen.length}`, 'x');
-    t.is(page.cursor === null, seen.length === names.length);
+    for (const { key } of page.keys) listedKeys.push(key);
+    await cluster.send('PUT', `/v1/kv/later-${listedKeys.length}`, 'x');
+    t.is(page.cursor === null, listedKeys.length === names.length);
     cursor = page.cursor ?? '';
   }
   const byBytes = (a: string, b: string): number => Buffer.compare(Buffer.from(a), Buffer.from(b));
-  t.deepEqual(seen, names.toSorted(byBytes));
+  t.deepEqual(listedKeys, names.toSorted(byBytes));
 });
 
 test('a key is deleted when its TTL expires', async t => {

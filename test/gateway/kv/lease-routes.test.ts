@@ -26,9 +26,9 @@ test('revoking a lease deletes its attached keys and locks', async t => {
   t.is((await request('GET', '/v1/kv/hung/a')).status, 404);
   t.like((await request('GET', '/v1/locks/hung')).body, { held: false });
   t.like((await request('DELETE', `/v1/leases/${lease}`)).body, { revoked: false });
-  const gone = await request('GET', `/v1/leases/${lease}`);
-  t.is(gone.status, 404);
-  t.like(gone.body, { code: 'leaseNotFound' });
+  const revokedLookup = await request('GET', `/v1/leases/${lease}`);
+  t.is(revokedLookup.status, 404);
+  t.like(revokedLookup.body, { code: 'leaseNotFound' });
 });
 
 test('the keys attached to a lease are paginated', async t => {
@@ -36,15 +36,15 @@ test('the keys attached to a lease are paginated', async t => {
   for (let i = 0; i < 5; i += 1) {
     await request('PUT', `/v1/kv/paged/${i}?lease=${lease}`, 'x');
   }
-  const seen: unknown[] = [];
+  const listedKeys: unknown[] = [];
   for (let cursor: unknown = ''; cursor !== null; ) {
     const { body } = await request('GET', `/v1/leases/${lease}?limit=2&cursor=${cursor}`);
     t.is(body['count'], 5);
-    seen.push(...(body['keys'] as unknown[]));
+    listedKeys.push(...(body['keys'] as unknown[]));
     cursor = body['cursor'];
   }
   t.deepEqual(
-    seen,
+    listedKeys,
     [0, 1, 2, 3, 4].map(i => ({ key: `paged/${i}` })),
   );
 });
@@ -56,43 +56,43 @@ test.serial('after the first keep-alive, renewing a lease or lock writes no log 
   const index = async () => (await request('GET', '/v1/kv/none')).headers.get('x-raft-index');
   await request('POST', `/v1/leases/${lease}/keepalive`);
   await request('POST', '/v1/locks/quiet/renew', { token, ttl: 60 });
-  const before = await index();
+  const indexBefore = await index();
   for (let count = 0; count < 10; count += 1) {
     t.is((await request('POST', `/v1/leases/${lease}/keepalive`)).status, 200);
     const renewed = await request('POST', '/v1/locks/quiet/renew', { token, ttl: 60 });
     t.like(renewed.body, { lock: 'quiet', token, ttl_ms: 60_000 });
   }
-  t.is(await index(), before);
-  const longer = await request('POST', '/v1/locks/quiet/renew', { token, ttl: 90 });
-  t.like(longer.body, { token, ttl_ms: 90_000 }, 'a renewal can change the TTL');
-  t.true(Number(await index()) > Number(before));
+  t.is(await index(), indexBefore);
+  const longerRenewal = await request('POST', '/v1/locks/quiet/renew', { token, ttl: 90 });
+  t.like(longerRenewal.body, { token, ttl_ms: 90_000 }, 'a renewal can change the TTL');
+  t.true(Number(await index()) > Number(indexBefore));
   await request('POST', '/v1/locks/quiet/release', { token });
-  const late = await request('POST', '/v1/locks/quiet/renew', { token, ttl: 90 });
-  t.like(late.body, { code: 'staleToken' });
+  const lateRenewal = await request('POST', '/v1/locks/quiet/renew', { token, ttl: 90 });
+  t.like(lateRenewal.body, { code: 'staleToken' });
 });
 
 test('one keep-alive request renews several leases', async t => {
   const renewedLease = await grantLease(1000);
-  const abandoned = await grantLease(1000);
-  const other = await grantLease(60_000);
+  const abandonedLease = await grantLease(1000);
+  const otherLease = await grantLease(60_000);
   await until('the lease that is not renewed expires', async () => {
     const { body } = await request('POST', '/v1/leases/keepalive', {
-      leases: [renewedLease, other, 999_999],
+      leases: [renewedLease, otherLease, 999_999],
     });
     t.like(body, {
       leases: [
         { lease: renewedLease, alive: true, ttl_ms: 1000 },
-        { lease: other, alive: true, ttl_ms: 60_000 },
+        { lease: otherLease, alive: true, ttl_ms: 60_000 },
         { lease: 999_999, alive: false, ttl_ms: 0 },
       ],
     });
-    return (await request('GET', `/v1/leases/${abandoned}`)).status === 404;
+    return (await request('GET', `/v1/leases/${abandonedLease}`)).status === 404;
   });
   t.like((await request('POST', `/v1/leases/${renewedLease}/keepalive`)).body, {
     lease: renewedLease,
     ttl_ms: 1000,
   });
-  t.is((await request('POST', `/v1/leases/${abandoned}/keepalive`)).status, 404);
+  t.is((await request('POST', `/v1/leases/${abandonedLease}/keepalive`)).status, 404);
 });
 
 test('writing a key with a TTL creates a private lease that can be renewed without rewriting the key', async t => {

@@ -24,10 +24,10 @@ test('waiters acquire the lock in FIFO order with increasing fencing tokens', as
   const order: string[] = [];
   const tokens: number[] = [first.token];
   const acquireAndRelease = async (holder: string): Promise<void> => {
-    const held = await acquire('line', { holder, waitMs: 30_000 });
+    const heldLock = await acquire('line', { holder, waitMs: 30_000 });
     order.push(holder);
-    tokens.push(held.token);
-    await release('line', held);
+    tokens.push(heldLock.token);
+    await release('line', heldLock);
   };
   const attempts: Promise<void>[] = [];
   for (const holder of ['b', 'c', 'd']) {
@@ -46,33 +46,37 @@ test('waiters acquire the lock in FIFO order with increasing fencing tokens', as
 });
 
 test('a lock waiter that times out gets 409 and leaves the queue', async t => {
-  const held = await acquire('late', { holder: 'a' });
-  const late = await ask('POST', '/v1/locks/late/acquire', { holder: 'b', ttl: 1, waitMs: 2500 });
-  t.is(late.status, 409);
-  t.like(late.body, { code: 'lockHeld' });
-  t.regex(String(late.body['detail']), /within 2500 ms/);
+  const heldLock = await acquire('late', { holder: 'a' });
+  const timedOutResponse = await ask('POST', '/v1/locks/late/acquire', {
+    holder: 'b',
+    ttl: 1,
+    waitMs: 2500,
+  });
+  t.is(timedOutResponse.status, 409);
+  t.like(timedOutResponse.body, { code: 'lockHeld' });
+  t.regex(String(timedOutResponse.body['detail']), /within 2500 ms/);
   t.deepEqual(await listWaiters('late'), []);
-  await release('late', held);
+  await release('late', heldLock);
   t.like((await ask('GET', '/v1/locks/late')).body, { held: false });
 });
 
 test('a lock waiter stays in the queue for longer than its TTL', async t => {
-  const held = await acquire('patient', { holder: 'a' });
-  const waiting = acquire('patient', { holder: 'b', ttl: 0.5, waitMs: 30_000 });
+  const heldLock = await acquire('patient', { holder: 'a' });
+  const pendingAcquire = acquire('patient', { holder: 'b', ttl: 0.5, waitMs: 30_000 });
   await waitUntilQueued('patient', 'b');
   const startedAt = Date.now();
   while (Date.now() - startedAt < 2500) {
     t.deepEqual(await listWaiters('patient'), ['b']);
     await new Promise(resolve => setTimeout(resolve, 50));
   }
-  await release('patient', held);
-  t.true((await waiting).token > held.token);
+  await release('patient', heldLock);
+  t.true((await pendingAcquire).token > heldLock.token);
 });
 
 test('a lock waiter that disconnects leaves the queue', async t => {
-  const held = await acquire('hung-up', { holder: 'a' });
+  const heldLock = await acquire('hung-up', { holder: 'a' });
   const controller = new AbortController();
-  const hanging = fetch(`${getCluster().url}/v1/locks/hung-up/acquire`, {
+  const pendingRequest = fetch(`${getCluster().url}/v1/locks/hung-up/acquire`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({ holder: 'b', ttl: 60, waitMs: 60_000 }),
@@ -82,16 +86,16 @@ test('a lock waiter that disconnects leaves the queue', async t => {
   const next = acquire('hung-up', { holder: 'c', waitMs: 30_000 });
   await waitUntilQueued('hung-up', 'c');
   controller.abort();
-  t.is(await hanging.catch(() => 'gone'), 'gone');
+  t.is(await pendingRequest.catch(() => 'gone'), 'gone');
   await until('b has left', async () => !(await listWaiters('hung-up')).includes('b'));
-  await release('hung-up', held);
-  t.true((await next).token > held.token);
+  await release('hung-up', heldLock);
+  t.true((await next).token > heldLock.token);
 });
 
 test('an expired lock passes to the next waiter', async t => {
-  const silent = await acquire('silent', { holder: 'a', ttl: 1 });
+  const expiringLock = await acquire('silent', { holder: 'a', ttl: 1 });
   const next = await acquire('silent', { holder: 'b', waitMs: 30_000 });
-  t.true(next.token > silent.token);
+  t.true(next.token > expiringLock.token);
   t.like((await ask('GET', '/v1/locks/silent')).body, { holder: 'b', waiting: 0, waiters: [] });
 });
 
@@ -108,19 +112,19 @@ test('held locks are listed in name order', async t => {
 });
 
 test('two lock requests from one holder share a queue position, which is kept if one of them times out', async t => {
-  const held = await acquire('twice', { holder: 'a' });
+  const heldLock = await acquire('twice', { holder: 'a' });
   const first = acquire('twice', { holder: 'b', waitMs: 30_000 });
   await waitUntilQueued('twice', 'b');
   const second = acquire('twice', { holder: 'b', waitMs: 500 });
   t.like(await second, { code: 'lockHeld' });
   t.deepEqual(await listWaiters('twice'), ['b'], 'the other request still waits');
-  await release('twice', held);
-  t.true((await first).token > held.token);
+  await release('twice', heldLock);
+  t.true((await first).token > heldLock.token);
 });
 
 test('a lock waiter rejoins the queue when its private lease is revoked', async t => {
-  const held = await acquire('again', { holder: 'a' });
-  const waiting = acquire('again', { holder: 'b', ttl: 1, waitMs: 30_000 });
+  const heldLock = await acquire('again', { holder: 'a' });
+  const pendingAcquire = acquire('again', { holder: 'b', ttl: 1, waitMs: 30_000 });
   await waitUntilQueued('again', 'b');
   // Another gateway revokes this lease when a request from the same holder disconnects there.
   const { leases } = (await ask('GET', '/v1/leases?limit=1000')).body as {
@@ -129,12 +133,12 @@ test('a lock waiter rejoins the queue when its private lease is revoked', async 
   const { lease } = leases.find(({ ttl_ms: ttlMs }) => ttlMs === 1000) ?? {};
   t.like((await ask('DELETE', `/v1/leases/${lease}`)).body, { revoked: true });
   await waitUntilQueued('again', 'b');
-  await release('again', held);
-  t.true((await waiting).token > held.token);
+  await release('again', heldLock);
+  t.true((await pendingAcquire).token > heldLock.token);
 });
 
 test('retrying a timed-out acquire with its Idempotency-Key fails and suggests a new key', async t => {
-  const held = await acquire('keyed', { holder: 'a' });
+  const heldLock = await acquire('keyed', { holder: 'a' });
   const request = { holder: 'b', ttl: 1, waitMs: 300 };
   const attempt = () =>
     ask('POST', '/v1/locks/keyed/acquire', request, { 'idempotency-key': 'keyed-1' });
@@ -144,15 +148,15 @@ test('retrying a timed-out acquire with its Idempotency-Key fails and suggests a
     t.regex(String(body['detail']), detail);
     t.regex(String(body['hint']), /another Idempotency-Key/);
   }
-  await release('keyed', held);
+  await release('keyed', heldLock);
 });
 
 test('a lock waiter gets leaseNotFound when its lease expires', async t => {
-  const held = await acquire('ended', { holder: 'a' });
+  const heldLock = await acquire('ended', { holder: 'a' });
   const { lease } = (await ask('POST', '/v1/leases', { ttlMs: 1000 })).body;
   const request = { holder: 'b', lease, waitMs: 30_000 };
-  const waiting = ask('POST', '/v1/locks/ended/acquire', request);
+  const pendingAcquire = ask('POST', '/v1/locks/ended/acquire', request);
   await waitUntilQueued('ended', 'b');
-  t.like((await waiting).body, { status: 404, code: 'leaseNotFound' });
-  await release('ended', held);
+  t.like((await pendingAcquire).body, { status: 404, code: 'leaseNotFound' });
+  await release('ended', heldLock);
 });

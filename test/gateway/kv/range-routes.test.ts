@@ -61,30 +61,30 @@ test('prev=true returns the value that a write replaced', async t => {
 });
 
 test.serial('reading a compacted revision returns 410 with the oldest available one', async t => {
-  const old = await put('past', '1');
+  const oldRevision = await put('past', '1');
   await put('past/2', '1');
   const { cursor } = await list('prefix=past&limit=1');
-  const retained = await put('past', '2');
-  const { body } = await request('POST', '/v1/kv/compact', { revision: retained });
-  t.like(body, { oldest_revision: retained });
-  t.is((await request('GET', `/v1/kv/past?revision=${retained}`)).body['text'], '2');
-  const compacted = await request('GET', `/v1/kv/past?revision=${old}`);
+  const retainedRevision = await put('past', '2');
+  const { body } = await request('POST', '/v1/kv/compact', { revision: retainedRevision });
+  t.like(body, { oldest_revision: retainedRevision });
+  t.is((await request('GET', `/v1/kv/past?revision=${retainedRevision}`)).body['text'], '2');
+  const compacted = await request('GET', `/v1/kv/past?revision=${oldRevision}`);
   t.is(compacted.status, 410);
-  t.regex(String(compacted.body['detail']), new RegExp(`the oldest is ${retained}$`));
-  t.is(compacted.body['oldest_revision'], retained);
-  for (const query of [`revision=${old}`, `prefix=past&cursor=${cursor}`]) {
+  t.regex(String(compacted.body['detail']), new RegExp(`the oldest is ${retainedRevision}$`));
+  t.is(compacted.body['oldest_revision'], retainedRevision);
+  for (const query of [`revision=${oldRevision}`, `prefix=past&cursor=${cursor}`]) {
     const listed = await request('GET', `/v1/kv?${query}`);
-    t.like(listed.body, { status: 410, code: 'forgotten', oldest_revision: retained });
+    t.like(listed.body, { status: 410, code: 'forgotten', oldest_revision: retainedRevision });
   }
-  t.is((await list('')).oldest_revision, retained);
-  const ahead = await request('POST', '/v1/kv/compact', { revision: 999_999 });
-  t.like(ahead.body, { status: 400, code: 'futureRevision' });
+  t.is((await list('')).oldest_revision, retainedRevision);
+  const futureCompaction = await request('POST', '/v1/kv/compact', { revision: 999_999 });
+  t.like(futureCompaction.body, { status: 400, code: 'futureRevision' });
 });
 
 test('the keys written by a transaction share one revision, distinct from the log index', async t => {
   // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
-  const both = { then: ['x', 'y'].map(key => ({ op: 'put', key: `both/${key}`, value: key })) };
-  const first = (await request('POST', '/v1/txn', both)).body;
+  const twoPuts = { then: ['x', 'y'].map(key => ({ op: 'put', key: `both/${key}`, value: key })) };
+  const first = (await request('POST', '/v1/txn', twoPuts)).body;
   t.true(Number(first['revision']) < Number(first['index']));
   const { keys } = await list('prefix=both/');
   t.deepEqual(
@@ -99,32 +99,35 @@ test('the keys written by a transaction share one revision, distinct from the lo
 
 // Serial, because this test reads all new journal entries and other tests append some too.
 test.serial('journal entries in a transaction keep their exact bytes', async t => {
-  const big = '{"big":12345678901234567890, "x" : 1e400 , "a":1,"a":2,"ü":"\\u00fc"}';
+  const entryJson = '{"big":12345678901234567890, "x" : 1e400 , "a":1,"a":2,"ü":"\\u00fc"}';
   const body =
     '{"else":[{"op":"put_all","entries":[{"not":1}]}],' +
-    `"th\\u0065n" : [ {"op":"get","key":"a]}"}, {"entries":[{}],"op":"put_all","entries":[ ${big} ,{"b":2}] } ,` +
+    `"th\\u0065n" : [ {"op":"get","key":"a]}"}, {"entries":[{}],"op":"put_all","entries":[ ${entryJson} ,{"b":2}] } ,` +
     '{"op":"put_all","entries":[{"c":3}]}]}';
   const before = (await getCluster().entries()).length;
   const response = await getCluster().send('POST', '/v1/txn', body);
   t.is(response.status, 200, response.body);
   const text = await (await fetch(`${getCluster().url}/v1/entries?from=${before + 1}`)).text();
   const written = [...text.matchAll(/"data":(\{.*?\})\}/g)].map(([, data]) => data);
-  t.deepEqual(written, [big, '{"b":2}', '{"c":3}']);
+  t.deepEqual(written, [entryJson, '{"b":2}', '{"c":3}']);
 });
 
 test('a transaction can compare, read and delete key ranges', async t => {
   const transact = async (body: object) => (await request('POST', '/v1/txn', body)).body;
-  const all = { prefix: 't/' };
-  const free = { ...all, exists: false };
-  const fill = ['t/1', 't/2'].map(key => ({ op: 'put', key, value: key }));
+  const prefixRange = { prefix: 't/' };
+  const rangeIsEmpty = { ...prefixRange, exists: false };
+  const putOperations = ['t/1', 't/2'].map(key => ({ op: 'put', key, value: key }));
   // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
-  t.like(await transact({ compare: [free], then: fill }), { succeeded: true });
+  t.like(await transact({ compare: [rangeIsEmpty], then: putOperations }), { succeeded: true });
   // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
-  t.like(await transact({ compare: [free], then: fill }), { succeeded: false });
-  const read = { op: 'range', ...all, limit: 1, keys_only: true };
-  const erase = { op: 'delete', start: 't/', end: 't0', prev: true };
-  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
-  const done = await transact({ compare: [{ ...all, version: 1 }], then: [read, erase, read] });
+  t.like(await transact({ compare: [rangeIsEmpty], then: putOperations }), { succeeded: false });
+  const read = { op: 'range', ...prefixRange, limit: 1, keys_only: true };
+  const deleteRange = { op: 'delete', start: 't/', end: 't0', prev: true };
+  const done = await transact({
+    compare: [{ ...prefixRange, version: 1 }],
+    // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
+    then: [read, deleteRange, read],
+  });
   t.like(done, {
     succeeded: true,
     results: [

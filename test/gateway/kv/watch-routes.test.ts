@@ -63,10 +63,10 @@ test('a watch with prev=true includes the previous values', async t => {
   const [first = 0] = await makeChanges('before/');
   const reader = watch(t, `prefix=before/&prev=true&after=${first - 1}`);
   await until('all events arrive', () => reader.ofType('delete').length > 0);
-  const before = reader.events
+  const previousValues = reader.events
     .filter(({ data }) => data['key'] === 'before/a')
     .map(({ data }) => (data['prev'] as { value: string } | null)?.value ?? null);
-  t.deepEqual(before, [null, '1', '3']);
+  t.deepEqual(previousValues, [null, '1', '3']);
 });
 
 test('an idle watch with progress=true sends periodic progress events', async t => {
@@ -89,9 +89,9 @@ test.serial(
     t.is(end?.data['code'], 'forgotten');
     t.regex(String(end?.data['detail']), new RegExp(`after revision ${last} are available$`));
     t.is(end?.data['oldest_revision'], last);
-    const again = watch(t, `prefix=old/&after=${end?.data['oldest_revision']}`);
+    const resumedReader = watch(t, `prefix=old/&after=${end?.data['oldest_revision']}`);
     await request('PUT', '/v1/kv/old/new', 'x');
-    await until('the new watch receives the put', () => again.ofType('put').length > 0);
+    await until('the new watch receives the put', () => resumedReader.ofType('put').length > 0);
   },
 );
 
@@ -119,10 +119,10 @@ test('a lock watch reports the current holder and each later one', async t => {
       ['y', (await second).body['token']],
     ],
   );
-  const late = new EventReader(url);
-  t.teardown(() => late.close());
+  const lateReader = new EventReader(url);
+  t.teardown(() => lateReader.close());
   await until(
     'a new watch reports the holder',
-    () => late.ofType('held')[0]?.data['holder'] === 'y',
+    () => lateReader.ofType('held')[0]?.data['holder'] === 'y',
   );
 });

@@ -26,7 +26,7 @@ function appWithNodes(): InMemoryGateway {
   return app;
 }
 
-const shop = (web: object = {}) => ({
+const shopFile = (web: object = {}) => ({
   ...{ name: 'shop', ServiceType: 'Process' },
   services: { web: { command: ['node', 'web.js'], ...web } },
 });
@@ -53,7 +53,7 @@ const yaml = { 'content-type': 'application/yaml' };
 
 test('a deployment is placed on the least loaded nodes, and deploying the same file again changes nothing', async t => {
   const app = appWithNodes();
-  const desired = shop({ deploy: { replicas: 2 }, expose: [8080] });
+  const desired = shopFile({ deploy: { replicas: 2 }, expose: [8080] });
   const planned = await app.post('/v1/deployments?plan=true', desired);
   t.like(planned, { status: 200, body: { changes: true } });
   const first = await app.post('/v1/deployments', desired);
@@ -70,9 +70,9 @@ test('a deployment is placed on the least loaded nodes, and deploying the same f
     ['n0', 'n1'],
     'the plan matches the actual placement',
   );
-  const again = await app.post('/v1/deployments', desired);
-  t.like(again.body, { changed: false });
-  t.deepEqual(getInstances(again), getInstances(first));
+  const redeployment = await app.post('/v1/deployments', desired);
+  t.like(redeployment.body, { changed: false });
+  t.deepEqual(getInstances(redeployment), getInstances(first));
   const { body } = await app.get('/v1/deployments/shop');
   t.like(body, { name: 'shop', services: [{ name: 'web', replicas: 2 }] });
   t.like((await app.get('/v1/deployments')).body, { deployments: [{ services: ['web'] }] });
@@ -88,11 +88,11 @@ test('a deployment is placed on the least loaded nodes, and deploying the same f
 test('the API scales, migrates, restarts and removes services, and drains nodes', async t => {
   const app = appWithNodes();
   const [placed = { instance: '', node: '' }] = getInstances(
-    await app.post('/v1/deployments', shop()),
+    await app.post('/v1/deployments', shopFile()),
   );
   const move = { instance: placed.instance, to: 'n2' };
-  const early = await app.post('/v1/deployments/shop/migrate', move);
-  t.like(early, { status: 409, body: { code: 'cannotMove' } });
+  const earlyMigration = await app.post('/v1/deployments/shop/migrate', move);
+  t.like(earlyMigration, { status: 409, body: { code: 'cannotMove' } });
   const { epoch } = (
     (await app.get('/v1/deployments/shop')).body['services'] as {
       instances: { epoch: number }[];
@@ -122,7 +122,7 @@ test('the API scales, migrates, restarts and removes services, and drains nodes'
 test('a deployment plan covers the whole rollout and lists the instances to stop', async t => {
   const app = appWithNodes();
   const composeFile = (service: string, command: readonly string[], replicas: number) => ({
-    ...shop(),
+    ...shopFile(),
     services: { [service]: { command, deploy: { replicas } } },
   });
   await app.post('/v1/deployments', composeFile('web', ['node', 'old.js'], 3));
@@ -144,7 +144,7 @@ test('a deployment plan covers the whole rollout and lists the instances to stop
     ['web', 'web', 'web'],
   );
   const stopFirst = { command: ['node', 'new.js'], deploy: { update_config: { order } } };
-  const stopped = await plan({ ...shop(), services: { web: stopFirst } });
+  const stopped = await plan({ ...shopFile(), services: { web: stopFirst } });
   t.like(stopped.decisions[0], { why: 'its deployment has changed' });
   t.is(typeof stopped.decisions[0]?.from, 'string');
 });
@@ -155,8 +155,8 @@ test('a deployment is rejected with an explanation when no server has the runtim
   const driverNotes = [{ driver: 'docker', note: 'no container engine answers' }];
   const reports = nodes.map(node => ({ ...node, standing: { ...node.standing, driverNotes } }));
   app.log.tick([{ op: 'services.renew', nodes: reports, leader: 'n0', isFirst: false }]);
-  const box = { name: 'box', ServiceType: 'Docker', services: { web: { image: 'nginx' } } };
-  const refused = await app.post('/v1/deployments', box);
+  const dockerFile = { name: 'box', ServiceType: 'Docker', services: { web: { image: 'nginx' } } };
+  const refused = await app.post('/v1/deployments', dockerFile);
   t.like(refused, { status: 409, body: { code: 'cannotRun' } });
   t.regex(String(refused.body['detail']), /no server has the driver docker: no container engine/);
   const { drivers } =
@@ -172,7 +172,7 @@ test('an invalid Compose file gets a descriptive error and changes nothing', asy
     t.true(response.status >= 400 && response.status < 500, `${response.status} ${label}`);
     t.regex(String(response.body['detail']), problem, label);
   }
-  const nameless = await app.post('/v1/deployments', { ...shop(), name: undefined });
+  const nameless = await app.post('/v1/deployments', { ...shopFile(), name: undefined });
   t.regex(String(nameless.body['detail']), /the name of the deployment is missing/);
   const form = {
     'content-type': 'application/x-www-form-urlencoded',
@@ -191,8 +191,8 @@ test('PATCH changes only the given placement settings', async t => {
   const changed = await patch(app, '/v1/placement', { graceMs: 16_000, weights: { same: 0 } });
   t.like(changed, { status: 200, body: { fenceMs: 5000, graceMs: 16_000, weights } });
   t.like((await app.get('/v1/placement')).body, { graceMs: 16_000, weights });
-  const short = await patch(app, '/v1/placement', { graceMs: 7000 });
-  t.like(short, { status: 400, body: { code: 'badParameter' } });
+  const shortGraceResponse = await patch(app, '/v1/placement', { graceMs: 7000 });
+  t.like(shortGraceResponse, { status: 400, body: { code: 'badParameter' } });
   t.is((await patch(app, '/v1/placement', { weights: { luck: 7 } })).status, 422);
 });
 
@@ -226,11 +226,11 @@ test('only one deployment can publish a given port, and the API lists the nodes 
 test('a deployment takes its name from the YAML file, or else from the name parameter', async t => {
   const app = appWithNodes();
   const text = 'ServiceType: Process\n\nversion: 3\nservices:\n  web:\n    command: node web.js\n';
-  const named = await app.post('/v1/deployments?name=mine', text, yaml);
-  t.like(named, { status: 200, body: { name: 'mine', changed: true } });
-  t.deepEqual(named.body['warnings'], [
+  const namedByQuery = await app.post('/v1/deployments?name=mine', text, yaml);
+  t.like(namedByQuery, { status: 200, body: { name: 'mine', changed: true } });
+  t.deepEqual(namedByQuery.body['warnings'], [
     '"version" is ignored: the Compose format is no longer versioned',
   ]);
-  const own = await app.post('/v1/deployments?name=mine', `name: own\n${text}`, yaml);
-  t.like(own.body, { name: 'own' });
+  const namedByFile = await app.post('/v1/deployments?name=mine', `name: own\n${text}`, yaml);
+  t.like(namedByFile.body, { name: 'own' });
 });

@@ -56,11 +56,11 @@ test('a Compose file sent over TCP ends at a half-close, a "..." line or an idle
   const withMarker = await dial();
   for (const char of `${validFile}...\nmore`) withMarker.write(char);
   t.is(await text(withMarker), 'accepted shop\n');
-  const silent = await dial();
-  silent.write(validFile.slice(0, 30));
+  const silentSocket = await dial();
+  silentSocket.write(validFile.slice(0, 30));
   await new Promise(resolve => setTimeout(resolve, 300));
-  silent.write(validFile.slice(30));
-  t.is(await text(silent), 'accepted shop\n');
+  silentSocket.write(validFile.slice(30));
+  t.is(await text(silentSocket), 'accepted shop\n');
   t.is(received.length, 3);
 });
 
@@ -72,17 +72,17 @@ test('the TCP listener rejects invalid, oversized and unterminated Compose files
     t.regex(response, problem, document.slice(0, 300));
   }
   t.regex(await send(`a: "${'x'.repeat(2 * 1024 * 1024)}"`), /^rejected: .* longer than 1 MiB\n$/);
-  const open = await dial();
-  open.write('services: {web:');
-  t.regex(await text(open), /^rejected: timed out after 1.5 s/);
+  const openSocket = await dial();
+  openSocket.write('services: {web:');
+  t.regex(await text(openSocket), /^rejected: timed out after 1.5 s/);
 });
 
 test('a TCP listener that requires a token rejects Compose files that do not start with the token', async t => {
   const { send, dial, received } = await openListener(t, 3000, 'a-word-for-friends');
   t.is(await send(`token a-word-for-friends\r\n${validFile}`), 'accepted shop\n');
-  const silent = await dial();
-  silent.write(`token a-word-for-friends\n${validFile}`);
-  t.is(await text(silent), 'accepted shop\n');
+  const silentSocket = await dial();
+  silentSocket.write(`token a-word-for-friends\n${validFile}`);
+  t.is(await text(silentSocket), 'accepted shop\n');
   for (const other of ['', 'token another-word\n', 'token a-word-for-friends']) {
     t.regex(await send(`${other}${validFile}`), /^rejected: the first line must be/);
   }
@@ -97,9 +97,9 @@ test('clients that disconnect or never read do not block other clients', async t
   const stalled = await dial();
   stalled.pause();
   stalled.write(`${validFile}...\n`);
-  const idle = await Promise.all(Array.from({ length: 99 }, dial));
+  const idleSockets = await Promise.all(Array.from({ length: 99 }, dial));
   t.regex(await send(validFile), /^(accepted shop|rejected: too many connections; try again)\n$/);
-  for (const socket of idle) socket.destroy();
+  for (const socket of idleSockets) socket.destroy();
   await once(stalled.resume(), 'end');
   await until(
     'a new connection is accepted',

@@ -48,7 +48,7 @@ const subject: WatchSubject<'keys'> = {
 /** A fake cluster that sends each watch all changes after its starting revision. */
 class FakeCluster {
   readonly #valueBytes: number;
-  #newest = 0;
+  #newestRevision = 0;
   readonly #watches = new Set<{ through: number; isPaused: boolean; push: () => void }>();
   openedCount = 0;
 
@@ -65,9 +65,9 @@ class FakeCluster {
     const watch = { through: after, isPaused: false, push: (): void => undefined };
     watch.push = () => {
       // Deliver a few revisions at a time, as a server would.
-      while (!watch.isPaused && this.#watches.has(watch) && watch.through < this.#newest) {
+      while (!watch.isPaused && this.#watches.has(watch) && watch.through < this.#newestRevision) {
         const first = watch.through + 1;
-        watch.through = Math.min(this.#newest, watch.through + 3);
+        watch.through = Math.min(this.#newestRevision, watch.through + 3);
         const revisions = Array.from(
           { length: watch.through - first + 1 },
           (_, index) => first + index,
@@ -98,7 +98,7 @@ class FakeCluster {
   };
 
   advance(revisions: number): void {
-    this.#newest += revisions;
+    this.#newestRevision += revisions;
     for (const watch of [...this.#watches]) watch.push();
   }
 }
@@ -111,7 +111,7 @@ class Reader implements WatchReader {
   /** If true, writes accumulate in the backlog until `drain` is called. */
   isStuck = false;
   readonly chunks: Buffer[] = [];
-  readonly #drained: (() => void)[] = [];
+  readonly #drainCallbacks: (() => void)[] = [];
 
   constructor(start: number) {
     this.seen = start;
@@ -128,12 +128,12 @@ class Reader implements WatchReader {
   }
 
   onceDrained(run: () => void): void {
-    this.#drained.push(run);
+    this.#drainCallbacks.push(run);
   }
 
   drain(): void {
     this.backlogBytes = 0;
-    for (const run of this.#drained.splice(0)) run();
+    for (const run of this.#drainCallbacks.splice(0)) run();
   }
 
   get text(): string {
@@ -153,15 +153,15 @@ const expectedRevisions = (start: number, through: number): number[] =>
     .flatMap(revision => Array.from({ length: 1 + (revision % 2) }, () => revision));
 
 const createSharedWatch = (
-  history: FakeCluster,
+  cluster: FakeCluster,
   after: number,
   onClose = (): void => undefined,
-): SharedWatch<'keys'> => new SharedWatch({ open: history.open, subject, after, onClose });
+): SharedWatch<'keys'> => new SharedWatch({ open: cluster.open, subject, after, onClose });
 
 test('every reader of a shared watch gets each change after its start revision exactly once, in order', async t => {
-  const history = new FakeCluster();
-  history.advance(20);
-  const watch = createSharedWatch(history, 20);
+  const cluster = new FakeCluster();
+  cluster.advance(20);
+  const watch = createSharedWatch(cluster, 20);
   const readers: Reader[] = [];
   let newest = 20;
   for (let step = 0; step < 60; step += 1) {
@@ -170,27 +170,27 @@ test('every reader of a shared watch gets each change after its start revision e
     const reader = new Reader(start);
     readers.push(reader);
     watch.join(reader);
-    history.advance(1 + (step % 4));
+    cluster.advance(1 + (step % 4));
     newest += 1 + (step % 4);
     if (step % 3 === 0) await turn();
   }
-  history.advance(10);
+  cluster.advance(10);
   newest += 10;
   await until('all readers are up to date', () => readers.every(({ seen }) => seen >= newest));
   for (const reader of readers) {
     t.deepEqual(reader.revisions, expectedRevisions(reader.start, newest), `from ${reader.start}`);
     t.is(reader.ended, undefined);
   }
-  t.is(history.watchCount, 1, 'all catch-up watches are closed');
+  t.is(cluster.watchCount, 1, 'all catch-up watches are closed');
   t.is(watch.upstreamCount, 1);
 });
 
 test("a watch event's SSE ID is the last revision whose changes were all delivered", async t => {
-  const history = new FakeCluster();
-  const watch = createSharedWatch(history, 0);
+  const cluster = new FakeCluster();
+  const watch = createSharedWatch(cluster, 0);
   const reader = new Reader(0);
   watch.join(reader);
-  history.advance(4);
+  cluster.advance(4);
   await until('the reader is up to date', () => reader.seen === 4);
   const ids = [...reader.text.matchAll(/^id:(\d+)$/gm)].map(([, id]) => Number(id));
   // Revisions 1 and 3 have two changes each. The first change of each pair has the previous
@@ -203,9 +203,9 @@ test('resuming a watch partway through a batch of changes delivers exactly the r
 });
 
 test('a shared watch closes its upstream watch on the cluster when the last reader leaves', async t => {
-  const history = new FakeCluster();
+  const cluster = new FakeCluster();
   let isClosed = false;
-  const watch = createSharedWatch(history, 0, () => {
+  const watch = createSharedWatch(cluster, 0, () => {
     isClosed = true;
   });
   const readers = [new Reader(0), new Reader(0)];
@@ -215,16 +215,16 @@ test('a shared watch closes its upstream watch on the cluster when the last read
     watch.leave(reader);
   }
   t.true(isClosed);
-  t.is(history.watchCount, 0);
+  t.is(cluster.watchCount, 0);
 });
 
 test('readers of a shared watch reuse the same encoded events, and its replay buffer is bounded', async t => {
-  const history = new FakeCluster(100_000);
-  const watch = createSharedWatch(history, 0);
+  const cluster = new FakeCluster(100_000);
+  const watch = createSharedWatch(cluster, 0);
   const readers = Array.from({ length: 200 }, () => new Reader(0));
   for (const reader of readers) watch.join(reader);
   for (let step = 0; step < 40; step += 1) {
-    history.advance(3);
+    cluster.advance(3);
     await turn();
   }
   await until('all readers are up to date', () => readers.every(({ seen }) => seen === 120));
@@ -233,69 +233,69 @@ test('readers of a shared watch reuse the same encoded events, and its replay bu
     t.true(other.chunks.every((chunk, index) => chunk.buffer === first?.chunks[index]?.buffer));
   }
   // Only a reader that is behind the replay buffer needs its own upstream watch.
-  const opened = history.openedCount;
-  const recent = new Reader(118);
-  watch.join(recent);
-  t.is(recent.seen, 120);
-  t.is(history.openedCount, opened);
-  const old = new Reader(3);
-  watch.join(old);
-  t.is(history.openedCount, opened + 1);
-  await until('the reader catches up', () => old.seen === 120);
+  const opened = cluster.openedCount;
+  const recentReader = new Reader(118);
+  watch.join(recentReader);
+  t.is(recentReader.seen, 120);
+  t.is(cluster.openedCount, opened);
+  const laggingReader = new Reader(3);
+  watch.join(laggingReader);
+  t.is(cluster.openedCount, opened + 1);
+  await until('the reader catches up', () => laggingReader.seen === 120);
 });
 
 test('a stalled reader of a shared watch is disconnected without delaying other readers', async t => {
-  const history = new FakeCluster(200_000);
-  const watch = createSharedWatch(history, 0);
-  const stuck = new Reader(0);
-  stuck.isStuck = true;
-  const healthy = new Reader(0);
-  watch.join(stuck);
-  watch.join(healthy);
+  const cluster = new FakeCluster(200_000);
+  const watch = createSharedWatch(cluster, 0);
+  const stalledReader = new Reader(0);
+  stalledReader.isStuck = true;
+  const healthyReader = new Reader(0);
+  watch.join(stalledReader);
+  watch.join(healthyReader);
   for (let step = 0; step < 30; step += 1) {
-    history.advance(3);
+    cluster.advance(3);
     await turn();
   }
-  await until('the healthy reader is up to date', () => healthy.seen === 90);
-  t.is(stuck.ended, 'lagging');
-  t.is(healthy.ended, undefined);
-  t.true(stuck.backlogBytes < 8 * 1024 * 1024, `${stuck.backlogBytes} bytes`);
+  await until('the healthy reader is up to date', () => healthyReader.seen === 90);
+  t.is(stalledReader.ended, 'lagging');
+  t.is(healthyReader.ended, undefined);
+  t.true(stalledReader.backlogBytes < 8 * 1024 * 1024, `${stalledReader.backlogBytes} bytes`);
 });
 
 test('a slow watch reader applies backpressure to the stream that replays past changes to it', async t => {
-  const history = new FakeCluster(200_000);
-  history.advance(300);
-  const watch = createSharedWatch(history, 300);
-  const slow = new Reader(0);
-  slow.isStuck = true;
-  watch.join(slow);
-  for (let drains = 0; slow.seen < 300; drains += 1) {
+  const cluster = new FakeCluster(200_000);
+  cluster.advance(300);
+  const watch = createSharedWatch(cluster, 300);
+  const slowReader = new Reader(0);
+  slowReader.isStuck = true;
+  watch.join(slowReader);
+  for (let drains = 0; slowReader.seen < 300; drains += 1) {
     await turn();
-    t.true(slow.backlogBytes < 8 * 1024 * 1024, `${slow.backlogBytes} bytes`);
-    slow.drain();
+    t.true(slowReader.backlogBytes < 8 * 1024 * 1024, `${slowReader.backlogBytes} bytes`);
+    slowReader.drain();
     t.true(drains < 1000);
   }
-  t.is(slow.ended, undefined);
-  t.deepEqual(slow.revisions, expectedRevisions(0, 300));
+  t.is(slowReader.ended, undefined);
+  t.deepEqual(slowReader.revisions, expectedRevisions(0, 300));
 });
 
 test('a watch reader is not disconnected as too slow when it receives a burst of buffered events after catching up', async t => {
-  const history = new FakeCluster(200_000);
-  history.advance(300);
-  const watch = createSharedWatch(history, 250);
+  const cluster = new FakeCluster(200_000);
+  cluster.advance(300);
+  const watch = createSharedWatch(cluster, 250);
   watch.join(new Reader(300));
   await turn();
   // This reader drains its whole backlog once per event-loop iteration.
-  const resumed = new Reader(0);
-  resumed.isStuck = true;
-  watch.join(resumed);
-  for (let drains = 0; resumed.seen < 300 && resumed.ended === undefined; drains += 1) {
+  const resumedReader = new Reader(0);
+  resumedReader.isStuck = true;
+  watch.join(resumedReader);
+  for (let drains = 0; resumedReader.seen < 300 && resumedReader.ended === undefined; drains += 1) {
     await turn();
-    resumed.drain();
+    resumedReader.drain();
     t.true(drains < 1000);
   }
-  t.is(resumed.ended, undefined);
-  t.deepEqual(resumed.revisions, expectedRevisions(0, 300));
+  t.is(resumedReader.ended, undefined);
+  t.deepEqual(resumedReader.revisions, expectedRevisions(0, 300));
 });
 
 test('an error in the upstream watch ends the event stream of every reader', async t => {

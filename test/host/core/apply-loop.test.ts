@@ -10,7 +10,7 @@ import { until } from '../../fixtures/until.ts';
 /** Longer than one time slice of the apply loop. */
 const busyMs = 8;
 
-function spin(): void {
+function busyWait(): void {
   const endsAt = performance.now() + busyMs;
   while (performance.now() < endsAt);
 }
@@ -20,8 +20,8 @@ const rethrow = (error: Error): void => {
 };
 
 const createLog = (count: number): MemoryStore => {
-  const ignored = { persisted: () => undefined, failed: () => undefined };
-  const log = new MemoryStore(ignored);
+  const noopListener = { persisted: () => undefined, failed: () => undefined };
+  const log = new MemoryStore(noopListener);
   const noops = makeEntries(Array.from({ length: count }, () => 1));
   log.append(
     noops.map(entry => ({ ...entry, kind: 'noop' as const })),
@@ -36,7 +36,7 @@ test('the apply loop yields to the event loop between time slices', async t => {
     applied: ({ index }: { index: number }) => {
       order.push(`${index}`);
       setImmediate(() => order.push('turn'));
-      spin();
+      busyWait();
     },
     advanced: () => undefined,
     failed: rethrow,
@@ -48,12 +48,12 @@ test('the apply loop yields to the event loop between time slices', async t => {
 });
 
 test('the apply loop skips entries covered by a snapshot installed between two slices', async t => {
-  const applied: number[] = [];
+  const appliedIndexes: number[] = [];
   const loop: ApplyLoop = new ApplyLoop(createReplicatedState(), createLog(6), systemTimers, {
     failed: rethrow,
     applied: ({ index }) => {
-      applied.push(index);
-      spin();
+      appliedIndexes.push(index);
+      busyWait();
     },
     advanced: index => {
       if (index !== 2) return;
@@ -62,26 +62,26 @@ test('the apply loop skips entries covered by a snapshot installed between two s
   });
   loop.applyUpTo(6 as LogIndex);
   await until('all entries are applied', () => loop.state.appliedIndex === 6);
-  t.deepEqual(applied, [1, 2, 5, 6]);
+  t.deepEqual(appliedIndexes, [1, 2, 5, 6]);
 });
 
 test('the apply loop applies no entries after stop', async t => {
-  const applied: number[] = [];
-  let stopped: Promise<void> | undefined;
+  const appliedIndexes: number[] = [];
+  let stopPromise: Promise<void> | undefined;
   const loop: ApplyLoop = new ApplyLoop(createReplicatedState(), createLog(6), systemTimers, {
     failed: rethrow,
     applied: ({ index }) => {
-      applied.push(index);
-      spin();
+      appliedIndexes.push(index);
+      busyWait();
     },
     advanced: index => {
-      if (index === 2) stopped = loop.stop();
+      if (index === 2) stopPromise = loop.stop();
     },
   });
   loop.applyUpTo(6 as LogIndex);
-  await until('stop is called', () => stopped !== undefined);
-  await stopped;
-  t.deepEqual(applied, [1, 2]);
+  await until('stop is called', () => stopPromise !== undefined);
+  await stopPromise;
+  t.deepEqual(appliedIndexes, [1, 2]);
 });
 
 test('an entry committed just as the apply loop exits is still applied', async t => {
@@ -100,10 +100,10 @@ test('an entry committed just as the apply loop exits is still applied', async t
 test('the apply loop retries a log read that returned nothing', async t => {
   const log = createLog(3);
   let emptyReadsLeft = 2;
-  const read = log.read.bind(log);
+  const originalRead = log.read.bind(log);
   log.read = range => {
     emptyReadsLeft -= 1;
-    return emptyReadsLeft >= 0 ? Promise.resolve([]) : read(range);
+    return emptyReadsLeft >= 0 ? Promise.resolve([]) : originalRead(range);
   };
   const listener = { failed: rethrow, applied: () => undefined, advanced: () => undefined };
   const loop = new ApplyLoop(createReplicatedState(), log, systemTimers, listener);

@@ -15,7 +15,7 @@ function createLeader(levels: Readonly<Record<string, number>>) {
   const state = createReplicatedState();
   const world = { role: 'leader', levels, isBusy: false, commit: { term: 2, index: 0 } };
   const raises: number[] = [];
-  const applied: (() => void)[] = [];
+  const applyCallbacks: (() => void)[] = [];
   let timers: (() => void)[] = [];
   let advance = (): void => undefined;
   const context = {
@@ -44,7 +44,7 @@ function createLeader(levels: Readonly<Record<string, number>>) {
         if (command?.type === 'raiseLevel' && !world.isBusy) raises.push(command.level);
         callback({ type: world.isBusy ? 'overloaded' : 'appended', position: {} });
       },
-      appliedAt: (_: unknown, callback: () => void) => applied.push(callback),
+      appliedAt: (_: unknown, callback: () => void) => applyCallbacks.push(callback),
     },
     timers: {
       after: (_: number, run: () => void) => {
@@ -61,13 +61,13 @@ function createLeader(levels: Readonly<Record<string, number>>) {
     /** Commits and applies the proposed feature level increases. */
     apply(): void {
       state.level = Math.max(state.level, ...raises);
-      for (const callback of applied.splice(0)) callback();
+      for (const callback of applyCallbacks.splice(0)) callback();
       advance();
     },
     wait(): void {
-      const due = timers;
+      const dueTimers = timers;
       timers = [];
-      for (const run of due) run();
+      for (const run of dueTimers) run();
     },
   };
 }
@@ -122,7 +122,8 @@ export const featureLevelCases: readonly Case[] = [
     },
   },
   {
-    title: 'the leader does not propose a feature level increase while an earlier proposal is in flight',
+    title:
+      'the leader does not propose a feature level increase while an earlier proposal is in flight',
     run: () => {
       const { advance, apply, raises } = createLeader({ n0: 3, n1: 2, n2: 2 });
       advance();

@@ -47,9 +47,9 @@ test('the replica host stops when a consensus step throws, and rethrows the erro
   // Compacting unapplied entries fails an assertion in the core.
   const invalidEvent: Event = { type: 'compacted', baseIndex: 99 as never };
   t.throws(() => host.dispatch(invalidEvent), { message: /only applied entries may be compacted/ });
-  const before = steps;
+  const stepsBefore = steps;
   host.dispatch({ type: 'tick' });
-  t.is(steps, before);
+  t.is(steps, stepsBefore);
   t.true(host.isStopped);
   t.throws(() => timers.at(-1)?.(), { message: /only applied entries may be compacted/ });
 });

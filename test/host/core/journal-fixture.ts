@@ -85,7 +85,7 @@ export class JournalFixture {
     const items = counts.map(batches => {
       this.#sequence += 1;
       const success = batches.flatMap(count => this.#createAppend(count));
-      return this.#item(success);
+      return this.#createItem(success);
     });
     this.#append({ type: 'transact', session: 1, ackedBelow: this.#sequence, items });
   }
@@ -116,8 +116,8 @@ export class JournalFixture {
     this.#snapshots.push({ records: [...captureState(this.state)], index });
     await this.archive.add(readUnarchivedBatches(this.sources, index), index);
     getJournal(this.state).places.dropThrough(this.archive.throughIndex);
-    const older = this.#snapshots.at(-2)?.index ?? 0;
-    if (older >= this.log.firstIndex) this.log.compact(older);
+    const olderSnapshotIndex = this.#snapshots.at(-2)?.index ?? 0;
+    if (olderSnapshotIndex >= this.log.firstIndex) this.log.compact(olderSnapshotIndex);
   }
 
   /** Takes a snapshot, loses the log before it without archiving, and restarts. */
@@ -131,18 +131,18 @@ export class JournalFixture {
 
   /** Compacts the log as the scrubber does to discard a corrupt segment. */
   dropLogBefore(index: number): Promise<boolean> {
-    return this.#compactor().dropBefore(index as LogIndex);
+    return this.#createCompactor().dropBefore(index as LogIndex);
   }
 
   /** Takes a snapshot and runs the real Compactor. */
   compactAfterSnapshot(): Promise<void> {
-    const compactor = this.#compactor();
+    const compactor = this.#createCompactor();
     const index = this.state.appliedIndex as LogIndex;
     this.#snapshots.push({ records: [...captureState(this.state)], index });
     return compactor.snapshotSaved({ term: 1 as Term, index });
   }
 
-  #compactor(): Compactor {
+  #createCompactor(): Compactor {
     const { log } = this;
     const compact = (first: LogIndex): Promise<LogIndex> => {
       if (first > log.firstIndex) log.compact(first - 1);
@@ -172,12 +172,12 @@ export class JournalFixture {
     this.archive = await (knowsArchive
       ? openArchive(this.disk)
       : JournalArchive.open(this.disk, '/data'));
-    const saved = this.#snapshots.at(-1);
+    const lastSnapshot = this.#snapshots.at(-1);
     const builder = new StateBuilder();
-    for (const record of saved?.records ?? []) builder.add(record);
-    if (saved !== undefined) this.state = builder.finish();
+    for (const record of lastSnapshot?.records ?? []) builder.add(record);
+    if (lastSnapshot !== undefined) this.state = builder.finish();
     else this.state = createReplicatedState();
-    for (let index = (saved?.index ?? 0) + 1; index <= this.log.lastIndex; index += 1) {
+    for (let index = (lastSnapshot?.index ?? 0) + 1; index <= this.log.lastIndex; index += 1) {
       const entry = this.log.entryAt(index);
       if (entry !== undefined) applyEntry(this.state, entry);
     }
@@ -218,13 +218,13 @@ export class JournalFixture {
     return this.posted.length + 1;
   }
 
-  #item(success: readonly Operation[]) {
+  #createItem(success: readonly Operation[]) {
     const transaction = { compare: [], success, failure: [] };
     return { sequence: this.#sequence, idempotency: undefined, transaction };
   }
 
   #transact(success: readonly Operation[]): Command {
-    const items = [this.#item(success)];
+    const items = [this.#createItem(success)];
     return { type: 'transact', session: 1, ackedBelow: this.#sequence, items };
   }
 

@@ -10,14 +10,14 @@ test('journal reads never skip or renumber entries under random compaction, rest
 test('a journal read continues in the archive when the log is compacted during it', async t => {
   const server = await JournalFixture.create();
   for (let count = 0; count < 200; count += 1) server.post(2);
-  const before = [...server.posted];
+  const entriesBefore = [...server.posted];
   let steps = 0;
   const actual = await readDuring(server, 1, async () => {
     steps += 1;
     server.appendDuplicate();
     if (steps % 10 === 0) await server.save();
   });
-  t.deepEqual(actual, before);
+  t.deepEqual(actual, entriesBefore);
   t.true(server.log.firstIndex > 200);
 });
 

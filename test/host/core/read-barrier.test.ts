@@ -84,17 +84,17 @@ test('a bounded-staleness read waits at most ten seconds, and a NaN bound is rej
 
 test('at most 10,000 reads wait for an entry to be applied', t => {
   const { read, requests, timers } = stuckFollower();
-  let served = 0;
-  let rejected = 0;
+  let servedCount = 0;
+  let rejectedCount = 0;
   for (let count = 0; count < 10_001; count += 1) {
     read(500, result => {
-      if (result === 'value') served += 1;
-      else rejected += 1;
+      if (result === 'value') servedCount += 1;
+      else rejectedCount += 1;
     });
   }
-  t.deepEqual([served, rejected], [0, 1]);
+  t.deepEqual([servedCount, rejectedCount], [0, 1]);
   requests.advanced(100);
-  t.deepEqual([served, rejected, timers.length], [10_000, 1, 0]);
+  t.deepEqual([servedCount, rejectedCount, timers.length], [10_000, 1, 0]);
 });
 
 for (const { title, run } of leaseReadCases) test(title, t => t.notThrows(run));

@@ -58,7 +58,7 @@ function loadLegacySnapshot(
 
 /** Creates a fake leader that records its proposals. `outdated` lists the members still on 0.1. */
 function createLeader(state: ReplicatedState, outdated: readonly string[]) {
-  const proposed: Uint8Array[] = [];
+  const proposedPayloads: Uint8Array[] = [];
   let advance = (): void => undefined;
   const context = {
     applyLoop: { state },
@@ -77,25 +77,29 @@ function createLeader(state: ReplicatedState, outdated: readonly string[]) {
         advance = run;
         return () => undefined;
       },
-      propose: (payloads: readonly Uint8Array[]) => proposed.push(...payloads),
+      propose: (payloads: readonly Uint8Array[]) => proposedPayloads.push(...payloads),
     },
     timers: { after: () => () => undefined },
   };
-  return { context: context as never, proposed, advance: () => advance() };
+  return { context: context as never, proposed: proposedPayloads, advance: () => advance() };
 }
 
 const local = { consistency: 'local', maxStalenessMs: 0, minIndex: 0 } as const;
 
 export const upgradingCases: readonly Case[] = [
   {
-    title: 'a data directory from release 0.1 is recognized by its snapshot or by the first command after the snapshot',
+    title:
+      'a data directory from release 0.1 is recognized by its snapshot or by the first command after the snapshot',
     run: async () => {
       const log = firstLegacyLog();
       assert.equal(await isLegacy(loadLegacySnapshot(log).state, []), true);
       assert.equal(await isLegacy(createReplicatedState(), log.entries), true);
       const noops = [1, 2, 3, 4, 5].map(index => createEntry(index, undefined));
-      const old = log.entries.find(({ kind }) => kind === 'command')?.payload;
-      assert.equal(await isLegacy(createReplicatedState(), [...noops, createEntry(6, old)]), true);
+      const legacyPayload = log.entries.find(({ kind }) => kind === 'command')?.payload;
+      assert.equal(
+        await isLegacy(createReplicatedState(), [...noops, createEntry(6, legacyPayload)]),
+        true,
+      );
       assert.equal(await isLegacy(createReplicatedState(), noops), false);
       assert.equal(
         await isLegacy(createReplicatedState(), [...noops, createEntry(6, openSession)]),
@@ -107,28 +111,33 @@ export const upgradingCases: readonly Case[] = [
     },
   },
   {
-    title: 'until all members are upgraded, reads and writes fail with an error that lists the outdated members',
+    title:
+      'until all members are upgraded, reads and writes fail with an error that lists the outdated members',
     run: async () => {
       const { state } = loadLegacySnapshot(firstLegacyLog());
       const { context } = createLeader(state, ['n1', 'n2']);
       const command = transactCommand({ session: 1, sequence: 1 }, txn());
-      const refused = checkAdmission(context, [command] as never);
-      assert.deepEqual(refused?.indexes, [0]);
-      assert.match(refused?.detail ?? '', /n1, n2/);
+      const rejection = checkAdmission(context, [command] as never);
+      assert.deepEqual(rejection?.indexes, [0]);
+      assert.match(rejection?.detail ?? '', /n1, n2/);
       const query = keyRange({ limit: 1 });
       const { answer } = await new QueryExecutor(context as never).run('keys.range', query, local);
       assert.equal(answer, undefined);
       upgrade(state);
       assert.equal(checkAdmission(context, [command] as never), undefined);
-      const after = await new QueryExecutor(context as never).run('keys.range', query, local);
-      assert.ok(after.answer);
+      const resultAfterUpgrade = await new QueryExecutor(context as never).run(
+        'keys.range',
+        query,
+        local,
+      );
+      assert.ok(resultAfterUpgrade.answer);
     },
   },
   {
     title: 'the leader proposes no expiry commands until state from release 0.1 is upgraded',
     run: () => {
       const { state } = loadLegacySnapshot(firstLegacyLog());
-      const { context, proposed, advance } = createLeader(state, []);
+      const { context, proposed: proposedPayloads, advance } = createLeader(state, []);
       const settings = {
         idempotencyMaxBytes: 1,
         history: defaultHistoryLimits,
@@ -136,23 +145,24 @@ export const upgradingCases: readonly Case[] = [
       };
       new ExpiryTicker(context, settings).start();
       advance();
-      assert.equal(proposed.length, 0);
+      assert.equal(proposedPayloads.length, 0);
       upgrade(state);
       advance();
-      assert.equal(proposed.length, 1);
+      assert.equal(proposedPayloads.length, 1);
     },
   },
   {
-    title: 'after loading a snapshot from release 0.1, journal entries that were never archived are found in the Raft log',
+    title:
+      'after loading a snapshot from release 0.1, journal entries that were never archived are found in the Raft log',
     run: async () => {
       const { entries, snapshots } = firstLegacyLog();
       for (const from of snapshots.keys()) {
         const { state } = loadLegacySnapshot({ entries, snapshots }, from);
-        const replayed = createReplicatedState();
-        for (const entry of entries.slice(0, from)) applyEntry(replayed, entry);
+        const replayedState = createReplicatedState();
+        for (const entry of entries.slice(0, from)) applyEntry(replayedState, entry);
         const archive = { lastSeq: 0, throughIndex: 0 };
         await indexLegacyJournal({ state, log: createLog(entries) as never, archive, timers });
-        const [actual, expected] = [state, replayed].map(each => [
+        const [actual, expected] = [state, replayedState].map(each => [
           ...(each.legacy?.journal.places.capture() ?? []),
         ]);
         assert.deepEqual(actual, expected);

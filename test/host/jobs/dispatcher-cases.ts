@@ -21,11 +21,11 @@ function createLeader() {
   const state = createReplicatedState();
   const world = { term: 1, role: 'leader', isBusy: false };
   const log: Entry[] = [];
-  const awaited = new Map<number, (isApplied: boolean) => void>();
+  const entryWaiters = new Map<number, (isApplied: boolean) => void>();
   const responses: string[] = [];
   let timers: { readonly afterMs: number; readonly run: () => void }[] = [];
-  let advanced = (): void => undefined;
-  let deposed = (): void => undefined;
+  let notifyApplied = (): void => undefined;
+  let notifyDeposed = (): void => undefined;
   let sequence = 0;
   const position = (index: number) => ({ index, term: log[index - 1]?.term ?? 0 });
   const dispatcher = new JobDispatcher({
@@ -33,10 +33,10 @@ function createLeader() {
     host: { view: () => ({ ...world, positionAt: position, stamp: () => 1000 }), now: () => 0 },
     requests: {
       onAdvance: (run: () => void) => {
-        advanced = run;
+        notifyApplied = run;
       },
       onDeposed: (run: () => void) => {
-        deposed = run;
+        notifyDeposed = run;
       },
       propose: (payloads: readonly Uint8Array[], callback: (answer: object) => void) => {
         for (const payload of payloads) {
@@ -46,7 +46,7 @@ function createLeader() {
         }
       },
       appliedAt: ({ index }: { index: number }, callback: (isApplied: boolean) => void) =>
-        awaited.set(index, callback),
+        entryWaiters.set(index, callback),
     },
     timers: {
       after: (afterMs: number, run: () => void) => {
@@ -65,8 +65,8 @@ function createLeader() {
       const index = state.appliedIndex + 1;
       const { term, payload } = log[index - 1] as Entry;
       applyEntry(state, { index, term, wallMs: 1000, kind: 'command', payload });
-      awaited.get(index)?.(true);
-      advanced();
+      entryWaiters.get(index)?.(true);
+      notifyApplied();
     }
   };
   append({ type: 'openSession', nonce: '' });
@@ -100,13 +100,13 @@ function createLeader() {
       }).length,
     /** Runs the timers whose delay is at most `ms`. */
     wait(ms: number): void {
-      const due = timers.filter(({ afterMs }) => afterMs <= ms);
-      timers = timers.filter(timer => !due.includes(timer));
-      for (const { run } of due) run();
+      const dueTimers = timers.filter(({ afterMs }) => afterMs <= ms);
+      timers = timers.filter(timer => !dueTimers.includes(timer));
+      for (const { run } of dueTimers) run();
     },
     /** Simulates losing leadership and being re-elected in a later term. */
     reelect(): void {
-      deposed();
+      notifyDeposed();
       world.term += 1;
     },
   };
@@ -118,7 +118,8 @@ const claimRequest = (id: string, max = 1) => ({
 
 export const jobDispatcherCases: readonly Case[] = [
   {
-    title: 'idle workers cause no log writes, and a new job is added and claimed in the same log batch',
+    title:
+      'idle workers cause no log writes, and a new job is added and claimed in the same log batch',
     run: () => {
       const { open, add, commit, log, responses } = createLeader();
       const connection = open();
@@ -132,7 +133,8 @@ export const jobDispatcherCases: readonly Case[] = [
     },
   },
   {
-    title: 'jobs are assigned to workers in arrival order, with several claims batched into one log entry',
+    title:
+      'jobs are assigned to workers in arrival order, with several claims batched into one log entry',
     run: () => {
       const { open, add, commit, claims, responses } = createLeader();
       add('1', '2', '3');
@@ -264,8 +266,8 @@ export const jobDispatcherCases: readonly Case[] = [
       commit();
       add('2');
       commit();
-      const other = open();
-      other.claim(claimRequest('b', 2));
+      const otherClient = open();
+      otherClient.claim(claimRequest('b', 2));
       commit();
       assert.deepEqual(responses, ['ended', 'b: 2']);
       assert.equal(claims(), 1);
@@ -299,8 +301,8 @@ export const jobDispatcherCases: readonly Case[] = [
       add('2');
       connection.close();
       commit();
-      const other = open();
-      other.claim(claimRequest('b', 2));
+      const otherClient = open();
+      otherClient.claim(claimRequest('b', 2));
       commit();
       assert.deepEqual(responses, ['b: 1,2']);
     },

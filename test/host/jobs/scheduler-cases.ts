@@ -14,13 +14,13 @@ function createLeader() {
   const log = new LogHarness();
   const world = { nowMs: 1_000_000, role: 'leader' };
   let timers: { readonly atMs: number; readonly run: () => void }[] = [];
-  let advanced = (): void => undefined;
+  let notifyApplied = (): void => undefined;
   const context = {
     applyLoop: { state: log.state },
     host: { view: () => ({ role: world.role }), wallNow: () => world.nowMs },
     requests: {
       onAdvance: (run: () => void) => {
-        advanced = run;
+        notifyApplied = run;
       },
       propose: ([payload]: readonly Uint8Array[], callback: (answer: object) => void) => {
         if (payload !== undefined) log.apply(payload);
@@ -50,7 +50,7 @@ function createLeader() {
     for (let count = 0; seen !== log.state.appliedIndex; count += 1) {
       assert.ok(count < 10, 'the scheduler proposes entries in an endless loop');
       seen = log.state.appliedIndex;
-      advanced();
+      notifyApplied();
     }
   };
   const getState = <State>(name: string) => log.state.states[name] as State;
@@ -66,10 +66,10 @@ function createLeader() {
       for (const endMs = world.nowMs + ms; world.nowMs < endMs; ) {
         world.nowMs = Math.min(endMs, ...timers.map(({ atMs }) => atMs));
         log.wallMs = world.nowMs;
-        const due = timers.filter(({ atMs }) => atMs <= world.nowMs);
+        const dueTimers = timers.filter(({ atMs }) => atMs <= world.nowMs);
         timers = timers.filter(({ atMs }) => atMs > world.nowMs);
-        for (const { run } of due) run();
-        if (due.length > 0) advance();
+        for (const { run } of dueTimers) run();
+        if (dueTimers.length > 0) advance();
       }
     },
     advance,

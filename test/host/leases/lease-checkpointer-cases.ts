@@ -159,18 +159,19 @@ export const leaseCheckpointCases: readonly Case[] = [
       'a keep-alive for a checkpointed lease is confirmed only once it would survive a leader change',
     run: async () => {
       const leader = withLease(8000).wait(6000);
-      const lost = await leader.keepAlive();
-      assert.equal(await lost(), 'waiting');
+      const lostKeepAlive = await leader.keepAlive();
+      assert.equal(await lostKeepAlive(), 'waiting');
       leader.changeLeader().commit();
-      assert.equal(await lost(), 'failed');
-      const retried = await leader.keepAlive();
+      assert.equal(await lostKeepAlive(), 'failed');
+      const retriedKeepAlive = await leader.keepAlive();
       leader.commit();
-      assert.equal(await retried(), 'confirmed');
+      assert.equal(await retriedKeepAlive(), 'confirmed');
       assert.equal(leader.changeLeader().manager.remainingMs(1), 8000);
     },
   },
   {
-    title: 'a lease keep-alive is not confirmed while the new leader’s first command is still uncommitted',
+    title:
+      'a lease keep-alive is not confirmed while the new leader’s first command is still uncommitted',
     run: async () => {
       const leader = withLease(600_000);
       await leader.keepAlive();
@@ -220,11 +221,11 @@ export const leaseCheckpointCases: readonly Case[] = [
   {
     title: 'lease holders get time to renew after an election and after an event-loop stall',
     run: () => {
-      const elected = withLease(8000).wait(7900).propose().commit().changeLeader();
-      assert.equal(elected.manager.remainingMs(1), 1000);
-      const stalled = withLease(8000);
-      stalled.nowMs += 20_000;
-      assert.equal(stalled.propose().commit().manager.remainingMs(1), 8000);
+      const newLeader = withLease(8000).wait(7900).propose().commit().changeLeader();
+      assert.equal(newLeader.manager.remainingMs(1), 1000);
+      const stalledLeader = withLease(8000);
+      stalledLeader.nowMs += 20_000;
+      assert.equal(stalledLeader.propose().commit().manager.remainingMs(1), 8000);
     },
   },
   {

@@ -24,10 +24,10 @@ function createLeader(startAtMs = 1000) {
     isBusy: false,
   };
   const timers = new Set<{ atMs: number; run: () => void }>();
-  const ended: number[] = [];
-  const deferred: (() => void)[] = [];
+  const endedLeases: number[] = [];
+  const deferredTasks: (() => void)[] = [];
   const terms: number[] = [];
-  let advanced = (): void => undefined;
+  let notifyApplied = (): void => undefined;
   let index = 0;
   let sequence = 0;
   const apply = (payload: Uint8Array): void => {
@@ -37,8 +37,9 @@ function createLeader(startAtMs = 1000) {
     applyEntry(state, { ...entry, index, payload });
     const command = decodeCommand(payload);
     const [operation] = command.type === 'tick' ? command.operations : [];
-    if (operation?.op === 'leases.expire') ended.push(...operation.leases.map(item => item.lease));
-    advanced();
+    if (operation?.op === 'leases.expire')
+      endedLeases.push(...operation.leases.map(item => item.lease));
+    notifyApplied();
   };
   const context = {
     applyLoop: { state },
@@ -53,18 +54,18 @@ function createLeader(startAtMs = 1000) {
     },
     requests: {
       onAdvance: (run: () => void) => {
-        advanced = run;
+        notifyApplied = run;
         return () => undefined;
       },
       propose: ([payload]: Uint8Array[], callback: (answer: object) => void) => {
         if (world.isBusy) return callback({ type: 'refused' });
         const takeEffect = (): void => payload && apply(payload);
-        if (world.defersApply) deferred.push(takeEffect);
+        if (world.defersApply) deferredTasks.push(takeEffect);
         callback({ type: 'appended', position: { term: world.term, index: index + 1 } });
         if (!world.defersApply) takeEffect();
       },
       appliedAt: (_: unknown, callback: (isApplied: boolean) => void) =>
-        deferred.push(() => callback(true)),
+        deferredTasks.push(() => callback(true)),
     },
     timers: {
       after: (delayMs: number, run: () => void) => {
@@ -81,8 +82,8 @@ function createLeader(startAtMs = 1000) {
     world,
     state,
     manager,
-    ended,
-    deferred,
+    ended: endedLeases,
+    deferred: deferredTasks,
     write(...operations: Operation[]): void {
       sequence += 1;
       apply(encodeCommand(transactCommand({ session: 1, sequence }, txn(...operations))));
@@ -90,8 +91,8 @@ function createLeader(startAtMs = 1000) {
     /** Advances the clock, running each timer on time. */
     advanceTo(nowMs: number): void {
       for (;;) {
-        const due = [...timers].filter(({ atMs }) => atMs <= nowMs);
-        const [next] = due.sort((a, b) => a.atMs - b.atMs);
+        const dueTimers = [...timers].filter(({ atMs }) => atMs <= nowMs);
+        const [next] = dueTimers.sort((a, b) => a.atMs - b.atMs);
         if (next === undefined) break;
         timers.delete(next);
         world.nowMs = Math.max(world.nowMs, next.atMs);
@@ -140,18 +141,18 @@ export const leaseManagerCases: readonly Case[] = [
   {
     title: 'a lease expires exactly at its deadline',
     run: () => {
-      const { write, advanceTo, ended } = createLeader();
+      const { write, advanceTo, ended: endedLeases } = createLeader();
       write(grant(500));
       advanceTo(1499);
-      assert.deepEqual(ended, []);
+      assert.deepEqual(endedLeases, []);
       advanceTo(1500);
-      assert.deepEqual(ended, [1]);
+      assert.deepEqual(endedLeases, [1]);
     },
   },
   {
     title: 'a keep-alive extends a lease by its full TTL from the arrival of the request',
     run: () => {
-      const { write, advanceTo, ended, manager } = createLeader();
+      const { write, advanceTo, ended: endedLeases, manager } = createLeader();
       write(grant(500));
       advanceTo(1400);
       assert.deepEqual(manager.keepAlive([1, 7], 1390), [
@@ -159,30 +160,30 @@ export const leaseManagerCases: readonly Case[] = [
         { lease: 7, ttlMs: 0 },
       ]);
       advanceTo(1889);
-      assert.deepEqual(ended, []);
+      assert.deepEqual(endedLeases, []);
       advanceTo(1890);
-      assert.deepEqual(ended, [1]);
+      assert.deepEqual(endedLeases, [1]);
       assert.deepEqual(manager.keepAlive([1], 1890), [{ lease: 1, ttlMs: 0 }]);
     },
   },
   {
     title: 'a lease renewal committed through the Raft log restarts the lease’s TTL',
     run: () => {
-      const { write, advanceTo, ended } = createLeader();
+      const { write, advanceTo, ended: endedLeases } = createLeader();
       const put = { op: 'keys.put', value: 'v', type: 't', lease: undefined, wantsPrevious: false };
       write({ ...put, key: 'k', ttlMs: 500 } as never);
       advanceTo(1400);
       write({ ...put, key: 'k', ttlMs: 300 } as never);
       advanceTo(1699);
-      assert.deepEqual(ended, []);
+      assert.deepEqual(endedLeases, []);
       advanceTo(1700);
-      assert.deepEqual(ended, [1]);
+      assert.deepEqual(endedLeases, [1]);
     },
   },
   {
     title: 'without checkpoints, a new leader restarts the TTL of every lease',
     run: () => {
-      const { write, advanceTo, world, ended, advance, manager } = createLeader();
+      const { write, advanceTo, world, ended: endedLeases, advance, manager } = createLeader();
       write(grant(500));
       advanceTo(1400);
       world.role = 'follower';
@@ -190,7 +191,7 @@ export const leaseManagerCases: readonly Case[] = [
       assert.equal(manager.remainingMs(1), undefined);
       assert.deepEqual(manager.keepAlive([1], 1400), [{ lease: 1, ttlMs: 0 }]);
       advanceTo(5000);
-      assert.deepEqual(ended, [], 'a follower expires no leases');
+      assert.deepEqual(endedLeases, [], 'a follower expires no leases');
       world.role = 'leader';
       world.term = 2;
       assert.equal(
@@ -201,61 +202,61 @@ export const leaseManagerCases: readonly Case[] = [
       advance();
       assert.equal(manager.remainingMs(1), 500);
       advanceTo(5499);
-      assert.deepEqual(ended, []);
+      assert.deepEqual(endedLeases, []);
       advanceTo(5500);
-      assert.deepEqual(ended, [1]);
+      assert.deepEqual(endedLeases, [1]);
     },
   },
   {
     title: 'lease TTLs restart when the term changes even if no step-down was observed',
     run: () => {
-      const { write, advanceTo, world, ended, advance } = createLeader();
+      const { write, advanceTo, world, ended: endedLeases, advance } = createLeader();
       write(grant(500));
       advanceTo(1400);
       world.term = 3;
       advance();
       advanceTo(1899);
-      assert.deepEqual(ended, []);
+      assert.deepEqual(endedLeases, []);
       advanceTo(1900);
-      assert.deepEqual(ended, [1]);
+      assert.deepEqual(endedLeases, [1]);
     },
   },
   {
     title: 'the leader retries a rejected proposal to expire a lease until the lease is removed',
     run: () => {
-      const { write, advanceTo, world, ended } = createLeader();
+      const { write, advanceTo, world, ended: endedLeases } = createLeader();
       write(grant(500));
       world.isBusy = true;
       advanceTo(1950);
-      assert.deepEqual(ended, []);
+      assert.deepEqual(endedLeases, []);
       world.isBusy = false;
       advanceTo(2100);
-      assert.deepEqual(ended, [1]);
+      assert.deepEqual(endedLeases, [1]);
     },
   },
   {
     title: 'a lease renewed while its expiry is in flight survives until its new deadline',
     run: () => {
-      const { write, advanceTo, world, deferred, state } = createLeader();
+      const { write, advanceTo, world, deferred: deferredTasks, state } = createLeader();
       const put = { op: 'keys.put', value: 'v', type: 't', lease: undefined, wantsPrevious: false };
       write({ ...put, key: 'k', ttlMs: 500 } as never);
       world.defersApply = true;
       advanceTo(1500);
       write({ ...put, key: 'k', ttlMs: 500 } as never);
       world.defersApply = false;
-      for (const run of deferred.splice(0)) run();
+      for (const run of deferredTasks.splice(0)) run();
       assert.equal(countKeys(state), 1);
       advanceTo(1999);
       assert.equal(countKeys(state), 1);
       advanceTo(2500);
-      for (const run of deferred.splice(0)) run();
+      for (const run of deferredTasks.splice(0)) run();
       assert.equal(countKeys(state), 0);
     },
   },
   {
     title: 'deadlines of revoked leases are removed from the heap, and live ones remain',
     run: () => {
-      const { write, advanceTo, ended } = createLeader();
+      const { write, advanceTo, ended: endedLeases } = createLeader();
       const peak = peakHeapSize(() => {
         write(grant(500));
         for (let lease = 2; lease < 3000; lease += 1) {
@@ -265,49 +266,57 @@ export const leaseManagerCases: readonly Case[] = [
       });
       assert.ok(peak < 2000);
       advanceTo(1500);
-      assert.deepEqual(ended, [1]);
+      assert.deepEqual(endedLeases, [1]);
     },
   },
   {
     title: 'lease TTLs restart after an event-loop stall',
     run: () => {
-      const { write, advanceTo, stallUntil, ended } = createLeader();
+      const { write, advanceTo, stallUntil, ended: endedLeases } = createLeader();
       write(grant(500));
       stallUntil(1700);
-      assert.deepEqual(ended, []);
+      assert.deepEqual(endedLeases, []);
       advanceTo(2199);
-      assert.deepEqual(ended, []);
+      assert.deepEqual(endedLeases, []);
       advanceTo(2200);
-      assert.deepEqual(ended, [1]);
+      assert.deepEqual(endedLeases, [1]);
     },
   },
   {
     title: 'lease TTLs restart after a suspend that the monotonic clock did not count',
     run: () => {
-      const { write, advanceTo, world, ended } = createLeader();
+      const { write, advanceTo, world, ended: endedLeases } = createLeader();
       write(grant(500));
       world.hasSlept = true;
       advanceTo(1500);
-      assert.deepEqual(ended, []);
+      assert.deepEqual(endedLeases, []);
       world.hasSlept = false;
       advanceTo(2000);
-      assert.deepEqual(ended, [1]);
+      assert.deepEqual(endedLeases, [1]);
     },
   },
   {
     title: 'a lease keep-alive returns a TTL of 0 once the leader has proposed expiring the lease',
     run: () => {
-      const { write, advanceTo, world, ended, manager, deferred, state } = createLeader();
+      const {
+        write,
+        advanceTo,
+        world,
+        ended: endedLeases,
+        manager,
+        deferred: deferredTasks,
+        state,
+      } = createLeader();
       write(grant(500));
       world.defersApply = true;
       advanceTo(1500);
       assert.deepEqual(manager.keepAlive([1], 1500), [{ lease: 1, ttlMs: 0 }]);
-      assert.deepEqual(ended, []);
+      assert.deepEqual(endedLeases, []);
       assert.equal(manager.expiryIndex(1), state.appliedIndex + 1, 'the expiry is the next entry');
       assert.equal(manager.hasEnded(1), false);
       world.defersApply = false;
-      for (const run of deferred.splice(0)) run();
-      assert.deepEqual(ended, [1]);
+      for (const run of deferredTasks.splice(0)) run();
+      assert.deepEqual(endedLeases, [1]);
       assert.equal(manager.expiryIndex(1), undefined);
       assert.equal(manager.hasEnded(1), true);
     },
@@ -315,26 +324,26 @@ export const leaseManagerCases: readonly Case[] = [
   {
     title: 'leases with different TTLs each expire at their own deadline',
     run: () => {
-      const { write, advanceTo, ended } = createLeader();
+      const { write, advanceTo, ended: endedLeases } = createLeader();
       const ttlsMs = Array.from({ length: 60 }, (_, index) => 10 * (1 + ((37 * index) % 61)));
       for (const ttlMs of ttlsMs) write(grant(ttlMs));
       for (let ageMs = 5; ageMs < 700; ageMs += 10) {
         advanceTo(1000 + ageMs);
-        const expired = ttlsMs.flatMap((ttlMs, index) => (ttlMs <= ageMs ? [index + 1] : []));
-        assert.deepEqual([...ended].sort(byNumber), expired);
+        const expiredIds = ttlsMs.flatMap((ttlMs, index) => (ttlMs <= ageMs ? [index + 1] : []));
+        assert.deepEqual([...endedLeases].sort(byNumber), expiredIds);
       }
     },
   },
   {
     title: '2,500 leases with the same deadline each expire exactly once',
     run: () => {
-      const { write, advanceTo, ended } = createLeader();
+      const { write, advanceTo, ended: endedLeases } = createLeader();
       for (let count = 0; count < 25; count += 1) {
         write(...Array.from({ length: 100 }, () => grant(500)));
       }
       advanceTo(1500);
-      assert.equal(new Set(ended).size, 2500);
-      assert.equal(ended.length, 2500);
+      assert.equal(new Set(endedLeases).size, 2500);
+      assert.equal(endedLeases.length, 2500);
     },
   },
 ];

@@ -29,7 +29,8 @@ const times = <Item>(length: number, create: (name: string) => Item): Item[] =>
 
 export const administrationCases: readonly Case[] = [
   {
-    title: 'token verification distinguishes an unknown ID, a wrong secret, an expired token and a revoked token',
+    title:
+      'token verification distinguishes an unknown ID, a wrong secret, an expired token and a revoked token',
     run: () => {
       const log = new SecuredLog();
       const verify = (hash = 'hash-t') => verifyToken(log.at, { id: 't', hash });
@@ -134,8 +135,8 @@ export const administrationCases: readonly Case[] = [
     title: 'a full token table still allows admin recovery, and drops expired tokens to make space',
     run: () => {
       const log = new SecuredLog();
-      const pending = times(authLimits.tokens - 1, id => createToken(id, 'admin', 10));
-      while (pending.length > 0) log.tick(pending.splice(0, 1000));
+      const tokenOperations = times(authLimits.tokens - 1, id => createToken(id, 'admin', 10));
+      while (tokenOperations.length > 0) log.tick(tokenOperations.splice(0, 1000));
       log.expect('authLimit', admin, createToken('t', 'admin'));
       log.expect('done', server, { op: 'auth.recover', id: 'recovered', hash: 'x' });
       log.wallMs += 10;
@@ -162,7 +163,8 @@ export const administrationCases: readonly Case[] = [
     },
   },
   {
-    title: 'a server invitation can be read only with the matching proof hash, and is deleted when it expires',
+    title:
+      'a server invitation can be read only with the matching proof hash, and is deleted when it expires',
     run: () => {
       const log = new SecuredLog();
       const find = (proofHash: string) => log.query('auth.invitation', { proofHash }).found;
@@ -205,7 +207,8 @@ export const administrationCases: readonly Case[] = [
     },
   },
   {
-    title: 'logs.txt contains no token hashes or invitation secrets, and a restore from it skips the AUTH lines',
+    title:
+      'logs.txt contains no token hashes or invitation secrets, and a restore from it skips the AUTH lines',
     run: () => {
       const log = new SecuredLog();
       const digest = { id: 't', hash: 'hash-t' };
@@ -215,9 +218,13 @@ export const administrationCases: readonly Case[] = [
         { op: 'auth.recover', ...digest },
         { op: 'auth.bootstrap', ...digest },
       ];
-      const mixed = { ...txn(putKey('a', ''), putKey('b', '')), failure: secrets };
-      assert.match(validateTransaction(mixed) ?? '', /cannot be combined/);
-      for (const transaction of [mixed, txn(...secrets), ...secrets.map(secret => txn(secret))]) {
+      const mixedTransaction = { ...txn(putKey('a', ''), putKey('b', '')), failure: secrets };
+      assert.match(validateTransaction(mixedTransaction) ?? '', /cannot be combined/);
+      for (const transaction of [
+        mixedTransaction,
+        txn(...secrets),
+        ...secrets.map(secret => txn(secret)),
+      ]) {
         const [line = ''] = formatCommand(decodeCommand(log.encode([[admin, transaction]])));
         assert.doesNotMatch(line, /hash-|sealed/);
         assert.equal(parseCommandLine(`${line} 1`), undefined);
@@ -225,16 +232,17 @@ export const administrationCases: readonly Case[] = [
     },
   },
   {
-    title: 'auth data counts against the memory quota, but credentials can still be changed when the quota is reached',
+    title:
+      'auth data counts against the memory quota, but credentials can still be changed when the quota is reached',
     run: () => {
       const log = new SecuredLog();
       log.run({ type: 'setQuota', quotaBytes: 1 });
-      const before = usedBytes(log.state);
+      const bytesBefore = usedBytes(log.state);
       log.tick([createToken('t', 'admin')]);
-      const after = usedBytes(log.state);
-      assert.ok(after > before);
+      const bytesAfter = usedBytes(log.state);
+      assert.ok(bytesAfter > bytesBefore);
       log.restart();
-      assert.equal(usedBytes(log.state), after);
+      assert.equal(usedBytes(log.state), bytesAfter);
       log.expect('done', admin, { op: 'auth.revokeToken', id: 't' });
     },
   },
@@ -243,11 +251,11 @@ export const administrationCases: readonly Case[] = [
     run: () => {
       const log = new LogHarness();
       log.open();
-      const empty = authState(log.state.states);
-      const audited = { op: 'keys.compact', revision: 0 } as const;
-      log.do(audited, { op: 'leases.grant', ttlMs: 1000 });
-      log.tick([audited]);
-      assert.equal(authState(log.state.states), empty);
+      const emptyAuthState = authState(log.state.states);
+      const auditedOperation = { op: 'keys.compact', revision: 0 } as const;
+      log.do(auditedOperation, { op: 'leases.grant', ttlMs: 1000 });
+      log.tick([auditedOperation]);
+      assert.equal(authState(log.state.states), emptyAuthState);
       assert.doesNotMatch(serializeState(log.state), /Owners/);
       assert.deepEqual(describeRevivedTokens(log.state.states, 'the backup'), []);
     },

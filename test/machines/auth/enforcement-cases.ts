@@ -168,14 +168,14 @@ export const enforcementCases: readonly Case[] = [
           principals: [],
         }),
       );
-      const opened = log.state.appliedIndex;
+      const sessionId = log.state.appliedIndex;
       log.restart();
-      for (const id of [log.session, opened]) {
+      for (const id of [log.session, sessionId]) {
         assert.equal(authorizeSession(log.state, ann, id), undefined);
         assert.equal(authorizeSession(log.state, admin, id)?.code, 'permissionDenied');
         assert.equal(authorizeSession(log.state, undefined, id)?.code, 'unauthenticated');
       }
-      assert.equal(authorizeSession(log.state, ann, opened + 1)?.code, 'permissionDenied');
+      assert.equal(authorizeSession(log.state, ann, sessionId + 1)?.code, 'permissionDenied');
       log.apply(log.encode([[admin, increment]], 'another owner'));
       assert.equal(log.value('n'), undefined);
     },
@@ -205,8 +205,8 @@ export const enforcementCases: readonly Case[] = [
         log.restart();
       }
       assert.equal(log.value('n'), '2');
-      const colliding = scopeIdempotency(key, ownerOf(log.state.states, ann));
-      assert.equal(outcome(log.send({ kind: 'anonymous' }, increment, colliding)), 'keyReused');
+      const collidingKey = scopeIdempotency(key, ownerOf(log.state.states, ann));
+      assert.equal(outcome(log.send({ kind: 'anonymous' }, increment, collidingKey)), 'keyReused');
       log.expect('done', admin, { op: 'auth.putRole', name: 'ann', grants: [] });
       assert.equal(outcome(log.send(ann, increment, key)), 'permissionDenied');
     },

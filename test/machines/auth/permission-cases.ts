@@ -20,7 +20,7 @@ import { admin, createToken, grants, SecuredLog, server, token } from './secured
 
 type Kind = keyof typeof permissionTable;
 
-const registered: Record<Kind, readonly string[]> = {
+const registeredNames: Record<Kind, readonly string[]> = {
   operations: operations.map(({ name }) => name),
   conditions: conditions.map(({ name }) => name),
   queries: queries.map(({ name }) => name),
@@ -69,12 +69,14 @@ function findDenial(
 }
 
 /** Replacements for a grant that must not suffice: none, a narrower prefix, or another action. */
-function weaken(grant: string): string[][] {
+function listWeakerGrants(grant: string): string[][] {
   const [{ resource, action, prefix } = assert.fail()] = grants(grant);
   const isImplied = action === 'read' && ['locks', 'queues', 'services'].includes(resource);
-  const others = isImplied ? [] : actionsByResource[resource].filter(other => other !== action);
+  const otherActions = isImplied
+    ? []
+    : actionsByResource[resource].filter(other => other !== action);
   const narrower = takesPrefix(resource) ? [`${resource}:${action}:${prefix}z`] : [];
-  return [[], narrower, others.map(other => `${resource}:${other}`)];
+  return [[], narrower, otherActions.map(other => `${resource}:${other}`)];
 }
 
 function checkRule(log: SecuredLog, kind: Kind, name: string, row: PermissionRow): void {
@@ -95,7 +97,7 @@ function checkRule(log: SecuredLog, kind: Kind, name: string, row: PermissionRow
   };
   for (const [index, grant] of row.grants.entries()) {
     assert.ok(allows(row.grants), `${name} with ${row.grants}`);
-    for (const weaker of weaken(grant)) {
+    for (const weaker of listWeakerGrants(grant)) {
       assert.ok(!allows(row.grants.toSpliced(index, 1, ...weaker)), `${name} without ${grant}`);
     }
   }
@@ -129,7 +131,7 @@ export const permissionCases: readonly Case[] = [
       const rows = permissionTable[kind];
       assert.deepEqual(
         new Set(rows.flatMap(({ names }) => names.split(' '))),
-        new Set(registered[kind]),
+        new Set(registeredNames[kind]),
       );
       const log = createLog();
       for (const row of rows)
@@ -137,7 +139,8 @@ export const permissionCases: readonly Case[] = [
     },
   })),
   {
-    title: 'access to a key range requires grants that cover all of it, and prefix grants exclude reserved keys',
+    title:
+      'access to a key range requires grants that cover all of it, and prefix grants exclude reserved keys',
     run: () => {
       for (const [prefixes, start, end, isCovered] of ranges) {
         const log = new SecuredLog();

@@ -13,14 +13,14 @@ test('BatchTable finds recent batches by ID and evicts old ones, across snapshot
   const plans = fc.array(step, { maxLength: 30, size: 'max' });
   const property = fc.property(plans, fc.constantFrom(1, 50, 3000), (steps, rowsMax) => {
     let table = new BatchTable(rowsMax);
-    const all: { readonly id: string; readonly batch: JournalBatch }[] = [];
+    const allBatches: { readonly id: string; readonly batch: JournalBatch }[] = [];
     for (const { count, ids, isCapture } of steps) {
       for (let n = 0; n < count; n += 1) {
-        const first = all.length + 1;
+        const first = allBatches.length + 1;
         const id = `batch ${(first * 7919) % ids}`;
         const batch = { first, last: first, term: 1, index: first };
         table.set(id, batch);
-        all.push({ id, batch });
+        allBatches.push({ id, batch });
       }
       if (!isCapture) continue;
       const captured = table.capture();
@@ -28,9 +28,9 @@ test('BatchTable finds recent batches by ID and evicts old ones, across snapshot
       table = new BatchTable(rowsMax);
       for (const { id, batch } of captured) table.add(id, batch);
     }
-    const retained = new Map(all.slice(-rowsMax).map(({ id, batch }) => [id, batch]));
-    t.is(table.size, Math.min(all.length, rowsMax));
-    for (const { id } of all) t.deepEqual(table.get(id), retained.get(id));
+    const retainedBatches = new Map(allBatches.slice(-rowsMax).map(({ id, batch }) => [id, batch]));
+    t.is(table.size, Math.min(allBatches.length, rowsMax));
+    for (const { id } of allBatches) t.deepEqual(table.get(id), retainedBatches.get(id));
     t.is(table.get('later'), undefined);
   });
   fc.assert(property, { numRuns: 100, includeErrorInReport: true });

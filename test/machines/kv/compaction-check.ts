@@ -7,7 +7,7 @@ import { defaultQuery } from './model-assertions.ts';
 
 const { operations, queries, changes } = keys;
 const name = 'a' as ByteString;
-const all = { start: '' as ByteString, end: '' as ByteString };
+const fullRange = { start: '' as ByteString, end: '' as ByteString };
 
 const put = (draft: Draft): object =>
   operations.put.apply(draft, {
@@ -19,7 +19,7 @@ const put = (draft: Draft): object =>
     wantsPrevious: false,
   });
 const remove = (draft: Draft): object =>
-  operations.delete.apply(draft, { ...all, wantsPrevious: false });
+  operations.delete.apply(draft, { ...fullRange, wantsPrevious: false });
 
 const revisionCount = 8;
 
@@ -43,7 +43,7 @@ export function checkCompaction(): string | undefined {
 
 /** Checks that compacted revisions cannot be watched and future ones cannot be compacted. */
 function checkBounds(harness: MachineHarness, oldest: number): string | undefined {
-  const filter = { ...all, puts: true, deletes: true, withPrevious: true };
+  const filter = { ...fullRange, puts: true, deletes: true, withPrevious: true };
   const canWatchFrom = (cursor: number): boolean => {
     try {
       changes.after(harness.keys, { cursor, maxBytes: 1000 }, filter, followerContext);
@@ -66,7 +66,7 @@ function checkRevisions(harness: MachineHarness, from: number): string | undefin
   for (let revision = from; revision <= revisionCount; revision += 1) {
     const page = queries.range.execute?.(
       harness.keys,
-      { ...defaultQuery, ...all, revision },
+      { ...defaultQuery, ...fullRange, revision },
       followerContext,
     );
     const itemCount = page?.items.length ?? 0;

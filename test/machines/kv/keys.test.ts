@@ -23,20 +23,24 @@ const put = (draft: Draft, name: string, value: string, overrides: Partial<Put> 
     ...overrides,
   });
 const singleKey = (name: string) => ({ start: key(name), end: endOfKey(key(name)) });
-const all = { start: '' as ByteString, end: '' as ByteString };
-const remove = (draft: Draft, range: typeof all, wantsPrevious = false) =>
+const fullRange = { start: '' as ByteString, end: '' as ByteString };
+const remove = (draft: Draft, range: typeof fullRange, wantsPrevious = false) =>
   operations.delete.apply(draft, { ...range, wantsPrevious });
 const add = (draft: Draft, name: string, by: number) =>
   operations.add.apply(draft, { key: key(name), by });
 
 type RangeQuery = ValuesOf<typeof queries.range.input>;
-const read = (harness: MachineHarness, range = all, overrides: Partial<RangeQuery> = {}) =>
+const read = (harness: MachineHarness, range = fullRange, overrides: Partial<RangeQuery> = {}) =>
   queries.range.execute?.(
     harness.keys,
     keyRange({ limit: 100, ...range, ...overrides }),
     followerContext,
   );
-const text = (harness: MachineHarness, range = all, overrides: Partial<RangeQuery> = {}): string =>
+const text = (
+  harness: MachineHarness,
+  range = fullRange,
+  overrides: Partial<RangeQuery> = {},
+): string =>
   read(harness, range, overrides)
     ?.items.map(item => `${item.key}=${item.value}`)
     .join() ?? '';
@@ -47,15 +51,15 @@ const refusal = (t: ExecutionContext, run: () => void): string | undefined =>
 test('revisions start at 1 and increase only for transactions that change keys', t => {
   const harness = new MachineHarness();
   t.is(harness.do(draft => put(draft, 'a', '1')).revision, 1);
-  harness.do(draft => operations.range.apply(draft, { ...all, limit: 1, withValues: true }));
+  harness.do(draft => operations.range.apply(draft, { ...fullRange, limit: 1, withValues: true }));
   t.is(harness.do(draft => remove(draft, singleKey('absent'))).revision, 1);
   harness.do(draft => {
     put(draft, 'b', '2');
     return put(draft, 'c', '3');
   });
   t.is(harness.do(draft => put(draft, 'd', '4')).revision, 3);
-  const aborted = (draft: Draft) => [put(draft, 'e', 'x'), add(draft, 'e', 1)];
-  t.is(harness.run(aborted), 'notANumber');
+  const abortingWrites = (draft: Draft) => [put(draft, 'e', 'x'), add(draft, 'e', 1)];
+  t.is(harness.run(abortingWrites), 'notANumber');
   t.is(read(harness)?.revision, 3);
 });
 
@@ -84,19 +88,20 @@ test('every revision can be read until it is compacted', t => {
   harness.do(draft => put(draft, 'a', '3'));
   const expectedByRevision = ['', 'a=1', 'a=1,b=1', 'a=2,b=1', 'b=1', 'a=3,b=1'];
   for (const [revision, expected] of expectedByRevision.entries()) {
-    if (revision > 0) t.is(text(harness, all, { revision }), expected);
-    if (revision > 0) t.is(read(harness, all, { revision })?.count, expected.split(',').length);
+    if (revision > 0) t.is(text(harness, fullRange, { revision }), expected);
+    if (revision > 0)
+      t.is(read(harness, fullRange, { revision })?.count, expected.split(',').length);
   }
   t.is(
-    refusal(t, () => read(harness, all, { revision: 6 })),
+    refusal(t, () => read(harness, fullRange, { revision: 6 })),
     'future',
   );
   harness.do(draft => operations.compact.apply(draft, { revision: 4 }));
   t.is(
-    refusal(t, () => read(harness, all, { revision: 3 })),
+    refusal(t, () => read(harness, fullRange, { revision: 3 })),
     'forgotten',
   );
-  t.is(text(harness, all, { revision: 4 }), 'b=1');
+  t.is(text(harness, fullRange, { revision: 4 }), 'b=1');
   t.is(text(harness), 'a=3,b=1');
   t.is(harness.keys.deleted.size, 0);
 });
@@ -109,9 +114,9 @@ test('a range comparison must hold for every key, and treats an empty range as a
     condition: Input,
   ): boolean => harness.run(draft => rule.holds(draft, condition)) === true;
   const { value, version, modRevision } = conditions;
-  t.true(holds(value, { ...all, is: '>', value: key('4') }));
-  t.false(holds(value, { ...all, is: '>', value: key('5') }));
-  t.true(holds(version, { ...all, is: '=', number: 1 }));
+  t.true(holds(value, { ...fullRange, is: '>', value: key('4') }));
+  t.false(holds(value, { ...fullRange, is: '>', value: key('5') }));
+  t.true(holds(version, { ...fullRange, is: '=', number: 1 }));
   t.true(holds(modRevision, { ...singleKey('c'), is: '=', number: 0 }));
   t.true(holds(value, { ...singleKey('c'), is: '!=', value: key('') }));
   for (const is of ['=', '<', '>'] as const) {
@@ -121,9 +126,9 @@ test('a range comparison must hold for every key, and treats an empty range as a
 
 test('increments are exact for 64-bit integers and abort on overflow', t => {
   const harness = new MachineHarness();
-  const largest = String(2n ** 63n - 1n);
+  const maxInt64 = String(2n ** 63n - 1n);
   harness.do(draft => put(draft, 'n', String(2n ** 63n - 2n)));
-  t.is(harness.do(draft => add(draft, 'n', 1)).item.value, key(largest));
+  t.is(harness.do(draft => add(draft, 'n', 1)).item.value, key(maxInt64));
   t.is(
     harness.run(draft => add(draft, 'n', 1)),
     'outOfRange',
@@ -133,7 +138,7 @@ test('increments are exact for 64-bit integers and abort on overflow', t => {
     harness.run(draft => add(draft, 'text', 1)),
     'notANumber',
   );
-  t.is(text(harness, singleKey('n')), `n=${largest}`);
+  t.is(text(harness, singleKey('n')), `n=${maxInt64}`);
 });
 
 test('a key with a TTL gets a private lease, which is removed with the key', t => {
@@ -149,7 +154,7 @@ test('a key with a TTL gets a private lease, which is removed with the key', t =
     harness.run(draft => put(draft, 'b', '1', { lease })),
     'leaseIsPrivate',
   );
-  harness.do(draft => remove(draft, all));
+  harness.do(draft => remove(draft, fullRange));
   t.is(harness.leases.granted.size, 0);
 });
 
@@ -175,7 +180,7 @@ test('puts and deletes of reserved keys are rejected', t => {
     'reservedKey',
   );
   t.is(
-    harness.run(draft => remove(draft, { ...all, start: key('\0') })),
+    harness.run(draft => remove(draft, { ...fullRange, start: key('\0') })),
     'reservedKey',
   );
 });
@@ -187,9 +192,9 @@ test('compaction keeps later revisions readable and rejects a future revision', 
   harness.do(draft => put(draft, 'a', '2'));
   harness.do(draft => remove(draft, singleKey('a')));
   harness.do(draft => operations.compact.apply(draft, { revision: 2 }));
-  t.is(text(harness, all, { revision: 2 }), '');
-  t.is(text(harness, all, { revision: 3 }), 'a=2');
-  t.is(read(harness, all, { revision: 3 })?.count, 1);
+  t.is(text(harness, fullRange, { revision: 2 }), '');
+  t.is(text(harness, fullRange, { revision: 3 }), 'a=2');
+  t.is(read(harness, fullRange, { revision: 3 })?.count, 1);
   t.is(
     harness.run(draft => operations.compact.apply(draft, { revision: 5 })),
     'futureRevision',
@@ -200,19 +205,19 @@ test('a watch receives retained changes and is rejected for compacted revisions'
   const harness = new MachineHarness();
   for (const value of ['1', '2', '3']) harness.do(draft => put(draft, 'a', value));
   harness.do(draft => operations.compact.apply(draft, { revision: 1 }));
-  const filter = { ...all, puts: true, deletes: true, withPrevious: true };
-  const after = (cursor: number, maxBytes: number) =>
+  const filter = { ...fullRange, puts: true, deletes: true, withPrevious: true };
+  const readChangesAfter = (cursor: number, maxBytes: number) =>
     keys.changes.after(harness.keys, { cursor, maxBytes }, filter, followerContext);
   t.is(
-    refusal(t, () => after(0, 1)),
+    refusal(t, () => readChangesAfter(0, 1)),
     'forgotten',
   );
-  t.like(after(1, 1), { through: 2 });
-  t.like(after(1, 1000).changes, [
+  t.like(readChangesAfter(1, 1), { through: 2 });
+  t.like(readChangesAfter(1, 1000).changes, [
     { revision: 2, item: { value: key('2') }, previous: { value: key('1') } },
     { revision: 3, item: { value: key('3') }, previous: { value: key('2') } },
   ]);
-  t.deepEqual(after(7, 1), { changes: [], through: 7 });
+  t.deepEqual(readChangesAfter(7, 1), { changes: [], through: 7 });
 });
 
 test('key history older than the age limit is compacted', t => {
@@ -230,7 +235,7 @@ test('key history older than the age limit is compacted', t => {
   );
   t.is(read(harness)?.oldest, 1);
   t.is(keys.due.nextMs(harness.keys), 175);
-  t.is(text(harness, all, { revision: 1 }), 'a=1');
+  t.is(text(harness, fullRange, { revision: 1 }), 'a=1');
 });
 
 test('history compaction by age respects the limit on work per log entry', t => {
@@ -239,14 +244,14 @@ test('history compaction by age respects the limit on work per log entry', t => 
   for (let step = 1; step <= 25; step += 1) harness.do(draft => put(draft, 'a', String(step)));
   harness.nowMs = 125;
   harness.do(draft => put(draft, 'a', 'new'));
-  const oldest: unknown[] = [];
+  const oldestRevisions: unknown[] = [];
   while ((keys.due.nextMs(harness.keys) ?? Infinity) <= harness.nowMs) {
     harness.run(draft => keys.due.fire(draft, 10));
-    oldest.push(read(harness)?.oldest);
-    t.true(oldest.length < 10);
+    oldestRevisions.push(read(harness)?.oldest);
+    t.true(oldestRevisions.length < 10);
   }
-  t.deepEqual(oldest, [10, 20, 25]);
-  t.is(text(harness, all, { revision: 25 }), 'a=25');
+  t.deepEqual(oldestRevisions, [10, 20, 25]);
+  t.is(text(harness, fullRange, { revision: 25 }), 'a=25');
 });
 
 test('after a restore from backup, key revisions start above the initial log index and the key history is empty', t => {
@@ -259,7 +264,7 @@ test('after a restore from backup, key revisions start above the initial log ind
   t.like(harness.do(draft => put(draft, 'a', '3')).item, { version: 3, modRevision: 1001 });
   t.is(text(harness, singleKey('a'), { revision: 1000 }), 'a=2');
   t.is(
-    refusal(t, () => read(harness, all, { revision: 999 })),
+    refusal(t, () => read(harness, fullRange, { revision: 999 })),
     'forgotten',
   );
 });
@@ -269,10 +274,10 @@ test('a transaction aborts if it would return more than 64 KiB of values', t => 
   harness.do(draft => put(draft, 'a', 'x'.repeat(64 * 1024)));
   harness.do(draft => put(draft, 'b', 'x'));
   const range = { withValues: true, limit: 10 };
-  const get = (bounds: typeof all) =>
+  const get = (bounds: typeof fullRange) =>
     harness.run(draft => operations.range.apply(draft, { ...bounds, ...range }));
   t.not(get(singleKey('a')), 'answerTooLarge');
-  t.is(get(all), 'answerTooLarge');
+  t.is(get(fullRange), 'answerTooLarge');
 });
 
 test('key operations are formatted as kv commands, with binary data in base64', t => {
@@ -294,7 +299,7 @@ test('key operations are formatted as kv commands, with binary data in base64', 
   );
   t.is(line(binary, key('1')), 'SET_RAW /w== MQ==');
   t.is(operations.delete.text({ ...singleKey('a'), wantsPrevious: false }), 'DEL a');
-  t.is(operations.delete.text({ ...all, wantsPrevious: false }), 'DEL_RANGE "" ""');
+  t.is(operations.delete.text({ ...fullRange, wantsPrevious: false }), 'DEL_RANGE "" ""');
   t.is(operations.add.text({ key: key('n'), by: -3 }), 'INCR n -3');
 });
 
@@ -307,10 +312,10 @@ test('a transaction aborts if it scans too many keys', t => {
     });
   }
   t.is(
-    harness.run(draft => remove(draft, all)),
+    harness.run(draft => remove(draft, fullRange)),
     'rangeTooLarge',
   );
-  const allExist = { ...all, is: '>' as const, number: 0 };
+  const allExist = { ...fullRange, is: '>' as const, number: 0 };
   t.is(
     harness.run(draft => conditions.version.holds(draft, allExist)),
     'rangeTooLarge',
@@ -319,5 +324,5 @@ test('a transaction aborts if it scans too many keys', t => {
     harness.do(draft => remove(draft, { start: key('1'), end: key('2') })),
     { deleted: 20_000 },
   );
-  t.is(read(harness, all, { countOnly: true })?.count, 90_000);
+  t.is(read(harness, fullRange, { countOnly: true })?.count, 90_000);
 });

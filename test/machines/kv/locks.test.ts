@@ -39,20 +39,20 @@ class LockHarness extends MachineHarness {
 
 test('a lock has one holder at a time, and its fencing tokens increase', t => {
   const harness = new LockHarness();
-  const first = harness.tokenFor('x');
-  t.is(harness.tokenFor('x'), first);
+  const firstToken = harness.tokenFor('x');
+  t.is(harness.tokenFor('x'), firstToken);
   t.is(harness.acquire('y'), 'lockHeld');
   harness.revoke(harness.leaseOf('x'));
   const second = harness.tokenFor('y');
-  t.true(second > first);
-  t.is(harness.release(first), 'staleToken');
+  t.true(second > firstToken);
+  t.is(harness.release(firstToken), 'staleToken');
   t.is(
-    harness.run(draft => operations.guard.apply(draft, { lock: 'l', token: first })),
+    harness.run(draft => operations.guard.apply(draft, { lock: 'l', token: firstToken })),
     'staleToken',
   );
   const holds = (token: number) =>
     harness.run(draft => keys.conditions.token.holds(draft, { lock: 'l', token }));
-  t.deepEqual([holds(first), holds(second)], [false, true]);
+  t.deepEqual([holds(firstToken), holds(second)], [false, true]);
   t.not(harness.release(second), 'staleToken');
   t.is(harness.held?.found, undefined);
   t.is(harness.leases.granted.size, 0);
@@ -69,40 +69,40 @@ test('acquiring a lock again as its holder never shortens the lock’s TTL', t =
 
 test('waiters acquire a lock in FIFO order, in the same revision in which it is released', t => {
   const harness = new LockHarness();
-  const first = harness.tokenFor('a');
+  const firstToken = harness.tokenFor('a');
   t.like(harness.acquire('b', 500, true), { token: undefined, ahead: 0 });
   t.like(harness.acquire('c', 500, true), { token: undefined, ahead: 1 });
   t.like(harness.acquire('b', 500, true), { ahead: 0 });
   t.is(harness.held?.found?.waiting, 2);
-  const before = changes.cursor(harness.keys);
-  harness.release(first);
-  t.like(harness.held?.found, { holder: 'b', revision: before + 1, waiting: 1 });
+  const cursorBefore = changes.cursor(harness.keys);
+  harness.release(firstToken);
+  t.like(harness.held?.found, { holder: 'b', revision: cursorBefore + 1, waiting: 1 });
   // Revoke the leases of the holder and of the next waiter together.
-  const revoked = [harness.leaseOf('b'), harness.leaseOf('c')];
+  const revokedLeases = [harness.leaseOf('b'), harness.leaseOf('c')];
   harness.acquire('d', 500, true);
-  harness.do(draft => leases.operations.revoke.apply(draft, { leases: revoked }));
+  harness.do(draft => leases.operations.revoke.apply(draft, { leases: revokedLeases }));
   t.like(harness.held?.found, { holder: 'd', revision: changes.cursor(harness.keys), waiting: 0 });
-  t.true((harness.held?.found?.token ?? 0) > first);
+  t.true((harness.held?.found?.token ?? 0) > firstToken);
 });
 
 test('a waiter that leaves the queue does not acquire the lock', t => {
   const harness = new LockHarness();
-  const first = harness.tokenFor('a');
-  const waiting = harness.acquire('b', 500, true);
-  const ticket = typeof waiting === 'string' ? -1 : (waiting.ticket ?? -1);
+  const firstToken = harness.tokenFor('a');
+  const waiterResult = harness.acquire('b', 500, true);
+  const ticket = typeof waiterResult === 'string' ? -1 : (waiterResult.ticket ?? -1);
   const leave = () => harness.do(draft => operations.leave.apply(draft, { lock: 'l', ticket }));
   t.like(leave(), { hasLeft: true });
   t.like(leave(), { hasLeft: false });
-  harness.release(first);
+  harness.release(firstToken);
   t.is(harness.held?.found, undefined);
   t.is(harness.leases.granted.size, 0);
 });
 
 test('lock changes appear in a watch on the lock key, but not in a watch on all user keys', t => {
   const harness = new LockHarness();
-  const first = harness.tokenFor('a');
+  const firstToken = harness.tokenFor('a');
   harness.acquire('b', 500, true);
-  harness.release(first);
+  harness.release(firstToken);
   const watchChanges = (range: { start: ByteString; end: ByteString }) =>
     changes.after(
       harness.keys,

@@ -140,10 +140,10 @@ function checkAttached(harness: MachineHarness, model: ModelHarness, lease: numb
   const attached = keys.queries.attached.execute?.(harness.keys, query, followerContext);
   const attachedKeys = [...modelKeys].filter(([, key]) => key.lease === lease).map(([key]) => key);
   const locks = [...held].filter(([, lock]) => lock.lease === lease).map(([name]) => name);
-  const waiting = [...waitQueues.values()].flat().filter(waiter => waiter.lease === lease);
+  const leaseWaiters = [...waitQueues.values()].flat().filter(waiter => waiter.lease === lease);
   assert.deepEqual(attached?.keys, attachedKeys.sort(compare));
   assert.deepEqual(attached?.locks, locks.sort(compare));
-  assert.equal(attached?.count, attachedKeys.length + locks.length + waiting.length);
+  assert.equal(attached?.count, attachedKeys.length + locks.length + leaseWaiters.length);
 }
 
 /**

@@ -91,14 +91,14 @@ export const checkAborts = (numRuns: number): string | undefined =>
       const harness = new MachineHarness();
       const model = new ModelHarness();
       for (const steps of first) runOperations(harness, runOnModel(model, steps).operations);
-      const before = harness.capture();
+      const snapshotBefore = harness.capture();
       const { operations } = runOnModel(model, last);
-      const aborted = harness.run(draft => {
+      const abortResult = harness.run(draft => {
         applyAll(draft, operations);
         throw new Aborted('last');
       });
-      assert.equal(typeof aborted, 'string');
-      assert.deepEqual(harness.capture(), before);
+      assert.equal(typeof abortResult, 'string');
+      assert.deepEqual(harness.capture(), snapshotBefore);
     }),
     numRuns,
   );

@@ -11,12 +11,12 @@ import { MachineHarness } from '../machine-harness.ts';
  */
 
 const name = 'a' as ByteString;
-const unbounded: HistoryLimits = { setsMax: 1e9, bytesMax: 1e9, ageMs: 0 };
+const unboundedLimits: HistoryLimits = { setsMax: 1e9, bytesMax: 1e9, ageMs: 0 };
 const writes = 300;
 
 function createHarness(limits: Partial<HistoryLimits>): MachineHarness {
   const harness = new MachineHarness();
-  harness.do(draft => keys.operations.limit.apply(draft, { ...unbounded, ...limits }));
+  harness.do(draft => keys.operations.limit.apply(draft, { ...unboundedLimits, ...limits }));
   return harness;
 }
 
@@ -58,11 +58,11 @@ function checkAgeLimit(): string | undefined {
       harness.do(draft => ({ ended: keys.due.fire(draft, 1000) }));
     }
     const oldest = oldestRevision(harness.keys);
-    const required = createdAtMs.findLastIndex(atMs => atMs <= harness.nowMs - ageMs);
-    if (oldest > Math.max(0, required))
-      return `revision ${required} should be readable, but the oldest is ${oldest}`;
-    const next = createdAtMs[oldest + 1] ?? harness.nowMs;
-    if (next <= harness.nowMs - 1.25 * ageMs)
+    const requiredRevision = createdAtMs.findLastIndex(atMs => atMs <= harness.nowMs - ageMs);
+    if (oldest > Math.max(0, requiredRevision))
+      return `revision ${requiredRevision} should be readable, but the oldest is ${oldest}`;
+    const nextCreatedAtMs = createdAtMs[oldest + 1] ?? harness.nowMs;
+    if (nextCreatedAtMs <= harness.nowMs - 1.25 * ageMs)
       return `revision ${oldest} was retained beyond the age limit`;
     harness.do(put('v'));
     createdAtMs.push(harness.nowMs);

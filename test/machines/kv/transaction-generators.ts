@@ -123,11 +123,11 @@ function toLeaseEndOperation(
   draft: ModelDraft,
   { picks, ...step }: Extract<Step, { kind: 'revoke' | 'expire' }>,
 ): Operation {
-  const granted = getLeases(draft);
-  const picked = picks.map(nth => leaseAt(nth, [...granted.keys()]));
-  if (step.kind === 'revoke') return { op: 'leases.revoke', leases: picked };
-  const expired = picked.map(lease => {
-    const renewals = granted.get(lease)?.renewals ?? 0;
+  const grantedLeases = getLeases(draft);
+  const pickedLeases = picks.map(nth => leaseAt(nth, [...grantedLeases.keys()]));
+  if (step.kind === 'revoke') return { op: 'leases.revoke', leases: pickedLeases };
+  const expired = pickedLeases.map(lease => {
+    const renewals = grantedLeases.get(lease)?.renewals ?? 0;
     return { lease, renewals: step.isStale ? renewals + 1 : renewals };
   });
   return { op: 'leases.expire', leases: expired };

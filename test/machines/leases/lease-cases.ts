@@ -8,7 +8,8 @@ const { grant, expire } = leases.operations;
 
 export const leaseCases: readonly Case[] = [
   {
-    title: 'a proposed lease expiry is ignored if the lease was renewed after the leader checked it',
+    title:
+      'a proposed lease expiry is ignored if the lease was renewed after the leader checked it',
     run: () => {
       const harness = new MachineHarness();
       const { lease } = harness.do(draft => grant.apply(draft, { ttlMs: 1000 }));

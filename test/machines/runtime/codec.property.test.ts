@@ -28,7 +28,7 @@ import {
 } from './generators.ts';
 
 const seeds = fc.nat({ max: 1e6 });
-const all: Readonly<Record<string, readonly NamedCodec[]>> = {
+const codecsByKind: Readonly<Record<string, readonly NamedCodec[]>> = {
   operation: operations,
   answer: operationResults,
   condition: conditions,
@@ -38,7 +38,7 @@ const all: Readonly<Record<string, readonly NamedCodec[]>> = {
   'snapshot row': rows,
 };
 
-for (const [kind, list] of Object.entries(all)) {
+for (const [kind, list] of Object.entries(codecsByKind)) {
   test(`every ${kind} codec accepts only the canonical encoding`, t => {
     t.true(list.length >= 2);
     for (const { name, shape } of list) {

@@ -12,7 +12,7 @@ import { createLog, hour, idempotencyKey, minute, resultBytes } from './state-fi
 
 test('an idempotency key deduplicates every kind of write, across sessions and snapshots', t => {
   const log = createLog();
-  const other = log.session;
+  const otherSession = log.session;
   log.open();
   log.do(putKey('held', 'x'));
   const writes = {
@@ -43,11 +43,15 @@ test('an idempotency key deduplicates every kind of write, across sessions and s
   for (const [name, success] of Object.entries(writes)) {
     sequence += 1;
     const item = { sequence, named: idempotencyKey(name), transaction: { success } };
-    const [retry] = log.entry([item], { session: other });
+    const [retry] = log.entry([item], { session: otherSession });
     t.deepEqual(retry?.result, { ...first.get(name), isReplay: true } as never, name);
     t.false(retry?.hadEffect);
-    const changed = { ...item, sequence: sequence + 100, named: idempotencyKey(name, 'f2') };
-    const [reused] = log.entry([changed], { session: other });
+    const conflictingItem = {
+      ...item,
+      sequence: sequence + 100,
+      named: idempotencyKey(name, 'f2'),
+    };
+    const [reused] = log.entry([conflictingItem], { session: otherSession });
     t.like(reused, { result: { type: 'keyReused' }, hadEffect: false });
   }
   t.is(log.state.states, states);

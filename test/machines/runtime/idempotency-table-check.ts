@@ -47,7 +47,7 @@ type Step = typeof step extends fc.Arbitrary<infer T> ? T : never;
 /** An idempotency table paired with a Map of its expected contents. */
 class TableWithModel {
   #table = new IdempotencyTable();
-  readonly #expected = new Map<string, ExpectedRecord>();
+  readonly #expectedRecords = new Map<string, ExpectedRecord>();
   #added = 0;
   #at = { term: 1, index: 0, atMs: 1000 };
 
@@ -73,7 +73,7 @@ class TableWithModel {
   }
 
   differences(): string[] {
-    return differences(this.#table, this.#expected);
+    return differences(this.#table, this.#expectedRecords);
   }
 
   #add(resultBytes: number): void {
@@ -83,13 +83,13 @@ class TableWithModel {
     const answer = String(number).padEnd(resultBytes, '.');
     const record = { ...this.#at, answer: Buffer.from(answer) };
     this.#table.add(`key ${number}`, `use ${number}`, record);
-    this.#expected.set(`key ${number}`, { fingerprint: `use ${number}`, ...record, answer });
+    this.#expectedRecords.set(`key ${number}`, { fingerprint: `use ${number}`, ...record, answer });
   }
 
   #drop(): void {
     this.#table.dropOldest();
-    const [key] = this.#expected.keys();
-    if (key !== undefined) this.#expected.delete(key);
+    const [key] = this.#expectedRecords.keys();
+    if (key !== undefined) this.#expectedRecords.delete(key);
   }
 }
 

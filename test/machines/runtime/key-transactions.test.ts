@@ -60,8 +60,10 @@ test('acquiring a lock again as its holder keeps the fencing token and never sho
 
 test('binary keys and values survive a snapshot unchanged', t => {
   const log = createLog();
-  const all = toByteString(Uint8Array.from({ length: 256 }, (_, byte) => (byte + 1) % 256));
-  log.do({ ...putKey('', ''), key: all, value: all } as never);
+  const allByteValues = toByteString(
+    Uint8Array.from({ length: 256 }, (_, byte) => (byte + 1) % 256),
+  );
+  log.do({ ...putKey('', ''), key: allByteValues, value: allByteValues } as never);
   log.restart();
-  t.is(log.keys.keys.get(all)?.value, all);
+  t.is(log.keys.keys.get(allByteValues)?.value, allByteValues);
 });

@@ -37,12 +37,12 @@ function runTerm(
   before: readonly TimedEntry[],
   { lacks, startsAt, proposals }: Leader,
 ): TimedEntry[] {
-  const retained = before.slice(0, Math.max(0, before.length - lacks));
-  const terms = retained.map(({ entry }) => entry.term);
+  const retainedEntries = before.slice(0, Math.max(0, before.length - lacks));
+  const terms = retainedEntries.map(({ entry }) => entry.term);
   const term = before.at(-1)?.entry.term ?? 0;
-  const wallMs = retained.at(-1)?.entry.wallMs ?? 1;
+  const wallMs = retainedEntries.at(-1)?.entry.wallMs ?? 1;
   const server = replica({ term, terms, wallMs });
-  const timedEntries = [...retained];
+  const timedEntries = [...retainedEntries];
   makeLeader(server, startsAt);
   const [noop] = server.log.tail.slice(-1);
   if (noop !== undefined) timedEntries.push({ entry: noop, atMs: startsAt });
@@ -80,9 +80,9 @@ function findTimeMismatch(timedEntries: readonly TimedEntry[]): string | undefin
 export function checkLogTime(runs: number): string | undefined {
   let failure: string | undefined;
   const property = fc.property(fc.array(leader, { maxLength: 6 }), leaders => {
-    const found = findTimeMismatch(leaders.reduce<readonly TimedEntry[]>(runTerm, []));
-    failure = found ?? failure;
-    return found === undefined;
+    const mismatch = findTimeMismatch(leaders.reduce<readonly TimedEntry[]>(runTerm, []));
+    failure = mismatch ?? failure;
+    return mismatch === undefined;
   });
   const { failed, errorInstance } = fc.check(property, { numRuns: runs });
   return failed ? (failure ?? String(errorInstance)) : undefined;

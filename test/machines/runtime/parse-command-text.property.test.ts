@@ -150,16 +150,16 @@ test('a logs.txt TXN line written by version 0.1 is parsed into the current tran
 
 test('the logs.txt parser drops lock conditions and writes of leased keys, and keeps the other writes', t => {
   const guard = { op: 'keys.guard', lock: 'l', token: 7 } as const;
-  const token = { on: 'keys.token', lock: 'l', token: 7 } as const;
+  const tokenCondition = { on: 'keys.token', lock: 'l', token: 7 } as const;
   const leasedPut = { ...putKey('gone', 'with its lease'), lease: 3 } as Operation;
   const transaction = {
-    compare: [token],
+    compare: [tokenCondition],
     success: [guard, putKey('a', '1'), leasedPut],
     failure: [],
   };
   const read = parseCommandLine(`${formatTransaction(transaction)} 3`);
-  const plain = { compare: [], success: [putKey('a', '1')], failure: [] };
-  t.deepEqual(read, { type: 'transact', transaction: plain });
+  const plainTransaction = { compare: [], success: [putKey('a', '1')], failure: [] };
+  t.deepEqual(read, { type: 'transact', transaction: plainTransaction });
 });
 
 test('the logs.txt parser skips lines that need no replay and rejects malformed lines', t => {

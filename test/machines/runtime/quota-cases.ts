@@ -269,7 +269,8 @@ export const quotaCases: readonly Case[] = [
     },
   },
   {
-    title: 'cached results of abandoned sessions are evicted, and a retry of an evicted request is not applied again',
+    title:
+      'cached results of abandoned sessions are evicted, and a retry of an evicted request is not applied again',
     run: () => {
       const log = new QuotaLog().setQuota(100_000);
       const { session } = log;

@@ -55,10 +55,12 @@ test('a request whose sequence number appears twice in one log entry is applied 
 test('an aborted transaction does not affect the other transactions in its entry', t => {
   const log = createLog();
   log.do(putKey('text', 'x'));
-  const aborted = { success: [putKey('trace', '1'), append('lost'), incrementKey('text', 1)] };
+  const abortingTransaction = {
+    success: [putKey('trace', '1'), append('lost'), incrementKey('text', 1)],
+  };
   const outcomes = log.entry([
     { sequence: 11, transaction: { success: [incrementKey('n', 1), append('a')] } },
-    { sequence: 12, transaction: aborted },
+    { sequence: 12, transaction: abortingTransaction },
     { sequence: 13, transaction: { success: [incrementKey('n', 1), append('b')] } },
   ]);
   t.deepEqual(
@@ -107,8 +109,8 @@ test('a comparison over too many keys aborts the transaction without crashing th
   for (let count = 0; count < 101; count += 1) {
     log.do(...Array.from({ length: 1000 }, (_, index) => putKey(`k${count}/${index}`, 'x')));
   }
-  const all = { start: encodeUtf8('k'), end: encodeUtf8('l') };
-  const compare = [{ on: 'keys.version', ...all, is: '=', number: 1 } as const];
+  const keyRange = { start: encodeUtf8('k'), end: encodeUtf8('l') };
+  const compare = [{ on: 'keys.version', ...keyRange, is: '=', number: 1 } as const];
   const { appliedIndex } = log.state;
   t.deepEqual(log.transact({ compare, success: [append('a')] }), {
     type: 'aborted',
@@ -156,7 +158,7 @@ test('an unreadable entry throws UnreadableEntry and leaves the state unchanged'
   const log = createLog();
   const before = serializeState(log.state);
   const unknownOperation = Buffer.from([4, 1, 1, 1, 1, 0, 0, 1, 0xff, 0x7f, 0, 0]);
-  const unreadable = {
+  const unreadablePayloads = {
     'a transaction with an unknown operation': unknownOperation,
     nothing: new Uint8Array(0),
     'a command of an unknown kind': Buffer.of(9, 1),
@@ -169,7 +171,7 @@ test('an unreadable entry throws UnreadableEntry and leaves the state unchanged'
       Buffer.of(0),
     ]),
   };
-  for (const [label, payload] of Object.entries(unreadable)) {
+  for (const [label, payload] of Object.entries(unreadablePayloads)) {
     const error = t.throws(() => log.apply(payload), { instanceOf: UnreadableEntry }, label);
     t.regex(error?.message ?? '', /^cannot apply log entry 2: this version supports/);
     t.regex(error?.message ?? '', /; start a newer version here$/);
@@ -228,8 +230,8 @@ test('each lock acquisition gets a higher fencing token, even within one log ent
     tokens,
     [...tokens].sort((a, b) => a - b),
   );
-  const held = tokens[0] ?? 0;
-  const success = [{ op: 'keys.release', lock: 'a' as never, token: held } as const];
+  const heldToken = tokens[0] ?? 0;
+  const success = [{ op: 'keys.release', lock: 'a' as never, token: heldToken } as const];
   const outcomes = log.entry([
     { sequence: 50, transaction: { success } },
     { sequence: 51, transaction: { success: [acquire('a', 'y')] } },

@@ -71,9 +71,9 @@ test('a state restored from a backup round-trips through a snapshot', t => {
   log.do(putKey('a', '1'), acquire('l', 'x'));
   log.transact({ success: [incrementKey('n', 1)] }, { key: 'order', fingerprint: 'f' });
   log.state = createRestoredState(log.state, restoreBaseIndex(log.state.appliedIndex));
-  const before = captureRecords(log.state);
+  const recordsBefore = captureRecords(log.state);
   log.restart();
-  t.deepEqual(captureRecords(log.state), before);
+  t.deepEqual(captureRecords(log.state), recordsBefore);
   log.open();
   const again = log.transact(
     { success: [incrementKey('n', 1)] },

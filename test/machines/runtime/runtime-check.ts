@@ -182,9 +182,9 @@ export function checkRuntime(runs: number): string | undefined {
   const property = fc.property(steps, plan => {
     const pair = new RuntimeWithModel();
     for (const action of plan) {
-      const found = pair.run(action);
-      if (found === undefined) continue;
-      failure = found;
+      const mismatch = pair.run(action);
+      if (mismatch === undefined) continue;
+      failure = mismatch;
       return false;
     }
     return true;

@@ -92,8 +92,8 @@ export class RuntimeModel {
     if (session === undefined || item.sequence < session.floor) {
       return { result: { type: 'sessionExpired' }, hadEffect: false };
     }
-    const earlier = session.answers.get(item.sequence);
-    if (earlier !== undefined) return { result: earlier, hadEffect: false };
+    const cachedResult = session.answers.get(item.sequence);
+    if (cachedResult !== undefined) return { result: cachedResult, hadEffect: false };
     const outcome = this.#applyIdempotently(entry, item, bytes);
     session.answers.set(item.sequence, outcome.result);
     return outcome;
@@ -107,9 +107,9 @@ export class RuntimeModel {
     if (idempotency === undefined) return this.#execute(entry, transaction.success);
     const { key, fingerprint } = idempotency;
     const { bytesPerUse, maxBytes, retentionMinMs, lifetimeMs } = this.#limits;
-    const ageOf = ({ ms }: IdempotencyRecord): number => this.nowMs - ms;
+    const getAgeMs = ({ ms }: IdempotencyRecord): number => this.nowMs - ms;
     for (const [old, record] of this.#records)
-      if (ageOf(record) >= lifetimeMs) this.#records.delete(old);
+      if (getAgeMs(record) >= lifetimeMs) this.#records.delete(old);
     const record = this.#records.get(key);
     if (record !== undefined) {
       if (record.fingerprint !== fingerprint) return reject('keyReused');
@@ -125,9 +125,9 @@ export class RuntimeModel {
     const { result, hadEffect } = this.#execute(entry, transaction.success);
     if (!hadEffect) return { result, hadEffect };
     const at = { term: entry.term, index: entry.index };
-    const created = { fingerprint, answer: result, bytes, at, ms: this.nowMs };
-    this.#records.set(key, created);
-    return { result: this.#toResult(created, false), hadEffect };
+    const newRecord = { fingerprint, answer: result, bytes, at, ms: this.nowMs };
+    this.#records.set(key, newRecord);
+    return { result: this.#toResult(newRecord, false), hadEffect };
   }
 
   #toResult({ answer, at }: IdempotencyRecord, isReplay: boolean): object {
@@ -138,7 +138,7 @@ export class RuntimeModel {
   }
 
   #execute(entry: ModelEntry, operations: readonly Operation[]): Outcome {
-    const before = structuredClone(this.store);
+    const storeBefore = structuredClone(this.store);
     const revision = this.store.revision + 1;
     const answers: object[] = [];
     try {
@@ -146,7 +146,7 @@ export class RuntimeModel {
         answers.push({ op: item.op, ...this.#applyOperation(entry, item) });
     } catch (error) {
       if (!(error instanceof Aborted)) throw error;
-      this.store = before;
+      this.store = storeBefore;
       const result = { type: 'aborted', place: answers.length, reason: error.message };
       return { result, hadEffect: false };
     }

@@ -171,17 +171,17 @@ test('StateBuilder throws UnknownKind for an unknown machine or section', t => {
 test('StateBuilder requires exactly one header record', t => {
   const [head, ...rest] = captureRecords(createFilledLog().state);
   t.truthy(head);
-  const building = (records: readonly (Uint8Array | undefined)[]) => () => {
+  const deferBuild = (records: readonly (Uint8Array | undefined)[]) => () => {
     const builder = new StateBuilder();
     for (const record of records) if (record !== undefined) builder.add(record);
     return builder.finish();
   };
-  t.throws(building(rest), {
+  t.throws(deferBuild(rest), {
     instanceOf: MalformedBytes,
     message: 'the snapshot must contain exactly one state header',
   });
-  t.throws(building([head, head, ...rest]), { instanceOf: MalformedBytes });
-  t.notThrows(building([...rest, head]));
+  t.throws(deferBuild([head, head, ...rest]), { instanceOf: MalformedBytes });
+  t.notThrows(deferBuild([...rest, head]));
 });
 
 test('StateBuilder rejects an idempotency page with an inconsistent length', t => {
@@ -189,21 +189,21 @@ test('StateBuilder rejects an idempotency page with an inconsistent length', t =
     bytes => bytes[0] === 0 && Buffer.from(bytes.subarray(2, 6)).toString() === 'uses',
   );
   if (record === undefined) return t.fail();
-  let refused = 0;
+  let rejectedCount = 0;
   for (let index = 0; index < record.length; index += 1) {
-    const flipped = Buffer.from(record);
-    flipped[index] = (flipped[index] ?? 0) ^ 1;
+    const corruptedRecord = Buffer.from(record);
+    corruptedRecord[index] = (corruptedRecord[index] ?? 0) ^ 1;
     const builder = new StateBuilder();
     try {
       builder.add(captureRecords(createFilledLog().state)[0] ?? Buffer.alloc(0));
-      builder.add(flipped);
+      builder.add(corruptedRecord);
       builder.finish();
     } catch (error) {
       if (!(error instanceof MalformedBytes)) throw error;
-      refused += 1;
+      rejectedCount += 1;
     }
   }
-  t.true(refused >= 5);
+  t.true(rejectedCount >= 5);
 });
 
 test('keys can be counted from snapshot record headers', t => {
@@ -234,11 +234,11 @@ test('a snapshot omits machines above the feature level of the cluster', t => {
   const codesAt = (level: number): ReadonlySet<number> =>
     new Set(captureRecords({ ...createReplicatedState(), level }).map(([code = 0]) => code));
   // Consider only machines that write records even when they are unused.
-  const newer = machines.filter(
+  const newerMachines = machines.filter(
     ({ code, since }) => since > 1 && codesAt(supportedLevel).has(code),
   );
-  t.true(newer.length > 0);
-  for (const { name, code, since } of newer) t.false(codesAt(since - 1).has(code), name);
+  t.true(newerMachines.length > 0);
+  for (const { name, code, since } of newerMachines) t.false(codesAt(since - 1).has(code), name);
 });
 
 test('StateBuilder reports the feature level of a snapshot after reading its first record', t => {

@@ -9,14 +9,14 @@ const dates = (times: readonly number[]): string[] =>
 
 test('a daily schedule fires exactly once per day across DST changes', t => {
   const early = cron('30 2 * * *', 'Europe/Rome');
-  const between = (from: string, to: string): string[] => {
+  const listOccurrencesBetween = (from: string, to: string): string[] => {
     const span = { throughMs: at(from), nowMs: at(to) };
     return dates(occurrencesBetween(early, span, 10, cronCalendar));
   };
   // On 29 March the clock skips from 02:00 to 03:00. On 25 October, 02:30 occurs twice.
-  const march = between('2026-03-28T00:00:00Z', '2026-03-31T00:00:00Z');
+  const march = listOccurrencesBetween('2026-03-28T00:00:00Z', '2026-03-31T00:00:00Z');
   t.deepEqual(march, ['2026-03-28T01:30:00', '2026-03-29T01:00:00', '2026-03-30T00:30:00']);
-  const october = between('2026-10-24T00:00:00Z', '2026-10-27T00:00:00Z');
+  const october = listOccurrencesBetween('2026-10-24T00:00:00Z', '2026-10-27T00:00:00Z');
   t.is(october.length, 3);
 });
 

@@ -76,10 +76,12 @@ export function checkRebalancing({ services, moves, loads }: (typeof unevenLoads
     }
   }
   const reasons = Array.from(state().decisions.entries(), ([, { why }]) => why);
-  const moved = reasons.filter(why => why.includes('has load')).length;
+  const moveCount = reasons.filter(why => why.includes('has load')).length;
   return (
     failure ??
-    (moved === moves ? undefined : `expected ${moves} moves, got ${moved}: ${reasons.join('; ')}`)
+    (moveCount === moves
+      ? undefined
+      : `expected ${moves} moves, got ${moveCount}: ${reasons.join('; ')}`)
   );
 }
 

@@ -8,7 +8,7 @@ const newVersion = { content: encodeUtf8('{"is": "other"}') };
 /**
  * Resource needs of a large instance. Each node has 1000 MiB, so it fits only one such instance.
  */
-const large = { needs: { cpuMille: 0, memoryMib: 600 } };
+const largeUnit = { needs: { cpuMille: 0, memoryMib: 600 } };
 
 const getState = (log: ServicesHarness, { id }: Pick<Instance, 'id'>): string | undefined =>
   log.instances.find(instance => instance.id === id)?.state;
@@ -29,7 +29,8 @@ function deployHealthy(servers: readonly string[], overrides = {}) {
 /** Rolling updates with rollbacks, failures or limited capacity. */
 export const updateCases: readonly Case[] = [
   {
-    title: 'rolling back a service update stops the new instance that is starting and keeps the old instance',
+    title:
+      'rolling back a service update stops the new instance that is starting and keeps the old instance',
     run: () => {
       const { log, instance } = deployHealthy(['n0', 'n1']);
       log.deploy(1, 'shop', newVersion);
@@ -45,9 +46,9 @@ export const updateCases: readonly Case[] = [
     title:
       'an instance shows why its replacement is blocked until the update or drain is cancelled',
     run: () => {
-      const { log } = deployHealthy(['n0'], large);
+      const { log } = deployHealthy(['n0'], largeUnit);
       const getMessage = (): string => decodeUtf8(log.instances[0]?.message ?? encodeUtf8(''));
-      log.deploy(1, 'shop', { ...large, ...newVersion });
+      log.deploy(1, 'shop', { ...largeUnit, ...newVersion });
       assert.equal(getMessage(), 'n0: of its 1000 MiB too much is taken');
       log.rollBack();
       assert.equal(getMessage(), '');
@@ -76,11 +77,12 @@ export const updateCases: readonly Case[] = [
     },
   },
   {
-    title: 'a service replica that is waiting for a node does not block the update of the other replicas',
+    title:
+      'a service replica that is waiting for a node does not block the update of the other replicas',
     run: () => {
       const log = new ServicesHarness();
       log.renewNodes(['n0', 'n1', 'n2']);
-      log.deploy(3, 'shop', { ...large, order: 'stopFirst' });
+      log.deploy(3, 'shop', { ...largeUnit, order: 'stopFirst' });
       const reportAll = (is: 'healthy' | 'ended', state: Instance['state']): void => {
         for (const instance of log.instances.filter(candidate => candidate.state === state)) {
           log.report(is, '', 'shop', instance);
@@ -89,7 +91,7 @@ export const updateCases: readonly Case[] = [
       reportAll('healthy', 'starting');
       log.leave(log.instances[0]?.node ?? '');
       assert.equal(log.instances[0]?.state, 'pending');
-      log.deploy(3, 'shop', { ...large, ...newVersion, order: 'stopFirst' });
+      log.deploy(3, 'shop', { ...largeUnit, ...newVersion, order: 'stopFirst' });
       for (const _ of ['the first', 'the second']) {
         assert.equal(countInState(log, 'stopping'), 1);
         reportAll('ended', 'stopping');
@@ -100,9 +102,9 @@ export const updateCases: readonly Case[] = [
   {
     title: 'the memory reserved by an instance is released only when it exits',
     run: () => {
-      const { log } = deployHealthy(['n0'], large);
+      const { log } = deployHealthy(['n0'], largeUnit);
       log.remove();
-      log.deploy(1, 'blog', large);
+      log.deploy(1, 'blog', largeUnit);
       assert.equal(countInState(log, 'pending'), 1);
       log.report('ended');
       assert.equal(countInState(log, 'starting'), 1);

@@ -23,7 +23,7 @@ function deployDatabases(): ServicesHarness {
 /** Checks that a restart keeps each instance on its node. */
 export function checkRestartPlacement(): string | undefined {
   const log = deployDatabases();
-  const before = formatNodes(log.instances);
+  const nodesBefore = formatNodes(log.instances);
   log.restartDeployment();
   for (let step = 0; step < 4; step += 1) {
     for (const instance of log.instances) {
@@ -31,19 +31,23 @@ export function checkRestartPlacement(): string | undefined {
       if (instance.state === 'starting') log.report('healthy', '', 'shop', instance);
     }
   }
-  const after = formatNodes(log.instances);
-  return after === before ? undefined : `the instances moved from ${before} to ${after}`;
+  const nodesAfter = formatNodes(log.instances);
+  return nodesAfter === nodesBefore
+    ? undefined
+    : `the instances moved from ${nodesBefore} to ${nodesAfter}`;
 }
 
 /** Checks that instances fenced during a brief outage restart on the same nodes. */
 export function checkOutagePlacement(): string | undefined {
   const log = deployDatabases();
-  const before = formatNodes(log.instances);
+  const nodesBefore = formatNodes(log.instances);
   log.report('givenUp');
   log.wallMs += 2500;
   log.renewNodes(servers);
-  const after = formatNodes(log.instances.filter(({ state }) => state === 'starting'));
-  return after === before ? undefined : `the instances moved from ${before} to ${after}`;
+  const nodesAfter = formatNodes(log.instances.filter(({ state }) => state === 'starting'));
+  return nodesAfter === nodesBefore
+    ? undefined
+    : `the instances moved from ${nodesBefore} to ${nodesAfter}`;
 }
 
 /** Checks that an instance is rescheduled immediately when its agent leaves. */

@@ -15,4 +15,5 @@ test('services with volumes restart on the same nodes after a few seconds withou
 test('services with volumes are rescheduled immediately when their agent leaves', t =>
   t.is(checkAgentLeave(), undefined));
 
-test('draining a node completes even while another replica of the service is failing', t => t.is(checkDrain(), undefined));
+test('draining a node completes even while another replica of the service is failing', t =>
+  t.is(checkDrain(), undefined));

@@ -94,9 +94,9 @@ class AgentHarness {
     const endMs = this.nowMs + ms;
     while (this.nowMs < endMs) {
       this.nowMs += 100;
-      const due = this.#timers.filter(({ atMs }) => atMs <= this.nowMs);
+      const dueTimers = this.#timers.filter(({ atMs }) => atMs <= this.nowMs);
       this.#timers = this.#timers.filter(({ atMs }) => atMs > this.nowMs);
-      for (const { run } of due) run();
+      for (const { run } of dueTimers) run();
       await turnOfTheOthers();
     }
   }
@@ -117,8 +117,7 @@ class AgentHarness {
 /** Test cases for the agent's reconciliation, lease expiry and shutdown. */
 export const agentCases: readonly Case[] = [
   {
-    title:
-      'the agent does not start instances that were assigned to its node before it registered',
+    title: 'the agent does not start instances that were assigned to its node before it registered',
     run: async () => {
       const harness = new AgentHarness();
       harness.assign(instance(5, 'starting'), instance(6, 'running'), instance(12, 'starting'));

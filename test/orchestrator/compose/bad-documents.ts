@@ -44,8 +44,8 @@ const unparsable: readonly BadDocument[] = [
     document(
       'a: &a [x,x,x,x,x,x,x,x,x]',
       ...'bcdefg'.split('').map((name, index) => {
-        const before = `*${'abcdef'[index]}`;
-        return `${name}: &${name} [${Array(9).fill(before).join(',')}]`;
+        const previousAlias = `*${'abcdef'[index]}`;
+        return `${name}: &${name} [${Array(9).fill(previousAlias).join(',')}]`;
       }),
     ),
     /cannot resolve an alias/,
@@ -58,7 +58,7 @@ const unparsable: readonly BadDocument[] = [
   [`a: "${'x'.repeat(1024 * 1024)}"`, /larger than 1024 KiB/],
 ];
 
-const invalid: readonly BadDocument[] = [
+const invalidDocuments: readonly BadDocument[] = [
   ['5', /the document is 5, expected an object/],
   ['[]', /the document is an array/],
   ['services: {web: {command: x}}', /"ServiceType" is missing, expected "Docker", "Process"/],
@@ -164,7 +164,7 @@ const invalid: readonly BadDocument[] = [
 ];
 
 /** Keys that are refused regardless of the server configuration. */
-const refused: readonly BadDocument[] = (
+const refusedDocuments: readonly BadDocument[] = (
   [
     ['privileged: true', 'no privileges'],
     ['cap_add: [SYS_ADMIN]', 'no privileges'],
@@ -182,4 +182,8 @@ const refused: readonly BadDocument[] = (
   ] as const
 ).map(([line, rule]) => [container(line), new RegExp(`which violates the rule "${rule}"`)]);
 
-export const badDocuments: readonly BadDocument[] = [...unparsable, ...invalid, ...refused];
+export const badDocuments: readonly BadDocument[] = [
+  ...unparsable,
+  ...invalidDocuments,
+  ...refusedDocuments,
+];

@@ -33,7 +33,7 @@ test('each invalid compose file is rejected with a one-line message giving locat
 });
 
 test('short and long Compose syntax produce the same deployment', t => {
-  const short = read(`ServiceType: Docker
+  const shortForm = read(`ServiceType: Docker
 
 services:
   web:
@@ -56,7 +56,7 @@ volumes: {data: }
 networks: {front: }
 secrets: {key: {file: /etc/key}}
 `);
-  const long = read(
+  const longForm = read(
     JSON.stringify({
       ServiceType: 'Docker',
       services: {
@@ -93,8 +93,8 @@ secrets: {key: {file: /etc/key}}
       secrets: { key: { file: '/etc/key' } },
     }),
   );
-  t.deepEqual(short.units, long.units);
-  const [unit] = short.units;
+  t.deepEqual(shortForm.units, longForm.units);
+  const [unit] = shortForm.units;
   t.like(unit, { name: 'web', services: ['web', 'db'], driver: 'docker', order: 'stopFirst' });
   t.like(unit, { restart: 'never', needs: { cpuMille: 500, memoryMib: 64 } });
   t.deepEqual(

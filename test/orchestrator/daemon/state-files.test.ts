@@ -25,9 +25,9 @@ test("overwrite() replaces a file's content without shrinking the file", t => {
     t.deepEqual(JSON.parse(readFileSync(path, 'utf8')), { lease });
     t.is(statSync(path).size, size);
   }
-  const long = JSON.stringify('ü'.repeat(size));
-  overwrite(path, long);
-  t.is(readFileSync(path, 'utf8'), long);
+  const longJson = JSON.stringify('ü'.repeat(size));
+  overwrite(path, longJson);
+  t.is(readFileSync(path, 'utf8'), longJson);
   overwrite(path, '3');
   t.is(JSON.parse(readFileSync(path, 'utf8')), 3);
 });

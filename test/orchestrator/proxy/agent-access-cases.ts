@@ -75,32 +75,32 @@ export const agentAccessCases: readonly Case[] = [
   }),
   agentCase('the shared token works until the mode becomes require', 'off', async agent => {
     const { follow, tunnel, overTls, setMode, token } = agent;
-    const old = await tunnel();
+    const plaintextTunnel = await tunnel();
     setMode('accept');
     await assertEchoes(await tunnel());
     await assert.rejects(tunnel(undefined, { token: 'wrong' }));
     assert.equal((await follow(undefined, undefined, { token })).statusCode, 403);
     const responses = [await follow(undefined, token), await follow(overTls())];
     for (const { statusCode } of responses) assert.equal(statusCode, 200);
-    const certified = await tunnel(overTls(n1));
-    const shared = [old, await tunnel(overTls()), ...responses];
+    const mutualTlsTunnel = await tunnel(overTls(n1));
+    const shared = [plaintextTunnel, await tunnel(overTls()), ...responses];
     setMode('require');
     await Promise.all(shared.map(assertEnds));
-    await assertEchoes(certified);
+    await assertEchoes(mutualTlsTunnel);
   }),
   agentCase('an agent follows changes of its certificate and CAs', 'require', async agent => {
     const { files, credentials, tunnel, overTls } = agent;
     const oldCaller = overTls(n1);
-    const next = await CertificateAuthority.create('next');
-    writeFileSync(files.caFile, next.pem);
+    const nextCa = await CertificateAuthority.create('next');
+    writeFileSync(files.caFile, nextCa.pem);
     for (const name of ['n0', 'n1']) {
-      const { cert, key } = await next.issue({ kind: 'server', name });
+      const { cert, key } = await nextCa.issue({ kind: 'server', name });
       writeFileSync(`${files.directory}/servers/${name}.pem`, cert);
       writeFileSync(`${files.directory}/servers/${name}.key`, key);
     }
     credentials.reload();
     await assertEchoes(await tunnel(overTls(n1)));
-    const tls = oldCaller.tls && { ...oldCaller.tls, ca: next.pem };
+    const tls = oldCaller.tls && { ...oldCaller.tls, ca: nextCa.pem };
     await assert.rejects(tunnel({ ...oldCaller, tls }), /not signed by a trusted CA/);
   }),
   agentCase("the deployment port needs a user's token", 'require', async agent => {

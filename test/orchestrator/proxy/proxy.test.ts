@@ -15,7 +15,7 @@ import { until } from '../../fixtures/until.ts';
 /* Tests published ports and tunnels through other agents. */
 
 const host = '127.0.0.1';
-const large = Buffer.alloc(8 * 1024 * 1024, 'x');
+const largePayload = Buffer.alloc(8 * 1024 * 1024, 'x');
 
 /** Starts a server that waits for end of input, then replies with its name and that input. */
 async function startService(t: ExecutionContext, name: string): Promise<string> {
@@ -64,7 +64,7 @@ test('the proxy balances connections, skips a dead instance and loses no data', 
   await until('the port is open', () => ports.listensOn.includes(port));
   const responses = [await exchange(port, ''), await exchange(port, ''), await exchange(port, '')];
   t.deepEqual(new Set(responses), new Set(['one', 'two']));
-  t.is((await exchange(port, large)).length, 'one'.length + large.length);
+  t.is((await exchange(port, largePayload)).length, 'one'.length + largePayload.length);
 });
 
 test('the proxy holds a connection until an instance is available, and does not bind disallowed addresses', async t => {
@@ -83,13 +83,13 @@ test('the proxy holds a connection until an instance is available, and does not 
 });
 
 test('the proxy binds a busy port once it becomes free, and releases it when the port is no longer published', async t => {
-  const other = createServer();
-  const { port } = { port: Number((await listen(t, other)).split(':')[1]) };
+  const otherServer = createServer();
+  const { port } = { port: Number((await listen(t, otherServer)).split(':')[1]) };
   const ports = publish(t);
   ports.setRoutes([{ place: { host, port }, targets: [] }]);
   await new Promise(resolve => setTimeout(resolve, 50));
   t.deepEqual(ports.listensOn, []);
-  other.close();
+  otherServer.close();
   await until('the port is taken over', () => ports.listensOn.includes(port));
   ports.setRoutes([]);
   t.deepEqual(ports.listensOn, []);
@@ -101,18 +101,18 @@ test('an agent tunnels only to its own instances, and only with a valid token', 
   const [own, foreign] = [await startService(t, 'own '), await startService(t, 'foreign ')];
   const logs = new InstanceLogs(folder);
   const isLocalInstance = (address: string): boolean => address === own;
-  const unused = async () => t.fail('security is off');
+  const failIfCalled = async () => t.fail('security is off');
   const security = {
     credentials: new CredentialStore({}),
-    authorizeLogs: unused,
-    listRevokedSerials: unused,
+    authorizeLogs: failIfCalled,
+    listRevokedSerials: failIfCalled,
   };
   const server = await AgentServer.start({ host: '0.0.0.0', logs, isLocalInstance, security });
   t.teardown(() => server.close());
   const endpoint = { ...server.endpoint, node: 'n0' };
   const socket = await dial({ address: own, door: endpoint });
-  socket.end(large);
-  t.is((await readAll(socket)).length, 'own '.length + large.length);
+  socket.end(largePayload);
+  t.is((await readAll(socket)).length, 'own '.length + largePayload.length);
   await t.throwsAsync(dial({ address: foreign, door: endpoint }), { message: /refused a tunnel/ });
   const wrongToken = { ...endpoint, token: 'guessed' };
   await t.throwsAsync(dial({ address: own, door: wrongToken }), { message: /refused a tunnel/ });

@@ -31,7 +31,7 @@ for (const transport of ['http', 'grpc']) {
       );
       const access = { token: user.token, ca: security.ca };
       const queue = new Queue<number>(cluster, transport, access);
-      const other = new Queue(cluster, 'other', access);
+      const otherQueue = new Queue(cluster, 'other', access);
       const events = new QueueEvents(cluster, transport, access);
       const block = (ms: number) =>
         Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
@@ -40,7 +40,7 @@ for (const transport of ['http', 'grpc']) {
         leaseMs,
       });
       worker.on('blocked', () => undefined);
-      for (const resource of [queue, other, events, worker])
+      for (const resource of [queue, otherQueue, events, worker])
         t.teardown(async () => await resource.close());
       const done: string[] = [];
       events.on('done', ({ id }) => done.push(id));
@@ -51,7 +51,7 @@ for (const transport of ['http', 'grpc']) {
       // The handler blocks the event loop, so only the renewal thread can keep the lease.
       const { id } = await queue.add('slow', leaseMs + 1000, { maxAttempts: 1 });
       t.like(await queue.finished(id), { state: 'done' });
-      await t.throwsAsync(other.add('any', 0), { code: 'permissionDenied' });
+      await t.throwsAsync(otherQueue.add('any', 0), { code: 'permissionDenied' });
       const errors = Promise.all([once(events, 'error'), once(worker, 'error')]);
       await gateway.revoke(user);
       for (const [error] of await errors) t.like(error, { code: 'unauthenticated' });
@@ -66,17 +66,17 @@ test('wrong credentials for a gateway fail with their cause and never quote the 
   const plainUrl = url.replace('https', 'http');
   const add = async (address: string, options: object) =>
     await new Queue(address, 'q', options).add('any', 0);
-  const foreign = (await CertificateAuthority.create('foreign')).pem;
-  const mistakes = [
+  const untrustedCa = (await CertificateAuthority.create('foreign')).pem;
+  const failureCases = [
     [url, { ca }, 'unauthenticated', /no token/],
     [url, { token }, 'refused', /trusted CA/],
-    [url, { token, ca: foreign }, 'refused', /trusted CA/],
+    [url, { token, ca: untrustedCa }, 'refused', /trusted CA/],
     [url, { token, ca: security.caFile }, 'invalidArgument', /content of ca.pem/],
     [url, { token: `${token}x`, ca }, 'invalidArgument', /malformed/],
     [plainUrl, { token }, 'invalidArgument', /https/],
     [plainUrl, {}, 'refused', /requires TLS/],
   ] as const;
-  for (const [address, options, code, message] of mistakes) {
+  for (const [address, options, code, message] of failureCases) {
     const error = await t.throwsAsync(add(address, options), { code, message });
     t.false(error.message.includes(token.slice(0, 24)));
   }

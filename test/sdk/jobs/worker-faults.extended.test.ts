@@ -108,19 +108,22 @@ testBackends(
   },
 );
 
-testBackends('a hung job handler is reported, and its concurrency slot is freed', async (t, { queue, work }) => {
-  const worker = work(async ({ id, type }) => {
-    if (type === 'cancelled') await queue.cancel(id);
-    return type === 'quick' ? 1 : hang();
-  });
-  const events: string[] = [];
-  worker.on('stuck', ({ type }) => events.push(`stuck ${type}`));
-  worker.on('ended', ({ type }) => events.push(`ended ${type}`));
-  await queue.add('late', 1, { timeoutMs: 200, ...atMostOnce });
-  await queue.add('cancelled', 1);
-  t.like(await queue.finished((await queue.add('quick', 1)).id), { state: 'done' });
-  t.deepEqual(events, ['stuck late', 'ended late', 'stuck cancelled', 'ended cancelled']);
-});
+testBackends(
+  'a hung job handler is reported, and its concurrency slot is freed',
+  async (t, { queue, work }) => {
+    const worker = work(async ({ id, type }) => {
+      if (type === 'cancelled') await queue.cancel(id);
+      return type === 'quick' ? 1 : hang();
+    });
+    const events: string[] = [];
+    worker.on('stuck', ({ type }) => events.push(`stuck ${type}`));
+    worker.on('ended', ({ type }) => events.push(`ended ${type}`));
+    await queue.add('late', 1, { timeoutMs: 200, ...atMostOnce });
+    await queue.add('cancelled', 1);
+    t.like(await queue.finished((await queue.add('quick', 1)).id), { state: 'done' });
+    t.deepEqual(events, ['stuck late', 'ended late', 'stuck cancelled', 'ended cancelled']);
+  },
+);
 
 test.serial(
   'a worker keeps a long-running job when its lease renewal thread dies and is replaced',
@@ -129,18 +132,18 @@ test.serial(
     const record = (thread: Thread): number => threads.push(thread);
     process.on('worker', record);
     t.teardown(() => process.off('worker', record));
-    let running = 0;
+    let runningCount = 0;
     const checks = openBackends(t).map(async ({ queue, work }) => {
       const worker = work(() => {
-        running += 1;
+        runningCount += 1;
         return wait(9000);
       });
-      const reported = once(worker, 'error');
+      const errorEvent = once(worker, 'error');
       const { id } = await queue.add('long', 1, { leaseMs: 6000, ...atMostOnce });
-      t.regex(String(await reported), /lease renewal thread failed/);
+      t.regex(String(await errorEvent), /lease renewal thread failed/);
       t.like(await queue.finished(id), { state: 'done' });
     });
-    await until('both handlers', () => running === 2);
+    await until('both handlers', () => runningCount === 2);
     await Promise.all(threads.map(thread => thread.terminate()));
     await Promise.all(checks);
     t.is(threads.length, 4);
@@ -150,17 +153,17 @@ test.serial(
 test.serial(
   'finished(), get() and close() respect their timeouts while the server is suspended',
   async t => {
-    let running = 0;
+    let runningCount = 0;
     const backends = await Promise.all(
       openBackends(t).map(async ({ cluster, queue, work }) => {
         const worker = work((_, { signal }) => {
-          running += 1;
+          runningCount += 1;
           return once(signal, 'abort');
         }).on('error', () => undefined);
         return { cluster, worker, id: (await queue.add('long', 1)).id };
       }),
     );
-    await until('both handlers', () => running === 2);
+    await until('both handlers', () => runningCount === 2);
     const [server = ''] = getCluster().ids;
     getCluster().signal(server, 'SIGSTOP');
     t.teardown(() => getCluster().signal(server, 'SIGCONT'));
@@ -189,9 +192,9 @@ test('worker --exec survives huge output and a hung command, and runs a job at m
     charge) touch '${marker}'; sleep 100;;
   esac`;
   const queue = new Queue(getCluster().url, 'exec');
-  const huge = await queue.add('huge', 1);
-  const hung = await queue.add('hung', 1, { timeoutMs: 300, ...atMostOnce });
-  const charge = await queue.add('charge', 1, atMostOnce);
+  const hugeOutputJob = await queue.add('huge', 1);
+  const hungJob = await queue.add('hung', 1, { timeoutMs: 300, ...atMostOnce });
+  const chargeJob = await queue.add('charge', 1, atMostOnce);
   const worker = start('worker', '--queue', 'exec', '--exec', script, '--grace', '0');
   t.teardown(() => worker.child.kill());
   await until('the last command', () => existsSync(marker), 60_000);
@@ -199,8 +202,8 @@ test('worker --exec survives huge output and a hung command, and runs a job at m
   const { code, text } = await worker.ended();
   t.is(code, 0);
   t.regex(text, /stdout exceeds/);
-  t.true(text.includes(`${hung.id}: `), text);
-  for (const { id } of [huge, hung, charge])
+  t.true(text.includes(`${hungJob.id}: `), text);
+  for (const { id } of [hugeOutputJob, hungJob, chargeJob])
     t.like(await queue.get(id), { state: 'dead', attempt: 1 });
 });
 

@@ -71,25 +71,28 @@ testBackends('the return value of a handler is the job result', async (t, fixtur
   t.like(await queue.describe(), { queue: queue.name, jobs: { done: 1 } });
 });
 
-testBackends('the error that a job handler throws determines whether and when the job is retried', async (t, fixture) => {
-  const { queue } = fixture;
-  fixture.work(job => {
-    if (job.type === 'hopeless') throw new UnrecoverableError('never');
-    if (job.attempt === 1) throw new RetryError('later', { delayMs: 10 });
-    if (job.type === 'huge') return 'x'.repeat(100_000);
-    return job.attempt;
-  });
-  const backoff = { ms: 600_000, maxMs: 600_000 };
-  const types = ['hopeless', 'patient', 'huge'];
-  const added = await queue.addBulk(types.map(type => ({ type, data: null, backoff })));
-  const [unrecoverable, retried, huge] = await Promise.all(
-    added.map(({ id }) => queue.finished(id)),
-  );
-  t.like(unrecoverable, { state: 'dead', attempt: 1, attempts: [{ error: 'never' }] });
-  t.like(retried, { state: 'done', result: 2 });
-  t.is(huge?.state, 'dead');
-  t.regex(huge?.attempts[1]?.error ?? '', /result" has 100002 bytes/);
-});
+testBackends(
+  'the error that a job handler throws determines whether and when the job is retried',
+  async (t, fixture) => {
+    const { queue } = fixture;
+    fixture.work(job => {
+      if (job.type === 'hopeless') throw new UnrecoverableError('never');
+      if (job.attempt === 1) throw new RetryError('later', { delayMs: 10 });
+      if (job.type === 'huge') return 'x'.repeat(100_000);
+      return job.attempt;
+    });
+    const backoff = { ms: 600_000, maxMs: 600_000 };
+    const types = ['hopeless', 'patient', 'huge'];
+    const added = await queue.addBulk(types.map(type => ({ type, data: null, backoff })));
+    const [unrecoverable, retried, huge] = await Promise.all(
+      added.map(({ id }) => queue.finished(id)),
+    );
+    t.like(unrecoverable, { state: 'dead', attempt: 1, attempts: [{ error: 'never' }] });
+    t.like(retried, { state: 'done', result: 2 });
+    t.is(huge?.state, 'dead');
+    t.regex(huge?.attempts[1]?.error ?? '', /result" has 100002 bytes/);
+  },
+);
 
 testBackends('cancelling a job aborts the signal of its handler', async (t, fixture) => {
   const { queue } = fixture;
@@ -107,17 +110,20 @@ testBackends('cancelling a job aborts the signal of its handler', async (t, fixt
   t.like(((await cancelled) as object[])[0], { id, type: 'long' });
 });
 
-testBackends('a job keeps its lease while its handler blocks the event loop', async (t, fixture) => {
-  const { queue } = fixture;
-  const worker = fixture.work(() => {
-    for (const endsAt = Date.now() + 4500; Date.now() < endsAt; );
-  });
-  const blocked = once(worker, 'blocked') as Promise<[number]>;
-  const { id } = await queue.add('busy', 1, { leaseMs: 3000 });
-  t.like(await queue.finished(id), { state: 'done', attempt: 1 });
-  const [ms] = await blocked;
-  t.true(ms >= 1000, String(ms));
-});
+testBackends(
+  'a job keeps its lease while its handler blocks the event loop',
+  async (t, fixture) => {
+    const { queue } = fixture;
+    const worker = fixture.work(() => {
+      for (const endsAt = Date.now() + 4500; Date.now() < endsAt; );
+    });
+    const blockedEvent = once(worker, 'blocked') as Promise<[number]>;
+    const { id } = await queue.add('busy', 1, { leaseMs: 3000 });
+    t.like(await queue.finished(id), { state: 'done', attempt: 1 });
+    const [ms] = await blockedEvent;
+    t.true(ms >= 1000, String(ms));
+  },
+);
 
 testBackends('closing a worker requeues its unfinished jobs', async (t, fixture) => {
   const { queue } = fixture;
@@ -159,29 +165,32 @@ testBackends(
     const jobs = await fixture.queue.addBulk(
       Array.from({ length: 2000 }, () => ({ type: 'work', data: 1 })),
     );
-    const waiting = Promise.all(jobs.map(({ id }) => fixture.queue.finished(id)));
+    const allFinished = Promise.all(jobs.map(({ id }) => fixture.queue.finished(id)));
     const worker = new Worker(fixture.cluster, fixture.queue.name, () => 'done', {
       concurrency: 100,
     });
     t.teardown(() => worker.close({ graceMs: 0 }));
-    const states = new Set((await waiting).map(({ state }) => state));
+    const states = new Set((await allFinished).map(({ state }) => state));
     t.deepEqual([...states], ['done']);
   },
 );
 
-testBackends('a worker emits an error and keeps running when one of its event listeners throws', async (t, fixture) => {
-  const worker = fixture.work(() => 1);
-  const reported = once(worker, 'error');
-  worker.on('error', () => undefined);
-  worker.on('completed', () => {
-    throw new Error('mine');
-  });
-  // Exceed the limit of unsettled results, so that a leak would stall the worker.
-  const jobs = Array.from({ length: 60 }, (_, data) => ({ type: 'work', data }));
-  const { id = '' } = (await fixture.queue.addBulk(jobs)).at(-1) ?? {};
-  t.like(await reported, [{ message: 'mine' }]);
-  t.like(await fixture.queue.finished(id), { state: 'done', attempt: 1 });
-});
+testBackends(
+  'a worker emits an error and keeps running when one of its event listeners throws',
+  async (t, fixture) => {
+    const worker = fixture.work(() => 1);
+    const errorEvent = once(worker, 'error');
+    worker.on('error', () => undefined);
+    worker.on('completed', () => {
+      throw new Error('mine');
+    });
+    // Exceed the limit of unsettled results, so that a leak would stall the worker.
+    const jobs = Array.from({ length: 60 }, (_, data) => ({ type: 'work', data }));
+    const { id = '' } = (await fixture.queue.addBulk(jobs)).at(-1) ?? {};
+    t.like(await errorEvent, [{ message: 'mine' }]);
+    t.like(await fixture.queue.finished(id), { state: 'done', attempt: 1 });
+  },
+);
 
 test('the Worker constructor rejects an invalid option with an error that names it', t => {
   const createWorker = (queue: string | string[], options: object) => () =>

@@ -14,14 +14,14 @@ const caller = (id: string) => ({ principal: token(id), verify: () => undefined,
 function createFollower() {
   const log = new SecuredLog();
   log.addUser('user');
-  const applied = new EventEmitter();
+  const applyEvents = new EventEmitter();
   const view = { leader: 'n1', beginLeaseRead: () => undefined, horizon: undefined as unknown };
   const timers: (() => void)[] = [];
   let nowMs = 0;
   const access = new AccessControl({
     applyLoop: log,
     host: { view: () => view, now: () => nowMs, wallNow: () => nowMs, checkClock: () => true },
-    requests: { onAdvance: (run: () => void) => applied.on('entry', run) },
+    requests: { onAdvance: (run: () => void) => applyEvents.on('entry', run) },
     timers: { after: (_: number, run: () => void) => void timers.push(run) },
     credentials: { current: { mode: 'require' }, onChange: () => undefined },
   } as never);
@@ -30,7 +30,7 @@ function createFollower() {
   return {
     log,
     access,
-    applied,
+    applied: applyEvents,
     reasons,
     record: (refusal?: { reason?: unknown }) => reasons.push(refusal?.reason),
     hearLeader: (index = log.state.appliedIndex) => {
@@ -83,13 +83,14 @@ export const accessControlCases: readonly Case[] = [
     },
   },
   {
-    title: 'a stream ends as soon as its token is revoked or expires, even if no log entry follows the expiry',
+    title:
+      'a stream ends as soon as its token is revoked or expires, even if no log entry follows the expiry',
     run: () => {
-      const { access, log, applied, advance, record, reasons } = createFollower();
+      const { access, log, applied: applyEvents, advance, record, reasons } = createFollower();
       log.expect('done', admin, createToken('brief', 'user', 5000));
       for (const id of ['user', 'brief', 'admin']) access.monitor(caller(id), status, record);
       log.expect('done', admin, { op: 'auth.revokeToken', id: 'user' });
-      applied.emit('entry');
+      applyEvents.emit('entry');
       assert.equal(reasons.length, 1);
       advance(7000);
       assert.deepEqual(reasons, ['REFUSAL_UNAUTHENTICATED', 'REFUSAL_UNAUTHENTICATED']);

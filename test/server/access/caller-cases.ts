@@ -38,14 +38,15 @@ async function acquire(client: ClusterClient, holder: string) {
 /** Several callers behind one gateway client. */
 export const callerCases: readonly ServerCase[] = [
   {
-    title: 'requests of different callers are batched in one message, and a denied request does not fail the others',
+    title:
+      'requests of different callers are batched in one message, and a denied request does not fail the others',
     run: async servers => {
       const { gateway } = servers;
       const a = (await servers.addUser('a', ['keys:write:a/', 'keys:read:a/'])).view;
       const b = (await servers.addUser('b', ['keys:write:b/', 'keys:read:b/'])).view;
-      const before = gateway.sent.messages;
+      const messagesBefore = gateway.sent.messages;
       await Promise.all([execute(a, putKey('a/', '')), execute(b, putKey('b/', ''))]);
-      assert.equal(gateway.sent.messages, before + 1);
+      assert.equal(gateway.sent.messages, messagesBefore + 1);
       const requests = [
         [a, 'a/1', 'ok'],
         [b, 'a/2', 'permissionDenied'],
@@ -80,12 +81,14 @@ export const callerCases: readonly ServerCase[] = [
       await execute(direct, putKey('r/before', ''));
       await waitFor('the first change', () => watches.every(({ keys }) => keys.length === 1));
       const minIndex = (await read(view, 'r/')).view.appliedIndex + 10;
-      const waiting = outcome(read(view, 'r/', { consistency: 'local', server: 'n0', minIndex }));
+      const pendingRead = outcome(
+        read(view, 'r/', { consistency: 'local', server: 'n0', minIndex }),
+      );
       await read(view, 'r/');
       await revoke();
       for (let count = 0; count < 10; count += 1)
         await execute(servers.admin, putKey('r/after', ''));
-      assert.equal(await waiting, 'unauthenticated');
+      assert.equal(await pendingRead, 'unauthenticated');
       for (const watch of watches) {
         assert.equal(await waitFor('the end', () => watch.ended), 'unauthenticated');
         assert.deepEqual(watch.keys, ['r/before']);
@@ -102,7 +105,7 @@ export const callerCases: readonly ServerCase[] = [
     run: async servers => {
       const wide = await servers.addUser('wide', ['keys:read']);
       const narrow = await servers.addUser('narrow', ['keys:read:m/']);
-      const dedicated = Array.from({ length: 64 }, () => watchPrefix(wide.view, 'unused'));
+      const dedicatedWatches = Array.from({ length: 64 }, () => watchPrefix(wide.view, 'unused'));
       const [kept, lost] = [watchPrefix(wide.view, 'm/'), watchPrefix(wide.view, 'x/')];
       const allowed = watchPrefix(narrow.view, 'm/');
       for (const key of ['m/1', 'x/1']) await execute(servers.admin, putKey(key, ''));
@@ -126,13 +129,14 @@ export const callerCases: readonly ServerCase[] = [
         [kept, allowed].every(({ keys }) => keys.join() === 'm/1,m/2'),
       );
       await waitFor('the ends', () =>
-        [lost, ...dedicated].every(({ ended }) => ended === 'permissionDenied'),
+        [lost, ...dedicatedWatches].every(({ ended }) => ended === 'permissionDenied'),
       );
       for (const watch of [kept, allowed]) watch.close();
     },
   },
   {
-    title: 'a job claim with a denied or revoked token fails without affecting other claims, and another worker gets the job',
+    title:
+      'a job claim with a denied or revoked token fails without affecting other claims, and another worker gets the job',
     run: async servers => {
       const first = await servers.addUser('first', ['queues:work:q']);
       const second = await servers.addUser('second', ['queues:work:q']);
@@ -144,18 +148,18 @@ export const callerCases: readonly ServerCase[] = [
           { waitMs: timeoutMs, signal, client },
         );
       const revoked = outcome(claim(first.view, 'q'));
-      const served = claim(second.view, 'q').catch(() => []);
+      const allowedClaim = claim(second.view, 'q').catch(() => []);
       assert.equal(await outcome(claim(second.view, 'other')), 'permissionDenied');
       await first.revoke();
       await execute(servers.admin, addJob('j'));
       assert.equal(await revoked, 'unauthenticated');
-      assert.equal((await served).length, 1);
+      assert.equal((await allowedClaim).length, 1);
       const completion = new CompletionWaiters(servers.gateway).wait(
         'j',
         AbortSignal.timeout(timeoutMs),
         second.view,
       );
-      claims.release(await served);
+      claims.release(await allowedClaim);
       await waitFor('the release', async () => {
         const { answer } = await second.view.query('jobs.get', { id: 'j' }, leaseRead, timeoutMs);
         return answer.found?.state === 'ready';
@@ -165,18 +169,19 @@ export const callerCases: readonly ServerCase[] = [
     },
   },
   {
-    title: "a user with access to a lock name prefix can wait for a lock until the user's token is revoked",
+    title:
+      "a user with access to a lock name prefix can wait for a lock until the user's token is revoked",
     run: async servers => {
       const { view, revoke } = await servers.addUser('locker', ['locks:write:mine/']);
       const waiters = new LockWaiters(servers.gateway);
       const options = { waitMs: timeoutMs, signal, client: view };
       const { lock, token } = await acquire(view, 'one');
-      const next = waiters.wait(await acquire(view, 'two'), options);
-      const last = outcome(waiters.wait(await acquire(view, 'three'), options));
+      const secondWaiter = waiters.wait(await acquire(view, 'two'), options);
+      const thirdWaiter = outcome(waiters.wait(await acquire(view, 'three'), options));
       await execute(view, { op: 'keys.release', lock, token });
-      assert.equal((await next).type, 'held');
+      assert.equal((await secondWaiter).type, 'held');
       await revoke();
-      assert.equal(await last, 'unauthenticated');
+      assert.equal(await thirdWaiter, 'unauthenticated');
     },
   },
 ];

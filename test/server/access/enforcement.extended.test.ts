@@ -194,10 +194,10 @@ test.serial(
       t.not((await read(view, 'k', { consistency: 'local' })).view.server, server);
     for (const id of others) cluster.heal(server, id);
     await until('the new token', async () => (await outcome(read(view, 'k', local))) === 'ok');
-    const unknown = three.gateway.withToken(createToken().token);
+    const unknownTokenClient = three.gateway.withToken(createToken().token);
     await until(
       'the denial',
-      async () => (await outcome(read(unknown, 'k', local))) === 'unauthenticated',
+      async () => (await outcome(read(unknownTokenClient, 'k', local))) === 'unauthenticated',
     );
   },
 );

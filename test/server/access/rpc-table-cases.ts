@@ -34,8 +34,8 @@ import {
 
 const users = ['admin', 'writer', 'reader', 'monitor'];
 /** `embedded` is a gateway that uses the certificate of its server. */
-const identified = [...users, 'gateway', 'embedded', 'server'];
-const everyone = [...identified, 'none'];
+const authenticatedCallers = [...users, 'gateway', 'embedded', 'server'];
+const everyone = [...authenticatedCallers, 'none'];
 const badTokens = ['unknown', 'wrongSecret'];
 const writers = ['admin', 'writer'];
 const readers = [...writers, 'reader'];
@@ -65,10 +65,10 @@ function put(session: number) {
 type Row = readonly [method: string, allowed: readonly string[], ...requests: object[]];
 
 const listRows = (ownSession: number, writersSession: number): readonly Row[] => [
-  ['OpenSession', identified, {}],
+  ['OpenSession', authenticatedCallers, {}],
   ['PutEntries', writers, put(ownSession)],
   ['PutEntries', ['writer'], put(writersSession)],
-  ['AckEntries', identified, { sessionId: ownSession }],
+  ['AckEntries', authenticatedCallers, { sessionId: ownSession }],
   ['AckEntries', ['writer'], { sessionId: writersSession }],
   ['Query', readers, range],
   ['Query', everyone, invitation],
@@ -79,18 +79,18 @@ const listRows = (ownSession: number, writersSession: number): readonly Row[] =>
   ['ChangeMembers', ['admin', 'server'], { changes: [{ id: 'n9', remove: true }] }],
   ['Backup', ['admin'], {}],
   ['Backup', ['admin'], { range: { fromSeq: 1 } }],
-  ['DescribeServer', identified, { isBrief: true }],
+  ['DescribeServer', authenticatedCallers, { isBrief: true }],
   ['DescribeServer', ['admin', 'monitor', 'gateway', 'embedded', 'server'], {}],
-  ['Authorize', identified, { permission: 'authenticated' }],
+  ['Authorize', authenticatedCallers, { permission: 'authenticated' }],
   ['Authorize', ['admin'], { permission: 'admin' }],
   ['Authorize', ['admin', 'monitor', 'server'], { permission: 'monitor' }],
   ['Authorize', [...readers, 'server'], { permission: 'services.read' }],
   ['Authorize', ['admin'], { permission: 'services.deploy' }],
   ['ServeClient', readers, { Request: 'GET table' }],
   ['ServeClient', writers, { Request: 'SET table v' }],
-  ['ServerReflectionInfo', identified, { listServices: '' }],
+  ['ServerReflectionInfo', authenticatedCallers, { listServices: '' }],
   ...['ReadEntries', 'ReadKeys', 'ReadBatch', 'WatchKeys'].map(
-    (name): Row => [name, identified, {}],
+    (name): Row => [name, authenticatedCallers, {}],
   ),
   ...Object.keys(ServerToServer.service).map((name): Row => [name, [], {}]),
   ['Check', [...everyone, ...badTokens], {}],
@@ -167,9 +167,9 @@ async function checkRow(
   [name, allowed, ...requests]: Row,
 ) {
   // Peer RPCs recognize only server certificates, and then reject these requests for their envelope.
-  const isKnown = (name in ServerToServer.service ? ['server', 'embedded'] : identified).includes(
-    caller,
-  );
+  const isKnown = (
+    name in ServerToServer.service ? ['server', 'embedded'] : authenticatedCallers
+  ).includes(caller);
   const denial = isKnown ? 'PERMISSION_DENIED' : 'UNAUTHENTICATED';
   for (const [, method] of methods.filter(([other]) => other === name)) {
     const reply = JSON.stringify(await send(method, requests));
@@ -189,7 +189,8 @@ const methods = listMethods();
 
 export const rpcTableCases: readonly ServerCase[] = [
   {
-    title: 'every RPC accepts only the roles and certificates permitted to call it, and admin RPCs are audited',
+    title:
+      'every RPC accepts only the roles and certificates permitted to call it, and admin RPCs are audited',
     run: async servers => {
       const names = (rows: readonly (readonly [string, ...unknown[]])[]) =>
         new Set(rows.map(([name]) => name));

@@ -15,10 +15,11 @@ const movedTo = (address: string): Config => ({
 
 /** Returns the listen addresses of a fake server, and a function that changes its address. */
 function startListening() {
-  const open = new Set<string>(['127.0.0.1:1']);
+  const openAddresses = new Set<string>(['127.0.0.1:1']);
   const grpc = {
-    listen: (endpoint: Endpoint) => Promise.resolve(void open.add(encodeAddress(endpoint))),
-    stopListening: (endpoint: Endpoint) => void open.delete(encodeAddress(endpoint)),
+    listen: (endpoint: Endpoint) =>
+      Promise.resolve(void openAddresses.add(encodeAddress(endpoint))),
+    stopListening: (endpoint: Endpoint) => void openAddresses.delete(encodeAddress(endpoint)),
   };
   const addresses = new ListenAddresses(nodeId('n0'), { log: () => undefined } as never);
   const server = view(replica());
@@ -27,7 +28,7 @@ function startListening() {
     addresses.update(view(replica({ config: movedTo(address) })));
     await new Promise(setImmediate);
   };
-  return { open, moveTo };
+  return { open: openAddresses, moveTo };
 }
 
 test.serial(
@@ -35,11 +36,11 @@ test.serial(
   async t => {
     mock.timers.enable({ apis: ['setTimeout'] });
     t.teardown(() => mock.timers.reset());
-    const { open, moveTo } = startListening();
+    const { open: openAddresses, moveTo } = startListening();
     await moveTo('127.0.0.1:2');
-    t.deepEqual([...open], ['127.0.0.1:1', '127.0.0.1:2']);
+    t.deepEqual([...openAddresses], ['127.0.0.1:1', '127.0.0.1:2']);
     mock.timers.tick(30_000);
-    t.deepEqual([...open], ['127.0.0.1:2']);
+    t.deepEqual([...openAddresses], ['127.0.0.1:2']);
   },
 );
 
@@ -48,11 +49,11 @@ test.serial(
   async t => {
     mock.timers.enable({ apis: ['setTimeout'] });
     t.teardown(() => mock.timers.reset());
-    const { open, moveTo } = startListening();
+    const { open: openAddresses, moveTo } = startListening();
     await moveTo('127.0.0.1:2');
     mock.timers.tick(10_000);
     await moveTo('127.0.0.1:1');
     mock.timers.tick(30_000);
-    t.deepEqual([...open], ['127.0.0.1:1']);
+    t.deepEqual([...openAddresses], ['127.0.0.1:1']);
   },
 );

@@ -16,7 +16,7 @@ const add = (sequence: number, key: string): Command =>
 const setText = transactCommand({ session: 1, sequence: 2, ackedBelow: 0 }, txn(putKey('t', 'x')));
 
 /** Three requests batched in one entry. */
-const shared: Command = {
+const batchedCommand: Command = {
   type: 'transact',
   session: 1,
   ackedBelow: 0,
@@ -46,7 +46,7 @@ test('logs.txt marks duplicate requests, rejected requests and requests that sha
     encodeCommand(add(1, 'n')),
     encodeCommand(setText),
     encodeCommand(add(3, 't')),
-    encodeCommand(shared),
+    encodeCommand(batchedCommand),
   ];
   for (const [offset, payload] of payloads.entries()) {
     const stamp = { index: offset + 1, term: 1, wallMs: 1 };

@@ -109,8 +109,8 @@ test('a stream write blocked by backpressure times out only if the client makes 
 /** Sets the keys k1, k2, … with values of 1 MiB. */
 function setKeys(state: ReplicatedState, count: number): void {
   const entry = { term: 1, wallMs: 1, kind: 'command' as const };
-  const open = encodeCommand({ type: 'openSession', nonce: 'n' });
-  applyEntry(state, { ...entry, index: 1, payload: open });
+  const openSessionCommand = encodeCommand({ type: 'openSession', nonce: 'n' });
+  applyEntry(state, { ...entry, index: 1, payload: openSessionCommand });
   for (let index = 2; index <= count + 1; index += 1) {
     const set = txn(putKey(`k${index}`, 'v'.repeat(mebibyte)));
     const command = transactCommand({ session: 1, sequence: index }, set);
@@ -124,10 +124,10 @@ test('a watch pauses while the client does not read, then delivers every change'
   const options = { ...range, puts: true, deletes: true, withPrevious: false };
   const filter = encodeFilter('keys', options);
   const call = new SlowStream({ machine: 'keys', filter, after: 0 });
-  let advanced = (): void => undefined;
+  let notifyAdvanced = (): void => undefined;
   const requests = {
     onAdvance: (run: () => void) => {
-      advanced = run;
+      notifyAdvanced = run;
       return () => undefined;
     },
   };
@@ -136,7 +136,7 @@ test('a watch pauses while the client does not read, then delivers every change'
   const context = { requests, applyLoop: { state }, host, queries };
   watch(context as never)(call as never);
   setKeys(state, 30);
-  advanced();
+  notifyAdvanced();
   const sentChanges = (): number =>
     (call.written as { changes?: unknown[] }[]).reduce(
       (sum, { changes }) => sum + (changes?.length ?? 0),

@@ -5,7 +5,7 @@ import type { DescribeServerReply } from '../../../src/transport/generated/gossi
 /** Creates a DescribeServer handler on a fake server with a manual role and timers. */
 function createServer() {
   const view = { role: 'follower', term: 4, config: undefined };
-  const elected = new Set<() => void>();
+  const electionListeners = new Set<() => void>();
   const timers = new Set<() => void>();
   const registerIn = (runs: Set<() => void>) => (run: () => void) => {
     runs.add(run);
@@ -14,13 +14,13 @@ function createServer() {
   const context = {
     nodeId: 'n0',
     host: { view: () => view },
-    requests: { onElected: registerIn(elected) },
+    requests: { onElected: registerIn(electionListeners) },
     timers: { after: (_: number, run: () => void) => registerIn(timers)(run) },
   };
   const handler = describeServer(context as never);
   const replies: unknown[] = [];
   return {
-    ...{ view, elected, timers, replies },
+    ...{ view, elected: electionListeners, timers, replies },
     request: (leadsWithinMs: number): void => {
       const reply = ({ description }: DescribeServerReply): void => {
         replies.push(description?.leadsTerm);
@@ -33,7 +33,7 @@ function createServer() {
 }
 
 test('DescribeServer waits up to leadsWithinMs for the server to become leader', t => {
-  const { view, elected, timers, replies, request } = createServer();
+  const { view, elected: electionListeners, timers, replies, request } = createServer();
   request(0);
   t.deepEqual(replies, [undefined]);
 
@@ -44,9 +44,9 @@ test('DescribeServer waits up to leadsWithinMs for the server to become leader',
   request(500);
   t.is(replies.length, 2);
   view.role = 'leader';
-  for (const run of elected) run();
+  for (const run of electionListeners) run();
   t.deepEqual(replies, [undefined, undefined, 4]);
-  t.is(elected.size + timers.size, 0, 'no listeners or timers remain');
+  t.is(electionListeners.size + timers.size, 0, 'no listeners or timers remain');
 
   request(500);
   t.is(replies.length, 4, 'a leader replies immediately');

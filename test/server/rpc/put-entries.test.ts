@@ -34,21 +34,21 @@ function createStreamFactory() {
 }
 
 test('PutEntries rejects chunks as overloaded while the buffer for reassembling chunked requests is full', t => {
-  const open = createStreamFactory();
+  const openStream = createStreamFactory();
   // Four clients nearly fill the memory by sending all but their last chunk.
-  const others = [1, 2, 3, 4].map(open);
+  const others = [1, 2, 3, 4].map(openStream);
   for (const { send } of others) {
     for (let index = 0; index < chunksPerRequest - 1; index += 1) send(index);
   }
-  const late = open();
-  for (let index = 0; index < 5; index += 1) late.send(index);
-  t.is(late.replies.length, 1);
-  t.is(late.replies[0]?.refused?.reason, 'REFUSAL_OVERLOADED');
-  late.send(0);
-  t.is(late.replies.length, 1, 'the rejected request has released its memory');
+  const lateStream = openStream();
+  for (let index = 0; index < 5; index += 1) lateStream.send(index);
+  t.is(lateStream.replies.length, 1);
+  t.is(lateStream.replies[0]?.refused?.reason, 'REFUSAL_OVERLOADED');
+  lateStream.send(0);
+  t.is(lateStream.replies.length, 1, 'the rejected request has released its memory');
   others[0]?.close();
-  for (let index = 1; index < 5; index += 1) late.send(index);
-  t.is(late.replies.length, 1, 'a closed stream has released its memory');
+  for (let index = 1; index < 5; index += 1) lateStream.send(index);
+  t.is(lateStream.replies.length, 1, 'a closed stream has released its memory');
 });
 
 test('PutEntries ends a stream that stops sending chunks in the middle of a request', async t => {

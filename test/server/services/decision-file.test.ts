@@ -30,16 +30,16 @@ test('the keys in the placement decision file stay the same after a leader chang
   log.renewNodes(['n0']);
   log.term = 2;
   log.deploy(600);
-  const before = await writeAndRead(path, log);
-  const [first] = Object.values(before);
-  t.is(Object.keys(before).length, 600);
+  const fileBefore = await writeAndRead(path, log);
+  const [first] = Object.values(fileBefore);
+  t.is(Object.keys(fileBefore).length, 600);
   t.like(first, { Term: 2, Command: { Type: 'Process' }, Chosen: 'n0', Leader: null });
   // Record the new leader, then reload the state from a snapshot.
   log.renewNodes(['n0'], 'n2');
   log.restart();
-  const after = await writeAndRead(path, log);
-  t.deepEqual(Object.keys(after), Object.keys(before));
-  t.true(Object.values(after).every(({ Leader }) => Leader === 'n2'));
+  const fileAfter = await writeAndRead(path, log);
+  t.deepEqual(Object.keys(fileAfter), Object.keys(fileBefore));
+  t.true(Object.values(fileAfter).every(({ Leader }) => Leader === 'n2'));
   t.deepEqual(readdirSync(join(path, '..')), ['decisions.json'], 'no temporary file remains');
 });
 

@@ -5,9 +5,9 @@ import { ServicesHarness } from '../../fixtures/services-harness.ts';
 
 /** Returns the log messages for the changes that `run` makes. */
 function captureMessages(log: ServicesHarness, run: () => void): readonly string[] {
-  const before = log.services;
+  const stateBefore = log.services;
   run();
-  return serviceEvents(before, log.services).map(event => toEventMessage(event).text);
+  return serviceEvents(stateBefore, log.services).map(event => toEventMessage(event).text);
 }
 
 test('each lifecycle event of a service is logged exactly once', t => {
@@ -64,6 +64,6 @@ test('instances of a removed service are logged as ended only after they stop', 
     captureMessages(log, () => log.remove()),
     [],
   );
-  const ended = captureMessages(log, () => log.report('ended'));
-  t.deepEqual(ended, Array(2).fill('ended web on n0: it is no longer needed'));
+  const endMessages = captureMessages(log, () => log.report('ended'));
+  t.deepEqual(endMessages, Array(2).fill('ended web on n0: it is no longer needed'));
 });

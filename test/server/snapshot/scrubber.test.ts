@@ -140,8 +140,13 @@ test('a corrupt log segment is kept while the snapshot that covers it is also co
   );
   t.true(readdirSync(directory).includes(log ?? ''));
   t.true(messages.some(text => text.includes(`${snapshot}`)));
-  const next = { ...position, index: 11 as LogIndex };
-  const header = { clusterName: 'cluster', clusterId: undefined, position: next, commandLevel: 1 };
+  const nextPosition = { ...position, index: 11 as LogIndex };
+  const header = {
+    clusterName: 'cluster',
+    clusterId: undefined,
+    position: nextPosition,
+    commandLevel: 1,
+  };
   await writeSnapshot(nodeFileSystem, directory, header, [Buffer.from('thing')]);
   await until('the segment is deleted', () => !readdirSync(directory).includes(log ?? ''));
 });
@@ -174,10 +179,10 @@ test('the scrubber discards a corrupt log segment that a snapshot covers', async
 test('the scrubber rewrites a corrupt metadata file from memory', async t => {
   const { directory, scrubber, messages } = await createFixture(t);
   const path = join(directory, 'metadata.json');
-  const before = readFileSync(path, 'utf8');
+  const originalContent = readFileSync(path, 'utf8');
   corruptFile(directory, /^metadata\.json$/);
   scrubber.start();
-  await until('the file is rewritten', () => readFileSync(path, 'utf8') === before);
+  await until('the file is rewritten', () => readFileSync(path, 'utf8') === originalContent);
   t.true(messages.some(text => text.startsWith(path) && /rewriting it/.test(text)));
   t.deepEqual(scrubber.damagedFiles, []);
 });
@@ -219,8 +224,8 @@ test('the scrubber starts no further repair downloads after it is stopped', asyn
   } as never);
   scrubber.start();
   await until('the first download starts', () => downloads.length === 1);
-  const stopped = scrubber.stop();
+  const stopPromise = scrubber.stop();
   cancel();
-  await stopped;
+  await stopPromise;
   t.deepEqual(downloads, ['1 of n1']);
 });

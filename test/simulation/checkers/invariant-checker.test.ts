@@ -34,9 +34,9 @@ const createLeader = (term: number): Replica => ({
 function checkerAfterRemoval(): InvariantChecker {
   const checker = new InvariantChecker(() => 0, 0);
   const { members, ...config } = createConfig(7);
-  const rest = { ...config, members: members.filter(({ id }) => id !== 'n2') };
-  const removed = replica({ term: 7, config: rest });
-  checker.checkRemoval(observe('n2', removed), removed);
+  const configWithoutN2 = { ...config, members: members.filter(({ id }) => id !== 'n2') };
+  const replicaAfterRemoval = replica({ term: 7, config: configWithoutN2 });
+  checker.checkRemoval(observe('n2', replicaAfterRemoval), replicaAfterRemoval);
   return checker;
 }
 

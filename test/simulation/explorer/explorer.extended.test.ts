@@ -2,7 +2,7 @@ import test from 'ava';
 import { explore } from '../../../src/simulation/explorer/explorer.ts';
 
 const none = { timeouts: 0, proposals: 0, crashes: 0, gossips: 0 };
-const elected = [
+const electionSteps = [
   'n0 times out, n1 grants a pre-vote',
   'deliver requestVote n0 > n1',
   'deliver requestVoteReply n1 > n0',
@@ -28,7 +28,7 @@ test('invariants hold in every interleaving of an election, a crash and a heartb
 
 test('invariants hold in every message order for a proposal to a new leader', t => {
   const bounds = { ...none, proposals: 1, inFlightMax: 3, statesMax: 100_000 };
-  const { states, depth, isComplete, violation } = explore(bounds, elected);
+  const { states, depth, isComplete, violation } = explore(bounds, electionSteps);
   t.log(`${states} states, up to ${depth} actions`);
   t.deepEqual({ isComplete, violation }, { isComplete: true, violation: undefined });
   t.true(states > 5000);
@@ -36,7 +36,7 @@ test('invariants hold in every message order for a proposal to a new leader', t 
 
 test('invariants hold in the first 30,000 states of an election concurrent with a write', t => {
   const bounds = { ...none, timeouts: 1, proposals: 1, gossips: 1, inFlightMax: 2 };
-  const { states, depth, violation } = explore({ ...bounds, statesMax: 30_000 }, elected);
+  const { states, depth, violation } = explore({ ...bounds, statesMax: 30_000 }, electionSteps);
   t.log(`${states} states, up to ${depth} actions`);
   t.is(violation, undefined);
 });

@@ -71,7 +71,7 @@ function randomAction(random: Random, value: string): Action {
 }
 
 test('the linearizability checker agrees with brute force on 20,000 small histories', t => {
-  let violated = 0;
+  let violationCount = 0;
   for (let seed = 0; seed < 20_000; seed += 1) {
     const random = new Random(mix(seed, 90));
     const count = 1 + random.below(6);
@@ -82,10 +82,13 @@ test('the linearizability checker agrees with brute force on 20,000 small histor
       return operation(calledAt, returnedAt, randomAction(random, String(random.below(3))));
     });
     const expected = isLinearizableBruteForce(history, undefined) ? 'linearizable' : 'violated';
-    if (expected === 'violated') violated += 1;
+    if (expected === 'violated') violationCount += 1;
     t.is(checkKeys(history).type, expected, JSON.stringify(history));
   }
-  t.true(violated > 4000 && violated < 16_000, `${violated} histories were not linearizable`);
+  t.true(
+    violationCount > 4000 && violationCount < 16_000,
+    `${violationCount} histories were not linearizable`,
+  );
 });
 
 /**
@@ -184,11 +187,16 @@ const mutators: Readonly<Record<string, (history: readonly KeyOperation[]) => Ke
   },
   'a read of the value of a failed compare-and-set': history => {
     const end = endTime(history);
-    const refused = { type: 'compareAndSet', expected: 'y', value: 'z', wrote: false } as const;
+    const failedCompareAndSet = {
+      type: 'compareAndSet',
+      expected: 'y',
+      value: 'z',
+      wrote: false,
+    } as const;
     return [
       ...history,
       operation(end, end + 1, write('x')),
-      operation(end + 2, end + 3, refused),
+      operation(end + 2, end + 3, failedCompareAndSet),
       operation(end + 4, end + 5, read('z')),
     ];
   },

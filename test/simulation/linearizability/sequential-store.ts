@@ -23,8 +23,8 @@ class SequentialStore {
 
   /** Expires all due leases and keys in a single revision. */
   expire(nowMs: number): void {
-    const expired = [...this.leases].filter(([, { endsAtMs }]) => endsAtMs <= nowMs);
-    for (const [lease] of expired) this.leases.delete(lease);
+    const expiredLeases = [...this.leases].filter(([, { endsAtMs }]) => endsAtMs <= nowMs);
+    for (const [lease] of expiredLeases) this.leases.delete(lease);
     const deleted = [...this.keys].filter(([, { lease, endsAtMs = Number.POSITIVE_INFINITY }]) =>
       lease === 0 ? endsAtMs <= nowMs : !this.leases.has(lease),
     );
@@ -173,12 +173,12 @@ function runWrite(
   }
   const first = random.below(names.length);
   const keys = [...names, ...names].slice(first, first + 1 + random.below(3));
-  const shared = { lease, ttlMs: undefined };
+  const leaseFields = { lease, ttlMs: undefined };
   const privateTtl = { lease: undefined, ttlMs };
   const leaseOptions = random.pick([
     { lease: undefined, ttlMs: undefined },
-    shared,
-    shared,
+    leaseFields,
+    leaseFields,
     privateTtl,
   ]);
   const puts = keys.map(key => ({ type: 'put', key, value, ...leaseOptions }) as const);

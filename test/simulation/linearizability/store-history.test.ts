@@ -36,15 +36,15 @@ const put = (key: string, value: string, lease?: number): StoreStep => ({
   value,
   lease,
 });
-const pending = (...steps: StoreStep[]): StoreTransaction => ({
+const pendingTxn = (...steps: StoreStep[]): StoreTransaction => ({
   type: 'transaction',
   when: [],
   steps,
   told: undefined,
 });
 /** Builds a successful transaction that created `revision`. */
-const committed = (revision: number | undefined, ...steps: StoreStep[]): StoreTransaction => ({
-  ...pending(...steps),
+const committedTxn = (revision: number | undefined, ...steps: StoreStep[]): StoreTransaction => ({
+  ...pendingTxn(...steps),
   told: { type: 'done', succeeded: true, revision, found: [] },
 });
 const row = (key: string, value: string, revision: number, lease = 0): StoreRow => ({
@@ -63,12 +63,12 @@ const keptAlive = (lease: number, aliveMs = 100) =>
 const expired = (lease: number) => ({ type: 'keepAlive', lease, aliveMs: undefined }) as const;
 const remainingTtl = (lease: number, aliveMs: number) =>
   ({ type: 'timeToLive', lease, aliveMs }) as const;
-const aborted = (...steps: StoreStep[]): StoreTransaction => ({
-  ...pending(...steps),
+const abortedTxn = (...steps: StoreStep[]): StoreTransaction => ({
+  ...pendingTxn(...steps),
   told: { type: 'aborted' },
 });
-const revoked = (lease: number, ended = 1): StoreTransaction => ({
-  ...pending({ type: 'revoke', lease }),
+const revokeTxn = (lease: number, ended = 1): StoreTransaction => ({
+  ...pendingTxn({ type: 'revoke', lease }),
   told: { type: 'done', succeeded: true, revision: undefined, found: [ended] },
 });
 
@@ -78,9 +78,9 @@ const sequential = (...operations: readonly StoreOperation[]): History =>
 
 const a1 = row('a', '1', 1);
 const b1 = row('b', '1', 1);
-const putBoth = committed(1, put('a', '1'), put('b', '1'));
+const putBoth = committedTxn(1, put('a', '1'), put('b', '1'));
 const [a2, b2] = [row('a', '2', 2), row('b', '2', 2)];
-const putBothAgain = committed(2, put('a', '2'), put('b', '2'));
+const putBothAgain = committedTxn(2, put('a', '2'), put('b', '2'));
 
 const validHistories: Readonly<Record<string, History>> = {
   'a read concurrent with a two-key write sees neither key': [
@@ -92,17 +92,17 @@ const validHistories: Readonly<Record<string, History>> = {
     during(10, 20, rangeRead(1, [a1, b1])),
   ],
   'a write without a response takes effect much later': [
-    during(0, undefined, pending(put('a', '1'))),
+    during(0, undefined, pendingTxn(put('a', '1'))),
     during(100, 110, rangeRead(0, [])),
     during(120, 130, rangeRead(1, [a1])),
   ],
   'a write without a response never takes effect': [
-    during(0, undefined, pending(put('a', '1'))),
-    during(100, 110, committed(1, put('b', '1'))),
+    during(0, undefined, pendingTxn(put('a', '1'))),
+    during(100, 110, committedTxn(1, put('b', '1'))),
     during(120, 130, rangeRead(1, [b1])),
   ],
   'a lease expires when its TTL elapses': [
-    ...sequential(grant(1), committed(1, put('a', '1', 1))),
+    ...sequential(grant(1), committedTxn(1, put('a', '1', 1))),
     during(100, 106, rangeRead(2, [])),
     during(110, 115, expired(1)),
   ],
@@ -115,8 +115,8 @@ const validHistories: Readonly<Record<string, History>> = {
     ...sequential(
       grant(1),
       grant(2),
-      committed(1, put('a', '1', 1)),
-      committed(2, put('b', '2', 2)),
+      committedTxn(1, put('a', '1', 1)),
+      committedTxn(2, put('b', '2', 2)),
     ),
     during(300, 305, rangeRead(3, [])),
   ],
@@ -124,25 +124,25 @@ const validHistories: Readonly<Record<string, History>> = {
     ...sequential(
       grant(1),
       grant(2),
-      committed(1, put('a', '1', 1)),
-      committed(2, put('b', '2', 2)),
+      committedTxn(1, put('a', '1', 1)),
+      committedTxn(2, put('b', '2', 2)),
     ),
     during(300, 305, rangeRead(3, [row('b', '2', 2, 2)])),
     during(310, 315, rangeRead(4, [])),
   ],
   'an expiry and a write in the same entry get consecutive revisions': [
-    ...sequential(grant(1), committed(1, put('a', '1', 1))),
-    during(100, 120, committed(3, put('b', '1'))),
+    ...sequential(grant(1), committedTxn(1, put('a', '1', 1))),
+    during(100, 120, committedTxn(3, put('b', '1'))),
     during(130, 135, historicalRead(2, [])),
     during(140, 145, rangeRead(3, [row('b', '1', 3)])),
   ],
   'a key rewritten without its lease survives that lease': [
-    ...sequential(grant(1), committed(1, put('a', '1', 1)), committed(2, put('a', '2'))),
+    ...sequential(grant(1), committedTxn(1, put('a', '1', 1)), committedTxn(2, put('a', '2'))),
     during(300, 305, expired(1)),
     during(310, 315, rangeRead(2, [row('a', '2', 2)])),
   ],
   'a key with its own TTL expires': [
-    during(0, 5, committed(1, { type: 'put', key: 'a', value: '1', ttlMs: 100 })),
+    during(0, 5, committedTxn(1, { type: 'put', key: 'a', value: '1', ttlMs: 100 })),
     during(98, 103, rangeRead(2, [])),
   ],
 };
@@ -155,7 +155,7 @@ const invalidHistories: Readonly<Record<string, History>> = {
     rangeRead(2, [a2, b1]),
   ),
   'a partially visible transaction that never returned': [
-    during(0, undefined, pending(put('a', '1'), put('b', '1'))),
+    during(0, undefined, pendingTxn(put('a', '1'), put('b', '1'))),
     during(10, 20, rangeRead(1, [b1])),
   ],
   'a stale range read from a deposed leader': sequential(
@@ -178,11 +178,11 @@ const invalidHistories: Readonly<Record<string, History>> = {
     count: 1,
     rows: undefined,
   }),
-  'a gap in the revisions': sequential(putBoth, committed(3, put('a', '2'))),
-  'two writes with the same revision': sequential(putBoth, committed(1, put('a', '2'))),
+  'a gap in the revisions': sequential(putBoth, committedTxn(3, put('a', '2'))),
+  'two writes with the same revision': sequential(putBoth, committedTxn(1, put('a', '2'))),
   'a lease that expires early': [...sequential(grant(1)), during(50, 90, expired(1))],
   'a key that is deleted before its lease expires': [
-    ...sequential(grant(1), committed(1, put('a', '1', 1))),
+    ...sequential(grant(1), committedTxn(1, put('a', '1', 1))),
     during(50, 90, rangeRead(2, [])),
   ],
   'a lease that expires early after a keep-alive': [
@@ -197,37 +197,37 @@ const invalidHistories: Readonly<Record<string, History>> = {
   ],
   'a write that aborts although its lease is alive': sequential(
     grant(1),
-    aborted(put('a', '1', 1)),
+    abortedTxn(put('a', '1', 1)),
   ),
   'a successful keep-alive of an expired lease': [
     ...sequential(grant(1)),
     during(200, 210, expired(1)),
     during(220, 230, keptAlive(1)),
   ],
-  'a successful keep-alive of a revoked lease': sequential(grant(1), revoked(1), keptAlive(1)),
+  'a successful keep-alive of a revoked lease': sequential(grant(1), revokeTxn(1), keptAlive(1)),
   'a key attached to a revoked lease': sequential(
     grant(1),
-    revoked(1),
-    committed(1, put('a', '1', 1)),
+    revokeTxn(1),
+    committedTxn(1, put('a', '1', 1)),
   ),
-  'a lease that is revoked twice': sequential(grant(1), revoked(1), revoked(1)),
+  'a lease that is revoked twice': sequential(grant(1), revokeTxn(1), revokeTxn(1)),
   'a key that remains after a revoke reported its lease as expired': [
-    ...sequential(grant(1), committed(1, put('a', '1', 1))),
-    during(200, 210, revoked(1, 0)),
+    ...sequential(grant(1), committedTxn(1, put('a', '1', 1))),
+    during(200, 210, revokeTxn(1, 0)),
     during(220, 230, rangeRead(1, [row('a', '1', 1, 1)])),
   ],
   'an expiry that deletes only some keys of the lease': [
-    ...sequential(grant(1), committed(1, put('a', '1', 1), put('b', '1', 1))),
+    ...sequential(grant(1), committedTxn(1, put('a', '1', 1), put('b', '1', 1))),
     during(200, 210, rangeRead(2, [row('b', '1', 1, 1)])),
   ],
   'an expired key that is visible at a later revision': [
-    ...sequential(grant(1), committed(1, put('a', '1', 1))),
-    during(200, 210, committed(3, put('b', '1'))),
+    ...sequential(grant(1), committedTxn(1, put('a', '1', 1))),
+    during(200, 210, committedTxn(3, put('b', '1'))),
     during(220, 230, historicalRead(3, [row('a', '1', 1, 1), row('b', '1', 3)])),
   ],
   'an expiry and a write that share a revision': [
-    ...sequential(grant(1), committed(1, put('a', '1', 1))),
-    during(200, 210, committed(2, put('b', '1'))),
+    ...sequential(grant(1), committedTxn(1, put('a', '1', 1))),
+    during(200, 210, committedTxn(2, put('b', '1'))),
     during(220, 230, rangeRead(2, [row('b', '1', 2)])),
   ],
   'a historical read with the wrong contents': [
@@ -262,8 +262,8 @@ test('a lease may expire early only by as much as the clock drift allows', t => 
 const anomalies: Readonly<Record<string, (history: History) => History>> = {
   'a stale range read': history => {
     const end = 1e6;
-    const newest = Math.max(...history.map(({ operation }) => getRevision(operation)));
-    return [...history, during(end, end + 1, rangeRead(newest - 3, []))];
+    const newestRevision = Math.max(...history.map(({ operation }) => getRevision(operation)));
+    return [...history, during(end, end + 1, rangeRead(newestRevision - 3, []))];
   },
   'a row that was never written': history =>
     history.map(timed => {

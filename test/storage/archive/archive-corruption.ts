@@ -126,8 +126,8 @@ export async function checkArchiveCrashes(survivals: number): Promise<string[]> 
       if (!(error instanceof PowerLoss)) throw error;
     });
     for (let survival = 0; survival < survivals; survival += 1) {
-      const rebooted = disk.afterPowerLoss(new Random(point, survival));
-      const archive = await openArchive(rebooted);
+      const rebootedDisk = disk.afterPowerLoss(new Random(point, survival));
+      const archive = await openArchive(rebootedDisk);
       const isIntact = archive.lastSeq >= Math.max(...added) && archive.missing.length === 0;
       const violation = isIntact
         ? undefined
@@ -177,14 +177,14 @@ export async function checkExtending(): Promise<string | undefined> {
 export async function checkInterruptedTransfer(): Promise<string | undefined> {
   const disk = new SimulatedDisk();
   const archive = await filledArchive(disk);
-  const [lost] = archive.files;
-  if (lost === undefined) return 'there are no files';
-  disk.remove(lost.path);
+  const [lostFile] = archive.files;
+  if (lostFile === undefined) return 'there are no files';
+  disk.remove(lostFile.path);
   await verifyRead(archive, 1);
   const paths = disk.paths().join();
   const next = { firstSeq: lastSeq + 1, lastSeq: lastSeq + 8, throughIndex: 200 };
   const attempts = [
-    () => archive.fill(lost, interruptedBatches(1)),
+    () => archive.fill(lostFile, interruptedBatches(1)),
     () => archive.extend(next, interruptedBatches(next.firstSeq)),
     () => archive.add(interruptedBatches(next.firstSeq), 200),
   ];
@@ -197,7 +197,7 @@ export async function checkInterruptedTransfer(): Promise<string | undefined> {
     if (disk.openCount > 0) return `attempt ${index} leaves ${disk.openCount} files open`;
     if (disk.paths().join() !== paths) return `attempt ${index} leaves a file`;
   }
-  await archive.fill(lost, toAsync(batches(1, fileBatches)));
+  await archive.fill(lostFile, toAsync(batches(1, fileBatches)));
   return archive.missing.length > 0 ? 'a retry did not fill the gap' : undefined;
 }
 
@@ -210,11 +210,11 @@ async function* interruptedBatches(firstSeq: number): AsyncGenerator<ArchivedBat
 export async function checkDropped(): Promise<string | undefined> {
   const disk = new SimulatedDisk();
   const archive = await filledArchive(disk);
-  const [oldest] = archive.files;
-  if (oldest === undefined) return 'there are no files';
+  const [oldestFile] = archive.files;
+  if (oldestFile === undefined) return 'there are no files';
   await archive.drop({ maxBytes: 1, maxAgeMs: undefined }, 0);
   await archive
-    .readFile(oldest)
+    .readFile(oldestFile)
     .next()
     .catch(() => undefined);
   const [name] = archive.damagedFiles;

@@ -23,7 +23,7 @@ async function readFrom(archive: JournalArchive, seq: number): Promise<ArchivedB
   for await (const batch of archive.read(seq)) result.push(batch);
   return result;
 }
-const unlimited = { maxBytes: undefined, maxAgeMs: undefined };
+const noRetentionLimits = { maxBytes: undefined, maxAgeMs: undefined };
 
 test('archived journal batches can be read from any sequence number, across files and restarts', async t => {
   const disk = new SimulatedDisk();
@@ -46,14 +46,14 @@ test('the journal archive starts a new file at the size limit, and retention del
   await archive.add(toAsync(batches(1, 6, 9_000_000)), 100);
   const names = disk.paths().filter(path => path.endsWith('.jrn'));
   t.is(names.length, 3);
-  await archive.drop(unlimited, 1e9);
+  await archive.drop(noRetentionLimits, 1e9);
   t.is(archive.firstSeq, 1);
-  await archive.drop({ ...unlimited, maxBytes: 40_000_000 }, 1e9);
+  await archive.drop({ ...noRetentionLimits, maxBytes: 40_000_000 }, 1e9);
   t.is(archive.firstSeq, 5);
   const [middleMs = 0, newestMs = 0] = archive.files.map(({ wallMs }) => wallMs);
-  await archive.drop({ ...unlimited, maxAgeMs: newestMs - middleMs }, newestMs + 1e6);
+  await archive.drop({ ...noRetentionLimits, maxAgeMs: newestMs - middleMs }, newestMs + 1e6);
   t.is(archive.firstSeq, 5, 'a file exactly at the age limit is kept');
-  await archive.drop({ ...unlimited, maxAgeMs: newestMs - middleMs - 1 }, newestMs + 1e6);
+  await archive.drop({ ...noRetentionLimits, maxAgeMs: newestMs - middleMs - 1 }, newestMs + 1e6);
   t.is(archive.firstSeq, 9);
   await archive.drop({ maxBytes: 1, maxAgeMs: 1 }, 1e9);
   t.is(archive.firstSeq, 9, 'the newest file is always kept');
@@ -63,10 +63,10 @@ test('a power loss while appending to the archive keeps existing batches and add
   const baseline = new SimulatedDisk();
   const first = await JournalArchive.open(baseline, directory);
   await first.add(toAsync(batches(1, 4)), 20);
-  const before = baseline.operationCount;
+  const operationsBefore = baseline.operationCount;
   await first.add(toAsync(batches(9, 4)), 40);
   const seen = new Set<number>();
-  for (let point = before; point <= baseline.operationCount; point += 1) {
+  for (let point = operationsBefore; point <= baseline.operationCount; point += 1) {
     for (let survival = 0; survival < 20; survival += 1) {
       const disk = new SimulatedDisk();
       const archive = await JournalArchive.open(disk, directory);
@@ -75,8 +75,8 @@ test('a power loss while appending to the archive keeps existing batches and add
       await archive.add(toAsync(batches(9, 4)), 40).catch((error: Error) => {
         if (!(error instanceof PowerLoss)) throw error;
       });
-      const survivor = disk.afterPowerLoss(new Random(100 * point + survival));
-      const reopened = await JournalArchive.open(survivor, directory);
+      const rebootedDisk = disk.afterPowerLoss(new Random(100 * point + survival));
+      const reopened = await JournalArchive.open(rebootedDisk, directory);
       t.deepEqual(await readFrom(reopened, 1), batches(1, reopened.lastSeq / 2));
       seen.add(reopened.lastSeq);
     }
@@ -93,9 +93,9 @@ test('a bit flip in any byte of an archive file is detected', async t => {
   const bytes = Buffer.alloc(await file.sizeBytes());
   await file.read(bytes, 0);
   for (let index = 0; index < bytes.length; index += 1) {
-    const changed = Buffer.from(bytes);
-    changed[index] = (changed[index] ?? 0) ^ 1;
-    await file.write(changed, 0);
+    const corruptBytes = Buffer.from(bytes);
+    corruptBytes[index] = (corruptBytes[index] ?? 0) ^ 1;
+    await file.write(corruptBytes, 0);
     await t.throwsAsync(readFrom(archive, 1), { instanceOf: CorruptFileError }, `byte ${index}`);
   }
 });
@@ -109,8 +109,8 @@ test('the archive keeps its first sequence number when its oldest file is lost',
   const files = (): string[] => disk.paths().filter(path => path.endsWith('.jrn'));
   await archive.drop({ maxBytes: 1700, maxAgeMs: undefined }, 0);
   t.is(archive.firstSeq, 21);
-  const [oldest = ''] = files();
-  disk.remove(oldest);
+  const [oldestFile = ''] = files();
+  disk.remove(oldestFile);
   const reopened = await openArchive(disk);
   t.is(reopened.firstSeq, 21, 'the file starting at 21 was lost, not dropped');
   for (const path of files()) disk.remove(path);
@@ -128,17 +128,17 @@ test('a power loss during retention leaves no gap in the archive', async t => {
     return { disk, archive };
   };
   const baseline = await createFilled();
-  const before = baseline.disk.operationCount;
+  const operationsBefore = baseline.disk.operationCount;
   await baseline.archive.drop(retention, 0);
-  for (let point = before; point <= baseline.disk.operationCount; point += 1) {
+  for (let point = operationsBefore; point <= baseline.disk.operationCount; point += 1) {
     for (let survival = 0; survival < 10; survival += 1) {
       const { disk, archive } = await createFilled();
       disk.failsAfter = point;
       await archive.drop(retention, 0).catch((error: Error) => {
         if (!(error instanceof PowerLoss)) throw error;
       });
-      const survivor = disk.afterPowerLoss(new Random(100 * point + survival));
-      const reopened = await openArchive(survivor);
+      const rebootedDisk = disk.afterPowerLoss(new Random(100 * point + survival));
+      const reopened = await openArchive(rebootedDisk);
       const first = reopened.firstSeq ?? 0;
       t.deepEqual(await readFrom(reopened, 1), batches(first, (61 - first) / 2), `at ${point}`);
     }
@@ -212,9 +212,9 @@ test('a retention hold protects only the archive files at or after its sequence 
   for (let first = 1; first <= 31; first += 10)
     await archive.add(toAsync(batches(first, 5)), first);
   const release = archive.hold(15);
-  await archive.drop({ ...unlimited, maxBytes: 1 }, 1e9);
+  await archive.drop({ ...noRetentionLimits, maxBytes: 1 }, 1e9);
   t.is(archive.firstSeq, 11);
   release();
-  await archive.drop({ ...unlimited, maxBytes: 1 }, 1e9);
+  await archive.drop({ ...noRetentionLimits, maxBytes: 1 }, 1e9);
   t.is(archive.firstSeq, 31);
 });

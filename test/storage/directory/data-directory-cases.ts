@@ -59,10 +59,12 @@ async function writeState(path: string, generation: Generation): Promise<void> {
 
 async function assertState(path: string, generation: Generation): Promise<void> {
   const id = await start(path);
-  const all = [...stateFiles.old, ...stateFiles.new];
-  const found = readdirSync(path).filter(name => all.includes(name) || name.startsWith('.gossip'));
-  assert.deepEqual(new Set(found), new Set(stateFiles[generation]));
-  for (const name of found)
+  const allStateFiles = [...stateFiles.old, ...stateFiles.new];
+  const presentFiles = readdirSync(path).filter(
+    name => allStateFiles.includes(name) || name.startsWith('.gossip'),
+  );
+  assert.deepEqual(new Set(presentFiles), new Set(stateFiles[generation]));
+  for (const name of presentFiles)
     assert.equal(readFileSync(join(path, name), 'utf8'), `${generation} ${id}`);
 }
 
@@ -71,7 +73,7 @@ const crash = new Error('simulated crash');
 /** A disk on which every directory operation after the first `count` fails. */
 function crashAfter(count: number): FileSystem {
   let remaining = count;
-  const counted =
+  const withCallCount =
     <Arguments extends unknown[], Result>(operation: (...args: Arguments) => Result) =>
     (...args: Arguments): Result => {
       remaining -= 1;
@@ -80,12 +82,12 @@ function crashAfter(count: number): FileSystem {
     };
   return {
     ...disk,
-    rename: counted(disk.rename),
-    makeDirectory: counted(disk.makeDirectory),
-    syncDirectory: counted(disk.syncDirectory),
+    rename: withCallCount(disk.rename),
+    makeDirectory: withCallCount(disk.makeDirectory),
+    syncDirectory: withCallCount(disk.syncDirectory),
     inBackground: {
       ...disk.inBackground,
-      removeDirectory: counted(disk.inBackground.removeDirectory),
+      removeDirectory: withCallCount(disk.inBackground.removeDirectory),
     },
   };
 }
@@ -101,10 +103,10 @@ export const dataDirectoryCases: readonly Case[] = [
     assert.throws(() => lockDirectory(path, () => assert.fail('ran without the lock')), /in use/);
     assert.throws(() => lockDirectoryForReading(path), /in use/);
     lock.release();
-    const next = lockDirectory(path);
+    const nextLock = lockDirectory(path);
     lock.release();
     assert.throws(() => lockDirectory(path), /in use by process/);
-    next.release();
+    nextLock.release();
     assert.deepEqual(readdirSync(path), []);
   }),
   inDirectory('readers share the lock, write nothing and keep a server out', path => {
@@ -168,21 +170,21 @@ export const dataDirectoryCases: readonly Case[] = [
     'installing new state into a data directory syncs each phase to disk before continuing or returning',
     async path => {
       await writeState(path, 'old');
-      const unsynced = new Set<string>();
+      const unsyncedPaths = new Set<string>();
       let wasPhaseChange = false;
-      const recording: FileSystem = {
+      const recordingFileSystem: FileSystem = {
         ...disk,
-        syncDirectory: directory => unsynced.delete(directory),
+        syncDirectory: directory => unsyncedPaths.delete(directory),
         rename(from, to) {
           const isPhaseChange = basename(from).startsWith('.gossip-raft-');
-          if (isPhaseChange || wasPhaseChange) assert.deepEqual([...unsynced], []);
+          if (isPhaseChange || wasPhaseChange) assert.deepEqual([...unsyncedPaths], []);
           wasPhaseChange = isPhaseChange;
-          unsynced.add(dirname(from)).add(dirname(to));
+          unsyncedPaths.add(dirname(from)).add(dirname(to));
           disk.rename(from, to);
         },
       };
-      await installState(recording, path, staging => writeState(staging, 'new'));
-      assert.deepEqual([...unsynced], []);
+      await installState(recordingFileSystem, path, staging => writeState(staging, 'new'));
+      assert.deepEqual([...unsyncedPaths], []);
     },
   ),
 ];

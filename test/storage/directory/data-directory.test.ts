@@ -29,7 +29,8 @@ function createTempDir(t: ExecutionContext): string {
   t.teardown(() => rmSync(path, { recursive: true }));
   return path;
 }
-const sorted = (names: readonly string[]): string[] => names.toSorted((a, b) => (a < b ? -1 : 1));
+const sortNames = (names: readonly string[]): string[] =>
+  names.toSorted((a, b) => (a < b ? -1 : 1));
 const readProcessState = (pid: number): string =>
   readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.[0] ?? '';
 
@@ -38,12 +39,16 @@ test('startup removes temporary files left by a crash, and nothing else', async 
   (await openDataDirectory(path, owner, nodeFileSystem)).lock.release();
   const temporary = ['snapshot.new', 'entries.new', 'metadata.json.new', 'snapshot.part'];
   const drafts = ['lock.999999999', 'lock.dead.999999999'];
-  const unrelated = [`lock.${process.ppid}`, 'new', 'notes.newer', 'lock.txt'];
+  const unrelatedFiles = [`lock.${process.ppid}`, 'new', 'notes.newer', 'lock.txt'];
   const text = JSON.stringify({ pid: 999_999_999, startedAt: '' });
-  for (const name of [...temporary, ...drafts, ...unrelated]) writeFileSync(join(path, name), text);
+  for (const name of [...temporary, ...drafts, ...unrelatedFiles])
+    writeFileSync(join(path, name), text);
   const { lock, isNew } = await openDataDirectory(path, owner, nodeFileSystem);
   t.false(isNew);
-  t.deepEqual(sorted(readdirSync(path)), sorted(['lock', 'metadata.json', ...unrelated]));
+  t.deepEqual(
+    sortNames(readdirSync(path)),
+    sortNames(['lock', 'metadata.json', ...unrelatedFiles]),
+  );
   lock.release();
 });
 
@@ -91,13 +96,13 @@ test('startup rejects metadata whose term is older than the log', async t => {
       load: async () => ({ position: noPosition, isFetched: false, damaged: [] }),
     });
   const first = await open();
-  const old = readFileSync(join(path, 'metadata.json'));
+  const oldMetadata = readFileSync(join(path, 'metadata.json'));
   first.metadata.persistVote(3 as Term, undefined);
   first.log.append([entry(1, 3)], 0);
   await first.close();
   const reopened = await open();
   t.is(reopened.recovered.lastIndex, 1 as LogIndex);
   await reopened.close();
-  writeFileSync(join(path, 'metadata.json'), old);
+  writeFileSync(join(path, 'metadata.json'), oldMetadata);
   await t.throwsAsync(open(), { message: /older than the log \(term 0, .*term 3/ });
 });

@@ -7,7 +7,7 @@ import test, { type ExecutionContext } from 'ava';
 import { lockDirectory } from '../../../src/storage/fs/directory-lock.ts';
 import { missingNamespaces, testUnless } from '../../fixtures/prerequisites.ts';
 
-const container = ['unshare', '--pid', '--net', '--kill-child', '--mount-proc'];
+const unshareCommand = ['unshare', '--pid', '--net', '--kill-child', '--mount-proc'];
 const lockers = {
   server: ['../../../src/storage/fs/directory-lock.js', 'lockDirectory'],
   agent: ['../../../src/orchestrator/daemon/state-files.js', 'takeOver'],
@@ -89,8 +89,8 @@ for (const kind of ['server', 'agent'] as const) {
     `the ${kind} lock holds across PID and network namespaces`,
     async t => {
       const path = createDirectory(t);
-      const first = await startContender(t, path, kind, container);
-      const second = await startContender(t, path, kind, container);
+      const first = await startContender(t, path, kind, unshareCommand);
+      const second = await startContender(t, path, kind, unshareCommand);
       t.is(await first.lock(), 'locked');
       t.regex(await second.lock(), /is in use by/);
       // The process ends without releasing anything, as in a crash.

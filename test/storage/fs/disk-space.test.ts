@@ -76,15 +76,15 @@ test('a write on a full disk uses the reserved space, which is reserved again on
   const space = new DiskSpace(disk, directory, reserveBytes);
   await space.start({ filling: () => undefined, full: () => undefined });
   t.teardown(() => space.stop());
-  const reserved = space.withReserve();
-  const file = await reserved.openLogFile('/data/log');
+  const fsWithReserve = space.withReserve();
+  const file = await fsWithReserve.openLogFile('/data/log');
   disk.freeBytes = 0;
   disk.errorAt = disk.operationCount + 1;
   await file.write(Buffer.from('entry'), 0);
   t.false(disk.paths().includes('/data/reserve'));
   t.true(disk.paths().includes('/data/reserve-metadata'), 'the metadata reserve is separate');
   disk.errorAt = disk.operationCount + 1;
-  reserved.writeAndSync('/data/metadata.json.new', 'vote');
+  fsWithReserve.writeAndSync('/data/metadata.json.new', 'vote');
   t.is(disk.readTextIfPresent('/data/metadata.json.new'), 'vote');
   t.false(disk.paths().includes('/data/reserve-metadata'));
   disk.errorAt = disk.operationCount + 1;

@@ -11,9 +11,9 @@ export async function filledDisk(count = entryCount, isClosed = true): Promise<S
     log.append([entry(index, 1)], 0);
     for (let tick = 0; tick < 20; tick += 1) await new Promise(resolve => setImmediate(resolve));
   }
-  const killed = disk.afterKill();
+  const diskAfterKill = disk.afterKill();
   await log.close();
-  return isClosed ? disk : killed;
+  return isClosed ? disk : diskAfterKill;
 }
 
 /** One corrupted version of a file. Undefined content means that the file is deleted. */
@@ -21,15 +21,15 @@ type Corruption = { readonly description: string; readonly content: Buffer | und
 
 /** Generates bit flips, zeroed ranges, truncations and a deletion of the file. */
 export function generateCorruptions(intact: Buffer, flipStep = 5, cutStep = 8): Corruption[] {
-  const used = intact.findLastIndex(byte => byte !== 0) + 1;
+  const usedBytes = intact.findLastIndex(byte => byte !== 0) + 1;
   const corruptions: Corruption[] = [{ description: 'deletion', content: undefined }];
-  for (let offset = 0; offset < used; offset += flipStep) {
+  for (let offset = 0; offset < usedBytes; offset += flipStep) {
     const content = Buffer.from(intact);
     content[offset] = (content[offset] ?? 0) ^ 0x10;
     corruptions.push({ description: `bit at ${offset}`, content });
   }
   for (const sizeBytes of [96, 512, 4096]) {
-    for (let offset = 0; offset < used; offset += sizeBytes) {
+    for (let offset = 0; offset < usedBytes; offset += sizeBytes) {
       const content = Buffer.from(intact).fill(
         0,
         offset,
@@ -40,7 +40,7 @@ export function generateCorruptions(intact: Buffer, flipStep = 5, cutStep = 8): 
     }
   }
   // Log records are 8-byte aligned, so the default step also hits every record boundary.
-  for (let offset = 0; offset < used; offset += cutStep) {
+  for (let offset = 0; offset < usedBytes; offset += cutStep) {
     corruptions.push({
       description: `truncation at ${offset}`,
       content: intact.subarray(0, offset),
@@ -58,10 +58,10 @@ export async function checkBitFlips(): Promise<string[]> {
   const violations: string[] = [];
   for (const path of disk.paths().filter(name => name.endsWith('.wal'))) {
     for (const { description, content } of generateCorruptions(disk.content(path))) {
-      const broken = disk.afterKill();
-      if (content === undefined) broken.remove(path);
-      else broken.overwrite(path, content);
-      const violation = await verifyRecovery(broken);
+      const corruptDisk = disk.afterKill();
+      if (content === undefined) corruptDisk.remove(path);
+      else corruptDisk.overwrite(path, content);
+      const violation = await verifyRecovery(corruptDisk);
       if (violation !== undefined) violations.push(`${description} of ${path}: ${violation}`);
     }
   }
@@ -73,15 +73,15 @@ export async function checkBitFlips(): Promise<string[]> {
  * segment's length, but records that it existed.
  */
 async function checkNewestFile(): Promise<string[]> {
-  const killed = await filledDisk(entryCount, false);
-  const path = killed.paths().findLast(name => name.endsWith('.wal')) ?? '';
-  const headless = killed.content(path).fill(0, 0, 96);
+  const diskAfterKill = await filledDisk(entryCount, false);
+  const path = diskAfterKill.paths().findLast(name => name.endsWith('.wal')) ?? '';
+  const headless = diskAfterKill.content(path).fill(0, 0, 96);
   const violations: string[] = [];
   for (const content of [undefined, headless, headless.subarray(0, 50)]) {
-    const broken = killed.afterKill();
-    if (content === undefined) broken.remove(path);
-    else broken.overwrite(path, content);
-    const violation = await verifyRecovery(broken);
+    const corruptDisk = diskAfterKill.afterKill();
+    if (content === undefined) corruptDisk.remove(path);
+    else corruptDisk.overwrite(path, content);
+    const violation = await verifyRecovery(corruptDisk);
     if (violation !== undefined)
       violations.push(`${content?.length ?? 'no'} bytes of ${path}: ${violation}`);
   }
@@ -94,9 +94,9 @@ async function checkMisnamedFiles(): Promise<string[]> {
   const paths = disk.paths().filter(name => name.endsWith('.wal'));
   const violations: string[] = [];
   for (const path of paths) {
-    const broken = disk.afterKill();
-    broken.overwrite(path, disk.content(paths.find(name => name !== path) ?? ''));
-    const violation = await openLog(broken, undefined, 1_000_000).then(
+    const corruptDisk = disk.afterKill();
+    corruptDisk.overwrite(path, disk.content(paths.find(name => name !== path) ?? ''));
+    const violation = await openLog(corruptDisk, undefined, 1_000_000).then(
       async ({ log, shortfall }) => {
         await log.close();
         return shortfall?.file === path

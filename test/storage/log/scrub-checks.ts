@@ -44,9 +44,9 @@ async function checkSegment(
 ): Promise<string | undefined> {
   const content = disk.content(path);
   for (let offset = 0; offset < endOffset; offset += flipStep) {
-    const broken = Buffer.from(content);
-    broken[offset] = (content[offset] ?? 0) ^ 4;
-    disk.overwrite(path, broken);
+    const corruptBytes = Buffer.from(content);
+    corruptBytes[offset] = (content[offset] ?? 0) ^ 4;
+    disk.overwrite(path, corruptBytes);
     const reports = await scan(log, disk);
     // Record padding is not checksummed, so flips in zero bytes may go undetected.
     const isMissed = reports.length === 0 && content[offset] !== 0;
@@ -68,7 +68,7 @@ async function checkTruncation(
   log: WriteAheadLog,
 ): Promise<string | undefined> {
   let isTruncated = false;
-  const truncating: Pick<FileSystem, 'openToRead'> = {
+  const truncatingFs: Pick<FileSystem, 'openToRead'> = {
     openToRead: async path => {
       const isNewest = path === log.files.at(-1)?.path;
       if (isNewest && !isTruncated) {
@@ -79,7 +79,7 @@ async function checkTruncation(
       return disk.openToRead(path);
     },
   };
-  const reports = await scan(log, truncating);
+  const reports = await scan(log, truncatingFs);
   await log.close();
   return reports.length > 0
     ? `a truncation was reported as corruption: ${reports[0]?.why}`
@@ -90,10 +90,10 @@ async function checkTruncation(
 async function checkReadAfterTruncation(): Promise<string | undefined> {
   const disk = await filledDisk(30);
   const failures: string[] = [];
-  let durable = (): void => undefined;
+  let notifyDurable = (): void => undefined;
   const { log } = await openLog(disk, {
     persisted: (generation, index) => {
-      if (generation === 1 && index === log.lastIndex) durable();
+      if (generation === 1 && index === log.lastIndex) notifyDurable();
     },
     failed: error => failures.push(error.message),
   });
@@ -102,10 +102,10 @@ async function checkReadAfterTruncation(): Promise<string | undefined> {
   await read(2, 5);
   log.truncate(4 as LogIndex, 1);
   const isDurable = new Promise<void>(resolve => {
-    durable = resolve;
+    notifyDurable = resolve;
   });
-  const larger = Array.from({ length: 20 }, (_, offset) => entry(4 + offset, 2, 100));
-  log.append(larger, 1);
+  const largerEntries = Array.from({ length: 20 }, (_, offset) => entry(4 + offset, 2, 100));
+  log.append(largerEntries, 1);
   await isDurable;
   const [first] = await read(6, 6);
   await log.close();
@@ -122,11 +122,11 @@ async function checkReadAfterClose(): Promise<string | undefined> {
     failed: error => failures.push(error.message),
   });
   const range = { fromIndex: 1 as LogIndex, throughIndex: 5 as LogIndex, maxBytes: 1000 };
-  const before = await log.read(range);
+  const entriesBefore = await log.read(range);
   await log.close();
-  const after = await log.read(range);
-  if (before.length === 0 || after.length > 0)
-    return `read ${before.length} before close, ${after.length} after`;
+  const entriesAfter = await log.read(range);
+  if (entriesBefore.length === 0 || entriesAfter.length > 0)
+    return `read ${entriesBefore.length} before close, ${entriesAfter.length} after`;
   if (disk.openCount > 0) return `${disk.openCount} files stay open`;
   return failures.length > 0 ? `the log failed after close: ${failures}` : undefined;
 }

@@ -105,7 +105,7 @@ function fieldsAfter(count: number): Fields {
 }
 
 const owner = { clusterName: 'test', nodeId: 'n0', directoryId: 'directory-1' };
-const open = (disk: SimulatedDisk): Metadata =>
+const openMetadata = (disk: SimulatedDisk): Metadata =>
   new Metadata(new DurableJsonAdapter(path, disk), newDocument(owner));
 
 const matchesStateAfter = (metadata: Metadata, count: number): boolean =>
@@ -124,9 +124,12 @@ export function checkMetadataCrashes(outcomes: number): string[] {
   for (let point = 1; point <= baseline.operationCount; point += 1) {
     const disk = new SimulatedDisk();
     disk.failsAfter = point;
-    const done = writeAll(disk);
+    const completedWrites = writeAll(disk);
     for (let outcome = 0; outcome < outcomes; outcome += 1) {
-      const violation = verifyMetadata(disk.afterPowerLoss(new Random(point, outcome)), done);
+      const violation = verifyMetadata(
+        disk.afterPowerLoss(new Random(point, outcome)),
+        completedWrites,
+      );
       if (violation !== undefined) violations.push(`at ${point}, ${outcome}: ${violation}`);
     }
   }
@@ -136,27 +139,29 @@ export function checkMetadataCrashes(outcomes: number): string[] {
 
 /** Writes until the power fails and returns the number of completed writes. */
 function writeAll(disk: SimulatedDisk): number {
-  let done = 0;
+  let completedWrites = 0;
   try {
-    const metadata = open(disk);
+    const metadata = openMetadata(disk);
     for (const { run } of writes) {
       run(metadata);
-      done += 1;
+      completedWrites += 1;
     }
   } catch (error) {
     if (!(error instanceof PowerLoss)) throw error;
   }
-  return done;
+  return completedWrites;
 }
 
-function verifyMetadata(disk: SimulatedDisk, done: number): string | undefined {
+function verifyMetadata(disk: SimulatedDisk, completedWrites: number): string | undefined {
   try {
-    const metadata = open(disk);
+    const metadata = openMetadata(disk);
     // The write in flight may or may not have completed.
-    const isValid = matchesStateAfter(metadata, done) || matchesStateAfter(metadata, done + 1);
+    const isValid =
+      matchesStateAfter(metadata, completedWrites) ||
+      matchesStateAfter(metadata, completedWrites + 1);
     return isValid
       ? undefined
-      : `unexpected content after ${done} writes: ${disk.readTextIfPresent(path)}`;
+      : `unexpected content after ${completedWrites} writes: ${disk.readTextIfPresent(path)}`;
   } catch (error) {
     return (error as Error).message;
   }
@@ -170,11 +175,11 @@ export function checkMetadataFlips(): string[] {
   const violations: string[] = [];
   for (let index = 0; index < intact.length; index += 1) {
     for (const bit of [0x01, 0x10]) {
-      const broken = Buffer.from(intact);
-      broken[index] = (broken[index] ?? 0) ^ bit;
-      disk.overwrite(path, broken);
+      const corruptBytes = Buffer.from(intact);
+      corruptBytes[index] = (corruptBytes[index] ?? 0) ^ bit;
+      disk.overwrite(path, corruptBytes);
       try {
-        if (!matchesStateAfter(open(disk), writes.length))
+        if (!matchesStateAfter(openMetadata(disk), writes.length))
           violations.push(`a flip in byte ${index} was not detected`);
       } catch (error) {
         const { message } = error as Error;

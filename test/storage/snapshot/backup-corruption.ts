@@ -83,12 +83,12 @@ async function read(disk: SimulatedDisk, path: string): Promise<string | undefin
 function* corruptions(intact: Buffer): Generator<readonly [string, Buffer]> {
   for (let index = 0; index < intact.length; index += 1) {
     yield [`truncated at byte ${index}`, intact.subarray(0, index)];
-    const flipped = Buffer.from(intact);
-    flipped[index] = (flipped[index] ?? 0) ^ (1 << (index % 8));
-    yield [`a bit of byte ${index} flipped`, flipped];
-    const zeroed = Buffer.from(intact);
-    zeroed.fill(0, index, Math.min(index + 64, intact.length));
-    if (!zeroed.equals(intact)) yield [`zeros from byte ${index} on`, zeroed];
+    const flippedBytes = Buffer.from(intact);
+    flippedBytes[index] = (flippedBytes[index] ?? 0) ^ (1 << (index % 8));
+    yield [`a bit of byte ${index} flipped`, flippedBytes];
+    const zeroedBytes = Buffer.from(intact);
+    zeroedBytes.fill(0, index, Math.min(index + 64, intact.length));
+    if (!zeroedBytes.equals(intact)) yield [`zeros from byte ${index} on`, zeroedBytes];
   }
   yield ['a second backup appended', Buffer.concat([intact, intact])];
   yield ['one byte appended', Buffer.concat([intact, Buffer.from([0])])];
@@ -99,14 +99,14 @@ function* corruptions(intact: Buffer): Generator<readonly [string, Buffer]> {
   const magic = intact.subarray(0, 8);
   const frames = splitFrames(intact);
   for (const [index, frame] of frames.entries()) {
-    const joined = (list: readonly Buffer[]): Buffer => Buffer.concat([magic, ...list]);
-    yield [`without frame ${index}`, joined(frames.toSpliced(index, 1))];
-    yield [`frame ${index} twice`, joined(frames.toSpliced(index, 0, frame))];
-    const next = frames[index + 1];
-    if (next !== undefined)
+    const joinFrames = (list: readonly Buffer[]): Buffer => Buffer.concat([magic, ...list]);
+    yield [`without frame ${index}`, joinFrames(frames.toSpliced(index, 1))];
+    yield [`frame ${index} twice`, joinFrames(frames.toSpliced(index, 0, frame))];
+    const nextFrame = frames[index + 1];
+    if (nextFrame !== undefined)
       yield [
         `frame ${index} swapped with the next`,
-        joined(frames.toSpliced(index, 2, next, frame)),
+        joinFrames(frames.toSpliced(index, 2, nextFrame, frame)),
       ];
   }
 }

@@ -30,18 +30,18 @@ export async function verifyNewest(disk: SimulatedDisk): Promise<number> {
 }
 
 /** Writes two local snapshots, then installs one fetched from another server. */
-async function workload(disk: SimulatedDisk, completed: number[]): Promise<void> {
+async function runWorkload(disk: SimulatedDisk, completedIndexes: number[]): Promise<void> {
   for (const index of [7, 20]) {
     await writeSnapshot(disk, directory, header(index), sampleRecords(index));
-    completed.push(index);
+    completedIndexes.push(index);
   }
   const peerDisk = new SimulatedDisk();
-  const saved = await writeSnapshot(peerDisk, directory, header(30), sampleRecords(30));
+  const peerSnapshot = await writeSnapshot(peerDisk, directory, header(30), sampleRecords(30));
   const part = `${directory}/snapshot.part`;
   const file = await disk.openLogFile(part);
-  await file.write(peerDisk.content(saved?.path ?? ''), 0);
+  await file.write(peerDisk.content(peerSnapshot?.path ?? ''), 0);
   await installFetched(disk, directory, part, header(30).position);
-  completed.push(30);
+  completedIndexes.push(30);
 }
 
 /**
@@ -49,21 +49,21 @@ async function workload(disk: SimulatedDisk, completed: number[]): Promise<void>
  */
 export async function checkSnapshotCrashes(outcomes: number): Promise<string[]> {
   const baseline = new SimulatedDisk();
-  await workload(baseline, []);
+  await runWorkload(baseline, []);
   const violations: string[] = [];
   for (let point = 1; point <= baseline.operationCount; point += 1) {
     const disk = new SimulatedDisk();
     disk.failsAfter = point;
-    const completed = [0];
-    await workload(disk, completed).catch((error: unknown) => {
+    const completedIndexes = [0];
+    await runWorkload(disk, completedIndexes).catch((error: unknown) => {
       if (!(error instanceof PowerLoss)) throw error;
     });
     for (let outcome = 0; outcome < outcomes; outcome += 1) {
-      const rebooted = disk.afterPowerLoss(new Random(point, outcome));
-      const result = await verifyNewest(rebooted).catch((error: Error) => error.message);
-      const isValid = typeof result === 'number' && result >= Math.max(...completed);
+      const rebootedDisk = disk.afterPowerLoss(new Random(point, outcome));
+      const result = await verifyNewest(rebootedDisk).catch((error: Error) => error.message);
+      const isValid = typeof result === 'number' && result >= Math.max(...completedIndexes);
       if (!isValid)
-        violations.push(`at ${point}, ${outcome}: ${result} after ${completed.join(' ')}`);
+        violations.push(`at ${point}, ${outcome}: ${result} after ${completedIndexes.join(' ')}`);
     }
   }
   return violations;

@@ -24,19 +24,19 @@ test('power loss at every write, sync and rename leaves the old snapshot or the 
 
 test('a failed or stopped snapshot write leaves no temporary file', async t => {
   const disk = new SimulatedDisk();
-  const before = disk.operationCount;
+  const operationsBefore = disk.operationCount;
   await writeSnapshot(disk, directory, header(7), sampleRecords(7));
-  const operations = disk.operationCount - before;
+  const operations = disk.operationCount - operationsBefore;
   for (let operation = 1; operation < operations; operation += 1) {
-    const failing = new SimulatedDisk();
-    failing.errorAt = operation;
-    await writeSnapshot(failing, directory, header(7), sampleRecords(7)).catch(() => undefined);
-    t.false(failing.paths().includes(`${directory}/snapshot.new`), `at ${operation}`);
+    const failingDisk = new SimulatedDisk();
+    failingDisk.errorAt = operation;
+    await writeSnapshot(failingDisk, directory, header(7), sampleRecords(7)).catch(() => undefined);
+    t.false(failingDisk.paths().includes(`${directory}/snapshot.new`), `at ${operation}`);
   }
-  const stopped = new SimulatedDisk();
+  const stoppedWriteDisk = new SimulatedDisk();
   const many = Array.from({ length: 20 }, () => Buffer.alloc(100_000, 'x'));
-  t.is(await writeSnapshot(stopped, directory, header(7), many, () => true), undefined);
-  t.deepEqual(stopped.paths(), []);
+  t.is(await writeSnapshot(stoppedWriteDisk, directory, header(7), many, () => true), undefined);
+  t.deepEqual(stoppedWriteDisk.paths(), []);
 });
 
 test('every bit flip and truncation of a snapshot is detected', async t => {
@@ -48,9 +48,9 @@ test('every bit flip and truncation of a snapshot is detected', async t => {
   const bytes = Buffer.alloc(size);
   await file.read(bytes, 0);
   for (let bit = 0; bit < 8 * size; bit += 1) {
-    const changed = Buffer.from(bytes);
-    changed[bit >> 3] = (changed[bit >> 3] ?? 0) ^ (1 << (bit & 7));
-    await file.write(changed, 0);
+    const corruptBytes = Buffer.from(bytes);
+    corruptBytes[bit >> 3] = (corruptBytes[bit >> 3] ?? 0) ^ (1 << (bit & 7));
+    await file.write(corruptBytes, 0);
     await t.throwsAsync(verifyNewest(disk), { instanceOf: CorruptFileError }, `bit ${bit}`);
   }
   for (let length = 0; length < size; length += 1) {

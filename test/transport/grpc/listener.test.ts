@@ -19,12 +19,12 @@ const host = '127.0.0.1';
 /** A server that counts the heartbeat streams that are open to it. */
 async function countingServer(t: ExecutionContext, options: GrpcServerOptions = {}) {
   const [port = 0] = await freePorts(1);
-  const open = new Set<unknown>();
+  const openCalls = new Set<unknown>();
   const Heartbeat: ServerToServerHandlers['Heartbeat'] = call => {
-    open.add(call);
+    openCalls.add(call);
     call.resume();
-    call.on('cancelled', () => open.delete(call));
-    call.on('error', () => open.delete(call));
+    call.on('cancelled', () => openCalls.delete(call));
+    call.on('error', () => openCalls.delete(call));
   };
   const refusals: string[] = [];
   const server = await startGrpcServer(
@@ -33,7 +33,7 @@ async function countingServer(t: ExecutionContext, options: GrpcServerOptions = 
     { refused: (_, reason) => refusals.push(reason), ...options },
   );
   t.teardown(() => server.close());
-  return { server, port, open, refusals };
+  return { server, port, open: openCalls, refusals };
 }
 
 function connectClient(t: ExecutionContext, port: number) {
@@ -61,13 +61,13 @@ const isClosed = (socket: Socket) => until('the connection is closed', () => soc
 
 test('the gRPC server retries listening on a busy port until the port is free', async t => {
   const [port = 0] = await freePorts(1);
-  const other = createServer().listen(port, host);
-  await once(other, 'listening');
-  const starting = startGrpcServer({ host, port }, [], { retryMs: 20_000 });
-  const first = await Promise.race([starting, once(other, 'error'), sleep(300)]);
+  const blockingServer = createServer().listen(port, host);
+  await once(blockingServer, 'listening');
+  const pendingStart = startGrpcServer({ host, port }, [], { retryMs: 20_000 });
+  const first = await Promise.race([pendingStart, once(blockingServer, 'error'), sleep(300)]);
   t.is(first, undefined);
-  other.close();
-  const server = await starting;
+  blockingServer.close();
+  const server = await pendingStart;
   const socket = await socketTo(t, port);
   await server.close();
   await isClosed(socket);
@@ -79,41 +79,41 @@ const sleep = (ms: number): Promise<undefined> =>
 test('listen throws a StartupError while the port is in use and succeeds once it is free', async t => {
   const { server } = await countingServer(t);
   const [port = 0] = await freePorts(1);
-  const other = createServer().listen(port, host);
-  await once(other, 'listening');
+  const blockingServer = createServer().listen(port, host);
+  await once(blockingServer, 'listening');
   const endpoint: Endpoint = { host, port };
   const message = new RegExp(`^cannot listen on ${host}:${port}: the port is in use; `);
   await t.throwsAsync(server.listen(endpoint), { name: 'StartupError', message });
-  await once(other.close(), 'close');
+  await once(blockingServer.close(), 'close');
   await server.listen(endpoint);
   await socketTo(t, port);
 });
 
 test('connections above the limit are rejected without affecting existing ones', async t => {
-  const { port, open, refusals } = await countingServer(t, { connectionsMax: 3 });
+  const { port, open: openCalls, refusals } = await countingServer(t, { connectionsMax: 3 });
   const openStream = connectClient(t, port);
   openStream();
-  await until('the first stream is open', () => open.size === 1);
-  const admitted = [await socketTo(t, port), await socketTo(t, port)];
-  const late = await Promise.all(Array.from({ length: 20 }, () => socketTo(t, port)));
-  await Promise.all(late.map(isClosed));
-  await until('all rejections are reported', () => refusals.length === late.length);
+  await until('the first stream is open', () => openCalls.size === 1);
+  const admittedSockets = [await socketTo(t, port), await socketTo(t, port)];
+  const excessSockets = await Promise.all(Array.from({ length: 20 }, () => socketTo(t, port)));
+  await Promise.all(excessSockets.map(isClosed));
+  await until('all rejections are reported', () => refusals.length === excessSockets.length);
   t.true(refusals.every(reason => reason === 'the limit of 3 connections is reached'));
   openStream();
-  await until('the first connection opens another stream', () => open.size === 2);
-  for (const socket of admitted) socket.destroy();
+  await until('the first connection opens another stream', () => openCalls.size === 2);
+  for (const socket of admittedSockets) socket.destroy();
 });
 
 test('silent and non-HTTP/2 connections are rejected with a reason', async t => {
   const { port, refusals } = await countingServer(t, { prefaceTimeoutMs: 1000 });
   const silent = await socketTo(t, port);
-  const slow = await socketTo(t, port);
-  slow.write('PRI * HTTP');
+  const slowSocket = await socketTo(t, port);
+  slowSocket.write('PRI * HTTP');
   const web = await socketTo(t, port);
   web.write('GET / HTTP/1.1\r\nHost: localhost\r\n\r\n');
   const tls = await socketTo(t, port);
   tls.write(Buffer.concat([Buffer.from([22, 3, 1, 2, 0, 1, 0, 1, 252, 3, 3]), Buffer.alloc(32)]));
-  await Promise.all([silent, slow, web, tls].map(isClosed));
+  await Promise.all([silent, slowSocket, web, tls].map(isClosed));
   const count = (reason: string) => refusals.filter(text => text === reason).length;
   t.is(count('timed out waiting for the HTTP/2 preface'), 2);
   t.is(count('unsupported protocol: expected gRPC'), 1);
@@ -122,31 +122,31 @@ test('silent and non-HTTP/2 connections are rejected with a reason', async t => 
 });
 
 test('gRPC streams above the per-connection limit wait until other streams end', async t => {
-  const { port, open } = await countingServer(t);
+  const { port, open: openCalls } = await countingServer(t);
   const openStream = connectClient(t, port);
   openStream();
-  await until('the limit is known', () => open.size === 1);
+  await until('the limit is known', () => openCalls.size === 1);
   const streams = Array.from({ length: streamsMax + 19 }, openStream);
-  await until('the stream limit is reached', () => open.size === streamsMax);
+  await until('the stream limit is reached', () => openCalls.size === streamsMax);
   await sleep(200);
-  t.is(open.size, streamsMax);
+  t.is(openCalls.size, streamsMax);
   for (const stream of streams.slice(0, 20)) stream.cancel();
-  await until('the queued streams are open', () => open.size === streamsMax);
+  await until('the queued streams are open', () => openCalls.size === streamsMax);
   await sleep(200);
-  t.is(open.size, streamsMax);
+  t.is(openCalls.size, streamsMax);
 });
 
 test('closing one endpoint ends its connections and refuses new ones', async t => {
-  const { server, port, open } = await countingServer(t);
-  const [second = 0] = await freePorts(1);
-  await server.listen({ host, port: second });
-  const survivingStream = connectClient(t, second)();
+  const { server, port, open: openCalls } = await countingServer(t);
+  const [secondPort = 0] = await freePorts(1);
+  await server.listen({ host, port: secondPort });
+  const survivingStream = connectClient(t, secondPort)();
   const closedStream = connectClient(t, port)();
-  await until('both streams are open', () => open.size === 2);
-  const ended = once(closedStream, 'error');
+  await until('both streams are open', () => openCalls.size === 2);
+  const streamError = once(closedStream, 'error');
   server.stopListening({ host, port });
-  await ended;
-  await until('one stream remains', () => open.size === 1);
+  await streamError;
+  await until('one stream remains', () => openCalls.size === 1);
   const refused = connect(port, host);
   const [error] = await once(refused, 'error');
   t.is((error as NodeJS.ErrnoException).code, 'ECONNREFUSED');
@@ -154,13 +154,13 @@ test('closing one endpoint ends its connections and refuses new ones', async t =
 });
 
 test('closing the server ends all connections', async t => {
-  const { server, port, open } = await countingServer(t);
-  const ended = once(connectClient(t, port)(), 'error');
-  await until('the stream is open', () => open.size === 1);
+  const { server, port, open: openCalls } = await countingServer(t);
+  const streamError = once(connectClient(t, port)(), 'error');
+  await until('the stream is open', () => openCalls.size === 1);
   await server.close();
-  await ended;
-  await until('all streams are closed', () => open.size === 0);
-  t.is(open.size, 0);
+  await streamError;
+  await until('all streams are closed', () => openCalls.size === 0);
+  t.is(openCalls.size, 0);
 });
 
 test('an oversized request is rejected with RESOURCE_EXHAUSTED', async t => {

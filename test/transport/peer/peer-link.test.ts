@@ -58,14 +58,14 @@ function linkTo(
 }
 
 test('after a peer’s address changes, reconnection tries the new address first', async t => {
-  const [old, moved] = [await silentServer(t), await silentServer(t)];
+  const [oldServer, newServer] = [await silentServer(t), await silentServer(t)];
   // With this long timeout, the link would hang if it tried the old address first.
-  const { link, connections } = linkTo(t, old.address, 3_600_000);
+  const { link, connections } = linkTo(t, oldServer.address, 3_600_000);
   await until('the link is connected', () => connections() === 1);
-  link.moveTo(moved.address);
-  await old.server.close();
+  link.moveTo(newServer.address);
+  await oldServer.server.close();
   await until('the link is connected to the new address', () => connections() === 2);
-  t.true(moved.open.size > 0);
+  t.true(newServer.open.size > 0);
 });
 
 test('peer links ignore http_proxy', async t => {

@@ -53,9 +53,9 @@ class FakeCall extends EventEmitter {
 }
 
 export const makeWireEnvelope = (owner: string, directory = owner) => {
-  const own = fact(owner, { directoryId: directoryIdFor(directory) });
+  const senderFact = fact(owner, { directoryId: directoryIdFor(directory) });
   // The decoder represents an absent configuration as null.
-  const envelope = makeMessage({ type: 'requestVote' }, [own]).envelope;
+  const envelope = makeMessage({ type: 'requestVote' }, [senderFact]).envelope;
   return { ...writeEnvelope(envelope), config: null };
 };
 
@@ -76,22 +76,22 @@ export const streamOwnerScenarios: readonly Scenario[] = [
     title: 'a server with a member’s ID but another data directory cannot take over its stream',
     holds: () => {
       const { open, received } = setUpStreams();
-      const first = open('n1');
+      const firstStream = open('n1');
       const impostor = open('n1', 'elsewhere');
       const isRefused = /n1 is already connected with another data directory/.test(
         impostor.problem ?? '',
       );
       // The impostor's heartbeat must be dropped. Otherwise the real member would get a reply that
       // echoes a timestamp from the impostor's clock.
-      return isRefused && !first.isEnded && received.length === 1;
+      return isRefused && !firstStream.isEnded && received.length === 1;
     },
   },
   {
     title: 'a new stream from the same server replaces the old one',
     holds: () => {
       const { open } = setUpStreams();
-      const first = open('n1');
-      return open('n1').problem === undefined && first.isEnded;
+      const firstStream = open('n1');
+      return open('n1').problem === undefined && firstStream.isEnded;
     },
   },
   {
@@ -117,14 +117,14 @@ export const streamOwnerScenarios: readonly Scenario[] = [
     title: 'a vote reply is sent on the pending RequestVote call, not on cancelled calls',
     holds: () => {
       const { inbound, handlers } = createInboundStreams();
-      const answered: string[] = [];
+      const answeredCalls: string[] = [];
       const requestVote = (name: string): EventEmitter => {
         const call = Object.assign(new EventEmitter(), {
           getPeer: () => 'somewhere',
           request: { envelope: makeWireEnvelope('n1') },
         });
         handlers.RequestVote(call as never, error => {
-          if (error === null) answered.push(name);
+          if (error === null) answeredCalls.push(name);
         });
         return call;
       };
@@ -133,7 +133,7 @@ export const streamOwnerScenarios: readonly Scenario[] = [
       const { envelope } = makeMessage({ type: 'requestVote' }, [fact('n1')]);
       const reply = { ...envelope, to: nodeId('n1') };
       inbound.reply({ envelope: reply, body: { type: 'requestVoteReply' } });
-      return answered.join() === 'third';
+      return answeredCalls.join() === 'third';
     },
   },
 ];

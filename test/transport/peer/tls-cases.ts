@@ -27,11 +27,11 @@ export const peerTlsCases: readonly Case[] = [
         [await foreign.security.authority.issue(n1), /not signed by a trusted CA/],
         ['plaintext', /TLS/],
       ] as const;
-      for (const [own, cause] of cases) {
-        for (const { method, code, details } of await peers.callAll(address.port, own)) {
+      for (const [localPeer, cause] of cases) {
+        for (const { method, code, details } of await peers.callAll(address.port, localPeer)) {
           assert.equal(
             code,
-            own === 'plaintext' ? status.UNAVAILABLE : status.UNAUTHENTICATED,
+            localPeer === 'plaintext' ? status.UNAVAILABLE : status.UNAUTHENTICATED,
             `${method}: ${details}`,
           );
           assert.match(details, cause);
@@ -50,9 +50,9 @@ export const peerTlsCases: readonly Case[] = [
       revoked.add('n1');
       const results = await peers.callAll(address.port, await peers.security.authority.issue(n1));
       assert.equal(received.length, 0);
-      const answered = results.filter(({ replies }) => replies.length > 0);
+      const answeredCalls = results.filter(({ replies }) => replies.length > 0);
       assert.deepEqual(
-        answered.map(({ method, details }) => [method, details]),
+        answeredCalls.map(({ method, details }) => [method, details]),
         [['Heartbeat', 'revoked']],
       );
     },
@@ -80,31 +80,46 @@ export const peerTlsCases: readonly Case[] = [
     }),
   ),
   tlsCase('a link drops the replies of a peer that is revoked while connected', async peers => {
-    const [own, other] = [await peers.start('n0', 'require'), await peers.start('n1', 'require')];
-    own.transport.setPeers([other.address]);
-    await until('the link is connected', () => own.events.includes('connected'));
-    own.revoked.add('n1');
-    own.transport.send({ envelope: envelope('n0', 'n1'), body: { type: 'requestVote' } });
-    await until('the reply arrives', () => own.events.length > 2 || own.received.length > 0);
-    assert.deepEqual(own.events, ['connected', 'tls: revoked', 'disconnected']);
-    assert.equal(own.received.length, 0);
+    const [localPeer, remotePeer] = [
+      await peers.start('n0', 'require'),
+      await peers.start('n1', 'require'),
+    ];
+    localPeer.transport.setPeers([remotePeer.address]);
+    await until('the link is connected', () => localPeer.events.includes('connected'));
+    localPeer.revoked.add('n1');
+    localPeer.transport.send({ envelope: envelope('n0', 'n1'), body: { type: 'requestVote' } });
+    await until(
+      'the reply arrives',
+      () => localPeer.events.length > 2 || localPeer.received.length > 0,
+    );
+    assert.deepEqual(localPeer.events, ['connected', 'tls: revoked', 'disconnected']);
+    assert.equal(localPeer.received.length, 0);
   }),
   tlsCase('a link does not connect to a revoked peer', async peers => {
-    const [own, other] = [await peers.start('n0', 'require'), await peers.start('n1', 'require')];
-    own.revoked.add('n1');
-    own.transport.setPeers([other.address]);
-    assert.equal(await until('the first link event', () => own.events[0]), 'tls: revoked');
+    const [localPeer, remotePeer] = [
+      await peers.start('n0', 'require'),
+      await peers.start('n1', 'require'),
+    ];
+    localPeer.revoked.add('n1');
+    localPeer.transport.setPeers([remotePeer.address]);
+    assert.equal(await until('the first link event', () => localPeer.events[0]), 'tls: revoked');
   }),
   tlsCase('mode require closes a plaintext link, which recovers in mode connect', async peers => {
-    const [own, other] = [await peers.start('n0', 'off'), await peers.start('n1', 'off')];
-    own.transport.setPeers([other.address]);
-    await until('the link is connected', () => own.events.includes('connected'));
-    other.setMode('require');
-    assert.match(other.events.join(), /does not use TLS/);
-    await until('the link reports the cause', () => /requires TLS/.test(own.events.join()));
-    own.setMode('connect');
-    await until('the link is connected again', () => own.transport.connectedPeers().length === 1);
-    assert.ok(!own.events.includes('connectionRefused'));
+    const [localPeer, remotePeer] = [
+      await peers.start('n0', 'off'),
+      await peers.start('n1', 'off'),
+    ];
+    localPeer.transport.setPeers([remotePeer.address]);
+    await until('the link is connected', () => localPeer.events.includes('connected'));
+    remotePeer.setMode('require');
+    assert.match(remotePeer.events.join(), /does not use TLS/);
+    await until('the link reports the cause', () => /requires TLS/.test(localPeer.events.join()));
+    localPeer.setMode('connect');
+    await until(
+      'the link is connected again',
+      () => localPeer.transport.connectedPeers().length === 1,
+    );
+    assert.ok(!localPeer.events.includes('connectionRefused'));
   }),
   tlsCase('a caller with a token keeps TLS when security is switched off', peers => {
     const { store, setMode } = peers.createStore('n0', 'accept');

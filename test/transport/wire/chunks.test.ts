@@ -30,29 +30,29 @@ test('the last chunk completes the payload and releases its memory budget', t =>
 
 test('reassembly allocates memory for received bytes, not for the announced size', t => {
   const budget = createBudget();
-  const before = process.memoryUsage().arrayBuffers;
-  const announced = { offset: 0, totalBytes: reassembledMaxBytes };
+  const bytesBefore = process.memoryUsage().arrayBuffers;
+  const chunkHeader = { offset: 0, totalBytes: reassembledMaxBytes };
   const assemblers = Array.from({ length: 50 }, () => new ChunkAssembler(budget));
-  for (const assembler of assemblers) assembler.add('a', first.bytes, announced);
+  for (const assembler of assemblers) assembler.add('a', first.bytes, chunkHeader);
   t.is(budget.usedBytes, 50 * chunkMaxBytes);
-  t.true(process.memoryUsage().arrayBuffers - before < reassembledMaxBytes);
+  t.true(process.memoryUsage().arrayBuffers - bytesBefore < reassembledMaxBytes);
 });
 
 test('a chunk must start a new payload or continue the current one', t => {
   const assembler = new ChunkAssembler(createBudget());
-  const refused = { name: 'MalformedMessage', message: /does not follow the previous chunk/ };
-  t.throws(() => assembler.add('a', second.bytes, second.piece), refused);
+  const expectedError = { name: 'MalformedMessage', message: /does not follow the previous chunk/ };
+  t.throws(() => assembler.add('a', second.bytes, second.piece), expectedError);
   assembler.add('a', first.bytes, first.piece);
-  t.throws(() => assembler.add('b', second.bytes, second.piece), refused);
-  t.throws(() => assembler.add('a', third.bytes, third.piece), refused);
+  t.throws(() => assembler.add('b', second.bytes, second.piece), expectedError);
+  t.throws(() => assembler.add('a', third.bytes, third.piece), expectedError);
   const other = { ...second.piece, totalBytes: payload.length + 1 };
-  t.throws(() => assembler.add('a', second.bytes, other), refused);
+  t.throws(() => assembler.add('a', second.bytes, other), expectedError);
   assembler.add('b', first.bytes, first.piece);
   assembler.add('b', second.bytes, second.piece);
   t.deepEqual(Buffer.from(assembler.add('b', third.bytes, third.piece) ?? []), payload);
   assembler.add('c', first.bytes, first.piece);
   assembler.drop();
-  t.throws(() => assembler.add('c', second.bytes, second.piece), refused);
+  t.throws(() => assembler.add('c', second.bytes, second.piece), expectedError);
 });
 
 test('chunks with an invalid size, offset or total are rejected', t => {

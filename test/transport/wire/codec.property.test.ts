@@ -202,11 +202,11 @@ test('the gossip fact codec is compatible with the protobuf library in both dire
 });
 
 test('a relayed gossip fact keeps unknown fields from newer versions', t => {
-  const added = Buffer.of(0xc2, 0x3e, 2, 1, 2, 0xc8, 0x3e, 0xff, 1, 0xcd, 0x3e, 0, 0, 0, 0);
-  const bytes = Buffer.concat([writeFact(fact('n1')), added]);
+  const unknownFields = Buffer.of(0xc2, 0x3e, 2, 1, 2, 0xc8, 0x3e, 0xff, 1, 0xcd, 0x3e, 0, 0, 0, 0);
+  const bytes = Buffer.concat([writeFact(fact('n1')), unknownFields]);
   t.deepEqual(readFact(bytes), fact('n1'));
   t.deepEqual(writeFact(readFact(bytes)), bytes);
-  for (let end = 0; end < bytes.length - added.length; end += 1) {
+  for (let end = 0; end < bytes.length - unknownFields.length; end += 1) {
     try {
       readFact(bytes.subarray(0, end));
     } catch (error) {
@@ -305,8 +305,8 @@ test('decoding rejects NaN, negative and oversized values in every numeric field
       const { type: _, ...fields } = body;
       readers.push([body.type, overWire('PullEntries', 'request', fields), readPullEntries]);
     } else if (body.type === 'pullBatch' || body.type === 'pullRefused') {
-      const [written = {}] = writePullReply(body);
-      const wire = overWire('PullEntries', 'response', written);
+      const [encodedReply = {}] = writePullReply(body);
+      const wire = overWire('PullEntries', 'response', encodedReply);
       readers.push([body.type, wire, read => readPullReply(read, createAssembler())]);
     }
   }

@@ -9,8 +9,8 @@ export const factCases: readonly Case[] = [
       'the cached encoding of a gossip fact is not reused for a later fact from the same server',
     run: () => {
       const facts = [1, 2].map(sequence => fact('n1', { sequence, durable: at(1, sequence) }));
-      const read = facts.map(writeFact).map(bytes => readFact(bytes).durable);
-      assert.deepEqual(read, [at(1, 1), at(1, 2)]);
+      const decodedPositions = facts.map(writeFact).map(bytes => readFact(bytes).durable);
+      assert.deepEqual(decodedPositions, [at(1, 1), at(1, 2)]);
     },
   },
 ];

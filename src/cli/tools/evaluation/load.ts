@@ -41,7 +41,7 @@ const pollMs = 100;
 export async function runLoad(
   client: Client,
   load: Load,
-  options: { readonly signal: AbortSignal; readonly onProgress: (done: number) => void },
+  options: { readonly signal: AbortSignal; readonly onProgress: (completedCount: number) => void },
 ): Promise<readonly MessageRecord[]> {
   const startedAt = performance.now();
   const nowMs = (): number => performance.now() - startedAt;
@@ -50,7 +50,7 @@ export async function runLoad(
   await queue.configure({ keep: { done: retainedCount, dead: retainedCount } });
   const records = new Map<string, MessageRecord>();
   let lastProgressMs = 0;
-  let done = 0;
+  let completedCount = 0;
   const getRecord = (id: string): MessageRecord => records.get(id) as MessageRecord;
   const workers = Array.from({ length: load.workers }, (_, index) => {
     const name = `worker-${index}`;
@@ -64,8 +64,8 @@ export async function runLoad(
       record.accepted += 1;
       record.doneMs ??= nowMs();
       lastProgressMs = nowMs();
-      done += 1;
-      options.onProgress(done);
+      completedCount += 1;
+      options.onProgress(completedCount);
     });
     return worker;
   });
@@ -115,11 +115,11 @@ async function sendClosedLoop(
   nowMs: () => number,
   signal: AbortSignal,
 ): Promise<void> {
-  let next = 0;
+  let nextIndex = 0;
   const send = async (): Promise<void> => {
-    while (next < messages && !signal.aborted) {
-      next += 1;
-      await submit(next, nowMs());
+    while (nextIndex < messages && !signal.aborted) {
+      nextIndex += 1;
+      await submit(nextIndex, nowMs());
     }
   };
   await Promise.all(Array.from({ length: clients }, send));
@@ -146,13 +146,13 @@ export async function sendAtRate(
 /** Measures the load generator's own limit in messages per second, without a cluster. */
 export async function measureGeneratorLimit(load: Load): Promise<number> {
   const startedAt = performance.now();
-  let sent = 0;
+  let sentCount = 0;
   const submit = async (number: number): Promise<void> => {
     await Promise.resolve(JSON.stringify(createPayload(number, load.payloadBytes)));
-    sent += 1;
+    sentCount += 1;
   };
   await sendClosedLoop(load, submit, () => 0, new AbortController().signal);
-  return (1000 * sent) / (performance.now() - startedAt);
+  return (1000 * sentCount) / (performance.now() - startedAt);
 }
 
 /** Maps the ID of each job in the evaluation queue to whether the job is done. */

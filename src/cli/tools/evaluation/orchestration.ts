@@ -137,8 +137,9 @@ async function waitForHealthy(
 ): Promise<readonly Instance[]> {
   let instances: readonly Instance[] = [];
   await until(async () => {
-    const all = { node: undefined };
-    instances = (await client.query('services.instances', all, leaseRead, 5000)).answer.instances;
+    const allNodesQuery = { node: undefined };
+    instances = (await client.query('services.instances', allNodesQuery, leaseRead, 5000)).answer
+      .instances;
     return instances.filter(({ state }) => state === 'healthy').length >= accepted.length;
   }, signal);
   return instances;
@@ -158,12 +159,12 @@ function countOutcomes(
   running: readonly string[],
 ): Pick<Rollout, 'placed' | 'lost' | 'doubled'> {
   const deploymentById = new Map(instances.map(({ id, deployment }) => [id, deployment]));
-  const served = running.map(id => deploymentById.get(id) ?? id);
-  const servedNames = new Set(served);
+  const runningDeployments = running.map(id => deploymentById.get(id) ?? id);
+  const servedNames = new Set(runningDeployments);
   return {
     placed: accepted.filter(name => servedNames.has(name)).length,
     lost: accepted.filter(name => !servedNames.has(name)).length,
-    doubled: served.length - servedNames.size,
+    doubled: runningDeployments.length - servedNames.size,
   };
 }
 

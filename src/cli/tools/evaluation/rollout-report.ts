@@ -48,11 +48,13 @@ const phaseNames = [
 
 const formatNumber = (value: number): string =>
   value.toLocaleString('en', { maximumFractionDigits: 1 });
-const ascending = (values: readonly number[]): number[] => values.toSorted((a, b) => a - b);
+const sortAscending = (values: readonly number[]): number[] => values.toSorted((a, b) => a - b);
 
 const medianDuration = ({ phases }: Rollout, name: string): number =>
   percentile(
-    ascending(phases.filter(({ phase }) => phase === name).map(({ microseconds }) => microseconds)),
+    sortAscending(
+      phases.filter(({ phase }) => phase === name).map(({ microseconds }) => microseconds),
+    ),
     50,
   );
 

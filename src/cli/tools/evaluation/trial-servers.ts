@@ -25,7 +25,7 @@ export class TrialServers {
   /** HTTP port by server name. Empty unless `hasHttp` is set. */
   readonly #httpPorts = new Map<string, number>();
   /** Message counters of each process, keyed by server name and start time. */
-  readonly #sent = new Map<string, MessageCounters>();
+  readonly #messageCounters = new Map<string, MessageCounters>();
   /** The kill in progress. Concurrent kills would restart the same server twice. */
   #killing: Promise<void> | undefined;
   #isStopping = false;
@@ -115,14 +115,17 @@ export class TrialServers {
       const byKind = new Map(Object.entries(counters?.messagesByKind ?? {}));
       byKind.set('dropped', counters?.messagesDropped ?? 0);
       byKind.set('delayed', counters?.messagesDelayed ?? 0);
-      this.#sent.set(`${server} ${startedAtWallMs}`, { startedAtMs: startedAtWallMs, byKind });
+      this.#messageCounters.set(`${server} ${startedAtWallMs}`, {
+        startedAtMs: startedAtWallMs,
+        byKind,
+      });
     }
   }
 
   /** Total peer messages by kind, as of the last sample. */
   get sentByKind(): ReadonlyMap<string, number> {
     const sums = new Map<string, number>();
-    for (const { byKind } of this.#sent.values()) {
+    for (const { byKind } of this.#messageCounters.values()) {
       for (const [kind, count] of byKind) sums.set(kind, (sums.get(kind) ?? 0) + count);
     }
     return sums;

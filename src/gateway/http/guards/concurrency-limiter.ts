@@ -42,12 +42,12 @@ export class ConcurrencyLimiter {
   readonly #hasLeader: () => boolean;
   readonly #nowMs: () => number;
   #limit: number;
-  #writes = 0;
+  #writesInFlight = 0;
   #refusedCount = 0;
   /** Every write has missed the latency target since this time. */
   #lateSinceMs: number | undefined;
   /** Body bytes received so far, summed over all writes in flight. */
-  #bytes = 0;
+  #bytesInFlight = 0;
   /** The end time and duration of the backoff for each socket that had a write rejected. */
   readonly #backoffs = new WeakMap<object, { readonly untilMs: number; readonly ms: number }>();
 
@@ -79,8 +79,8 @@ export class ConcurrencyLimiter {
     const { req, state } = ctx;
     const backoffMs = await this.#delayEarlyRetry(ctx);
     const contentLength = Number(req.headers['content-length'] ?? 0);
-    const isFull = this.#bytes > 0 && this.#bytes + contentLength > this.#bytesMax;
-    if (isFull || this.#writes >= this.#limit) {
+    const isFull = this.#bytesInFlight > 0 && this.#bytesInFlight + contentLength > this.#bytesMax;
+    if (isFull || this.#writesInFlight >= this.#limit) {
       const ms = Math.min(Math.max(retryAfterMs, 2 * backoffMs), backoffMaxMs);
       this.#backoffs.set(req.socket, { untilMs: this.#nowMs() + ms, ms });
       this.#refusedCount += 1;
@@ -100,7 +100,8 @@ export class ConcurrencyLimiter {
       // Incomplete uploads, long polls and fast failures do not reflect the cluster's latency.
       const isValidSample =
         req.complete && !write.isReleased && (succeeded || latencyMs > targetLatencyMs);
-      if (isValidSample) this.#adjustLimit(Math.max(write.concurrency, this.#writes), latencyMs);
+      if (isValidSample)
+        this.#adjustLimit(Math.max(write.concurrency, this.#writesInFlight), latencyMs);
       this.#release(write);
     }
   }
@@ -122,22 +123,29 @@ export class ConcurrencyLimiter {
   }
 
   #admit(): AdmittedWrite {
-    this.#writes += 1;
-    return { concurrency: this.#writes, receivedAtMs: this.#nowMs(), bytes: 0, isReleased: false };
+    this.#writesInFlight += 1;
+    return {
+      concurrency: this.#writesInFlight,
+      receivedAtMs: this.#nowMs(),
+      bytes: 0,
+      isReleased: false,
+    };
   }
 
   #addBytes(write: AdmittedWrite, bytes: number): Error | undefined {
     write.receivedAtMs = this.#nowMs();
     write.bytes += bytes;
-    this.#bytes += bytes;
-    return this.#bytes > this.#bytesMax && this.#bytes > write.bytes ? overloadedError : undefined;
+    this.#bytesInFlight += bytes;
+    return this.#bytesInFlight > this.#bytesMax && this.#bytesInFlight > write.bytes
+      ? overloadedError
+      : undefined;
   }
 
   #release(write: AdmittedWrite): void {
     if (write.isReleased) return;
     write.isReleased = true;
-    this.#writes -= 1;
-    this.#bytes -= write.bytes;
+    this.#writesInFlight -= 1;
+    this.#bytesInFlight -= write.bytes;
   }
 
   #adjustLimit(concurrency: number, latencyMs: number): void {
@@ -146,8 +154,8 @@ export class ConcurrencyLimiter {
       this.#lateSinceMs ??= nowMs;
       // A leader change delays all writes once, so only sustained latency reduces the limit.
       if (nowMs - this.#lateSinceMs < targetLatencyMs || !this.#hasLeader()) return;
-      const sustainable = Math.floor((concurrency * targetLatencyMs) / latencyMs);
-      this.#limit = Math.max(writesMin, Math.min(this.#limit, sustainable));
+      const sustainableLimit = Math.floor((concurrency * targetLatencyMs) / latencyMs);
+      this.#limit = Math.max(writesMin, Math.min(this.#limit, sustainableLimit));
       return;
     }
     this.#lateSinceMs = undefined;

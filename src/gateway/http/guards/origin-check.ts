@@ -68,8 +68,8 @@ function requireSameOrigin(ctx: Exchange): void {
   const site = ctx.get('Sec-Fetch-Site');
   if ((origin === '' || isSameOrigin(origin, ctx)) && trustedFetchSites.has(site)) return;
   const source = origin === '' ? 'another site' : `${origin.slice(0, 100)}`;
-  const exempt = [...publicPaths].join(', ');
-  const hint = `Use a non-browser client or open the URL directly. Exempt paths: ${exempt}.`;
+  const exemptPaths = [...publicPaths].join(', ');
+  const hint = `Use a non-browser client or open the URL directly. Exempt paths: ${exemptPaths}.`;
   throw new RequestProblem(
     'foreignOrigin',
     `cross-origin request from ${source} is not allowed`,

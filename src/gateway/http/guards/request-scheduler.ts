@@ -3,11 +3,12 @@ import type { IncomingMessage, RequestListener, Server, ServerResponse } from 'n
 /** The time budget for starting requests in one event-loop iteration. */
 const timeSliceMs = 2;
 
-const arrival = Symbol('request arrival time');
-type TimedRequest = IncomingMessage & { [arrival]?: number };
+const arrivalTimeKey = Symbol('request arrival time');
+type TimedRequest = IncomingMessage & { [arrivalTimeKey]?: number };
 
 /** Returns the `performance.now()` time at which the headers arrived, before any queueing. */
-export const arrivedAtMs = (request: TimedRequest): number => request[arrival] ?? performance.now();
+export const arrivedAtMs = (request: TimedRequest): number =>
+  request[arrivalTimeKey] ?? performance.now();
 
 /**
  * Spreads request handling over short event-loop iterations.
@@ -21,7 +22,7 @@ export const arrivedAtMs = (request: TimedRequest): number => request[arrival] ?
  * even a body from the same packet would need a timer and listeners.
  */
 export function scheduleRequests(server: Server, handle: RequestListener): RequestListener {
-  const waiting: (readonly [IncomingMessage, ServerResponse])[] = [];
+  const queuedRequests: (readonly [IncomingMessage, ServerResponse])[] = [];
   let isScheduled = false;
   let hasNewConnection = false;
   const scheduleSlice = (): void => {
@@ -32,7 +33,7 @@ export function scheduleRequests(server: Server, handle: RequestListener): Reque
     const endsAtMs = hasNewConnection ? 0 : performance.now() + timeSliceMs;
     [isScheduled, hasNewConnection] = [false, false];
     do {
-      const next = waiting.shift();
+      const next = queuedRequests.shift();
       if (next === undefined) return;
       handle(...next);
     } while (performance.now() < endsAtMs);
@@ -43,8 +44,8 @@ export function scheduleRequests(server: Server, handle: RequestListener): Reque
     scheduleSlice();
   });
   return (request: TimedRequest, response) => {
-    request[arrival] = performance.now();
-    waiting.push([request, response]);
+    request[arrivalTimeKey] = performance.now();
+    queuedRequests.push([request, response]);
     scheduleSlice();
   };
 }

@@ -18,10 +18,13 @@ export class CertificateMetrics {
     this.#validity.reset();
     for (const { id: server, security } of members) {
       if (!security?.certificate) continue;
-      const set = (kind: string, atMs: number): void =>
+      const setValidityGauge = (kind: string, atMs: number): void =>
         this.#validity.set({ server, kind }, Math.floor((atMs - Date.now()) / 1000));
-      set('server', security.certificate.expiresAtMs);
-      set('ca', Math.min(...security.authorities.map(({ expiresAtMs }) => expiresAtMs)));
+      setValidityGauge('server', security.certificate.expiresAtMs);
+      setValidityGauge(
+        'ca',
+        Math.min(...security.authorities.map(({ expiresAtMs }) => expiresAtMs)),
+      );
     }
   }
 }

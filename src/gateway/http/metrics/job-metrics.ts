@@ -10,12 +10,12 @@ type Activity = ClusterView['queues'][number];
 
 /** Queue gauges from the replicated state, and job counters since the reporting server started. */
 export class JobMetrics {
-  readonly #depth: Gauge;
+  readonly #queueDepth: Gauge;
   readonly #oldestReadyAge: Gauge;
   readonly #events: Counter;
-  readonly #waiting: Gauge;
+  readonly #waitingGauge: Gauge;
   readonly #staleTokens: Counter;
-  readonly #omitted: Gauge;
+  readonly #omittedQueues: Gauge;
   readonly #durations: Readonly<Record<'toStart' | 'toDone', RemoteHistogram>>;
 
   constructor(registry: Registry) {
@@ -25,8 +25,11 @@ export class JobMetrics {
       new Counter({ name: `gossip_raft_${name}`, help, labelNames, registers: [registry] });
     const histogram = (name: string, help: string): RemoteHistogram =>
       new RemoteHistogram(registry, `gossip_raft_${name}`, help, boundsSeconds);
-    this.#omitted = gauge('queues_omitted', 'Queues without series because of the reporting limit');
-    this.#depth = gauge('queue_jobs', 'Jobs in each state', ['queue', 'state']);
+    this.#omittedQueues = gauge(
+      'queues_omitted',
+      'Queues without series because of the reporting limit',
+    );
+    this.#queueDepth = gauge('queue_jobs', 'Jobs in each state', ['queue', 'state']);
     this.#oldestReadyAge = gauge(
       'queue_oldest_ready_seconds',
       'Time the oldest ready job has been waiting to be claimed',
@@ -37,7 +40,9 @@ export class JobMetrics {
       "Jobs added and job state transitions since the leader's process started",
       ['queue', 'event'],
     );
-    this.#waiting = gauge('queue_waiting_workers', 'Claim requests waiting for jobs', ['queue']);
+    this.#waitingGauge = gauge('queue_waiting_workers', 'Claim requests waiting for jobs', [
+      'queue',
+    ]);
     this.#staleTokens = counter(
       'job_stale_tokens_total',
       'Worker requests rejected for a stale token',
@@ -49,16 +54,16 @@ export class JobMetrics {
   }
 
   observe({ queues, staleJobTokens, omittedQueues = 0 }: ClusterView): void {
-    this.#omitted.set(omittedQueues);
+    this.#omittedQueues.set(omittedQueues);
     this.#staleTokens.reset();
     this.#staleTokens.inc(staleJobTokens);
     // Reset to drop the series of removed queues and the values from a previous leader.
     const durations = Object.values(this.#durations);
     for (const gauge of [
-      this.#depth,
+      this.#queueDepth,
       this.#oldestReadyAge,
       this.#events,
-      this.#waiting,
+      this.#waitingGauge,
       ...durations,
     ]) {
       gauge.reset();
@@ -67,9 +72,10 @@ export class JobMetrics {
   }
 
   #observeQueue({ queue, depths, marks, waitingWorkers, ...activity }: Activity): void {
-    for (const [state, count] of Object.entries(depths)) this.#depth.set({ queue, state }, count);
+    for (const [state, count] of Object.entries(depths))
+      this.#queueDepth.set({ queue, state }, count);
     for (const [event, count] of Object.entries(marks)) this.#events.inc({ queue, event }, count);
-    this.#waiting.set({ queue }, waitingWorkers);
+    this.#waitingGauge.set({ queue }, waitingWorkers);
     this.#oldestReadyAge.set({ queue }, activity.oldestReadyAgeMs / 1000);
     for (const kind of ['toStart', 'toDone'] as const) {
       const durations = activity[kind];

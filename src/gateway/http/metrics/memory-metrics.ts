@@ -7,9 +7,9 @@ export class MemoryMetrics {
   readonly #gauges: Readonly<Record<'used' | 'quota' | 'budget' | 'warning', Gauge>>;
 
   constructor(registry: Registry) {
-    const shared = { labelNames: ['server'], registers: [registry] };
+    const gaugeOptions = { labelNames: ['server'], registers: [registry] };
     const gauge = (name: string, help: string): Gauge =>
-      new Gauge({ name: `gossip_raft_server_memory_${name}`, help, ...shared });
+      new Gauge({ name: `gossip_raft_server_memory_${name}`, help, ...gaugeOptions });
     this.#gauges = {
       used: gauge('used_bytes', 'Estimated memory of the replicated state'),
       quota: gauge('quota_bytes', 'Memory quota of the cluster'),

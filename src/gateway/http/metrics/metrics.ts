@@ -30,10 +30,10 @@ export class GatewayMetrics {
   readonly #health: Gauge;
   readonly #faultTolerance: Gauge;
   readonly #term: Gauge;
-  readonly #up: Gauge;
+  readonly #serverUp: Gauge;
   readonly #isLeader: Gauge;
-  readonly #indexes: Gauge;
-  readonly #lease: Gauge;
+  readonly #indexGauge: Gauge;
+  readonly #leaseGauge: Gauge;
   readonly #reads: Counter;
   readonly #readRounds: Counter;
   readonly #messages: Counter;
@@ -68,10 +68,10 @@ export class GatewayMetrics {
       'Number of additional voter failures the cluster tolerates',
     );
     this.#term = gauge('term', 'Highest term reported by any server');
-    this.#up = gauge('server_up', '1 if the server is reachable', ['server']);
+    this.#serverUp = gauge('server_up', '1 if the server is reachable', ['server']);
     this.#isLeader = gauge('server_leads', '1 if the server is the leader', ['server']);
-    this.#indexes = gauge('server_index', 'Log indexes of the server', ['server', 'kind']);
-    this.#lease = gauge('server_lease_remaining_seconds', 'Time left on the leader lease', [
+    this.#indexGauge = gauge('server_index', 'Log indexes of the server', ['server', 'kind']);
+    this.#leaseGauge = gauge('server_lease_remaining_seconds', 'Time left on the leader lease', [
       'server',
     ]);
     this.#reads = this.#counter(
@@ -136,8 +136,8 @@ export class GatewayMetrics {
     const register = (name: string, help: string, read: () => number): void => {
       this.#registry.registerMetric(createScrapedMetric(`gossip_raft_${name}`, help, read));
     };
-    const pending = 'Bytes of writes awaiting commit at this gateway';
-    register('pending_bytes', pending, () => client.pendingBytes);
+    const pendingBytesHelp = 'Bytes of writes awaiting commit at this gateway';
+    register('pending_bytes', pendingBytesHelp, () => client.pendingBytes);
     register('commands_sent_total', 'Writes sent to leaders', () => client.sent.commands);
     register('command_messages_total', 'Write batches sent to leaders', () => client.sent.messages);
     register('writes_at_once_max', 'Current limit on concurrent writes', () => limiter.limit);
@@ -190,18 +190,18 @@ export class GatewayMetrics {
     // Reset to drop the series of removed members.
     for (const gauge of this.#perServer) gauge.reset();
     for (const { id: server, reachable, fact, counters, figures, ...member } of members) {
-      this.#up.set({ server }, reachable ? 1 : 0);
+      this.#serverUp.set({ server }, reachable ? 1 : 0);
       this.#isLeader.set({ server }, server === leader ? 1 : 0);
-      this.#lease.set({ server }, member.leaseRemainingMs / 1000);
+      this.#leaseGauge.set({ server }, member.leaseRemainingMs / 1000);
       for (const { machine, name, value } of figures) {
         this.#machineStats.set({ server, machine, figure: toSnakeCase(name) }, value);
       }
       if (counters !== undefined) this.#observeReads(server, counters);
       if (fact === undefined) continue;
-      this.#indexes.set({ server, kind: 'last' }, fact.last.index);
-      this.#indexes.set({ server, kind: 'durable' }, fact.durable.index);
-      this.#indexes.set({ server, kind: 'commit' }, fact.commit.index);
-      this.#indexes.set({ server, kind: 'applied' }, fact.applied);
+      this.#indexGauge.set({ server, kind: 'last' }, fact.last.index);
+      this.#indexGauge.set({ server, kind: 'durable' }, fact.durable.index);
+      this.#indexGauge.set({ server, kind: 'commit' }, fact.commit.index);
+      this.#indexGauge.set({ server, kind: 'applied' }, fact.applied);
     }
   }
 

@@ -39,27 +39,31 @@ const listFields = (schema: z.ZodObject): string[] => Object.keys(schema.shape);
 
 /** Creates a query string parser that rejects unknown and repeated parameters. */
 export function queryReader<Schema extends z.ZodObject>(schema: Schema): Reader<Schema> {
-  const known = listFields(schema);
+  const knownNames = listFields(schema);
   return memoize(
     ctx => ctx.querystring,
-    ctx => readQuery(ctx, schema, known),
+    ctx => readQuery(ctx, schema, knownNames),
   );
 }
 
 function readQuery<Schema extends z.ZodObject>(
   ctx: Exchange,
   schema: Schema,
-  known: readonly string[],
+  knownNames: readonly string[],
 ): z.output<Schema> {
   const accepted =
-    known.length === 0
+    knownNames.length === 0
       ? `${ctx.path} accepts no parameters`
-      : `${ctx.path} accepts ${known.join(', ')}`;
+      : `${ctx.path} accepts ${knownNames.join(', ')}`;
   const values: Record<string, string> = {};
   for (const [name, value] of splitQuery(ctx.querystring)) {
-    if (!known.includes(name)) {
+    if (!knownNames.includes(name)) {
       const detail = `unknown parameter ${JSON.stringify(name)}`;
-      throw new RequestProblem('badParameter', detail + didYouMean(name, known), `${accepted}.`);
+      throw new RequestProblem(
+        'badParameter',
+        detail + didYouMean(name, knownNames),
+        `${accepted}.`,
+      );
     }
     if (Object.hasOwn(values, name)) {
       const detail = `the parameter "${name}" is given more than once`;
@@ -102,8 +106,8 @@ function percentDecode(text: string, describe: () => string): string {
 export function paramsReader<Schema extends z.ZodObject>(schema: Schema): Reader<Schema> {
   const names = listFields(schema);
   if (names.length === 0) {
-    const none = schema.parse({});
-    return () => none;
+    const defaultValues = schema.parse({});
+    return () => defaultValues;
   }
   return ctx => {
     const { captures = [] } = ctx;
@@ -143,24 +147,24 @@ export function headersReader<Schema extends z.ZodObject>(
   { takesIdempotencyKey }: { readonly takesIdempotencyKey: boolean },
 ): Reader<Schema> {
   const names = [...listFields(schema), ...(takesIdempotencyKey ? [idempotencyHeader] : [])];
-  const unsupported = guaranteeHeaders.filter(({ name }) => !names.includes(name));
-  const pick = headerPicker(schema);
+  const unsupportedHeaders = guaranteeHeaders.filter(({ name }) => !names.includes(name));
+  const pickHeaders = headerPicker(schema);
   return ctx => {
     if (ctx.method !== 'GET' && ctx.method !== 'HEAD') {
-      rejectHeaders(ctx, unsupported);
+      rejectHeaders(ctx, unsupportedHeaders);
       rejectEmptyHeaders(ctx);
     }
-    return pick(ctx);
+    return pickHeaders(ctx);
   };
 }
 
 function headerPicker<Schema extends z.ZodObject>(schema: Schema): Reader<Schema> {
   const headers = listFields(schema).map(toHeader);
   const read = (ctx: Exchange): z.output<Schema> => {
-    const present = headers.filter(header => hasHeader(ctx, header));
+    const presentHeaders = headers.filter(header => hasHeader(ctx, header));
     return validateInput(
       schema,
-      Object.fromEntries(present.map(({ name }) => [name, ctx.get(name)])),
+      Object.fromEntries(presentHeaders.map(({ name }) => [name, ctx.get(name)])),
       {
         code: 'badParameter',
         describePath: name => `the header ${name}`,

@@ -58,34 +58,34 @@ function parseLeniently(text: string, strictError: Error): ParsedBody {
 }
 
 /* The scanner's token kinds. Its const enum cannot be imported under isolatedModules. */
-const closing: ReadonlySet<number> = new Set([2, 4]);
+const closingTokens: ReadonlySet<number> = new Set([2, 4]);
 const commaToken = 5;
-const trivia: ReadonlySet<number> = new Set([12, 13, 14, 15]);
+const triviaTokens: ReadonlySet<number> = new Set([12, 13, 14, 15]);
 const endToken = 17;
 
 /** Removes commas before closing brackets. Returns undefined if there are none. */
 function dropTrailingCommas(text: string): string | undefined {
   const scanner = createScanner(text, false);
   let result = '';
-  let pending = '';
+  let pendingText = '';
   let dropped = 0;
   for (let token: number = scanner.scan(); token !== endToken; token = scanner.scan()) {
     const value = text.slice(
       scanner.getTokenOffset(),
       scanner.getTokenOffset() + scanner.getTokenLength(),
     );
-    if (token === commaToken && pending === '') pending = value;
-    else if (trivia.has(token) && pending !== '') pending += value;
+    if (token === commaToken && pendingText === '') pendingText = value;
+    else if (triviaTokens.has(token) && pendingText !== '') pendingText += value;
     else {
-      if (closing.has(token) && pending !== '') {
-        pending = pending.slice(1);
+      if (closingTokens.has(token) && pendingText !== '') {
+        pendingText = pendingText.slice(1);
         dropped += 1;
       }
-      result += pending + value;
-      pending = '';
+      result += pendingText + value;
+      pendingText = '';
     }
   }
-  return dropped === 0 ? undefined : result + pending;
+  return dropped === 0 ? undefined : result + pendingText;
 }
 
 /** Rejects deeply nested JSON, which would burden every future reader of the entry. */

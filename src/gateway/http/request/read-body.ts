@@ -78,17 +78,17 @@ async function readToEnd(
   // An error event aborts raw-body. The no-op listener covers errors after raw-body has detached.
   const stop = (error: Error): unknown => stream.emit('error', error);
   const ignore = (): void => undefined;
-  const count = ({ length }: Buffer): void => {
+  const countBytes = ({ length }: Buffer): void => {
     const problem = state.permit?.addBytes(length);
     if (problem !== undefined) stop(problem);
   };
   const timer = setTimeout(() => stop(bodyTimeoutError), requireTimeLeftMs({ state }));
-  stream.on('error', ignore).on('data', count);
+  stream.on('error', ignore).on('data', countBytes);
   try {
     return await rawBody(stream, options);
   } finally {
     clearTimeout(timer);
-    stream.off('error', ignore).off('data', count);
+    stream.off('error', ignore).off('data', countBytes);
   }
 }
 

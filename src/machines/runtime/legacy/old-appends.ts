@@ -33,7 +33,7 @@ export class LegacyPositionScanner {
   readonly #withoutEffect: ReadonlySet<number>;
   readonly #failureTaken: ReadonlySet<number>;
   readonly #checkpoints: ReadonlyMap<number, LegacyCheckpoint>;
-  readonly #found = new PositionTable();
+  readonly #recoveredPositions = new PositionTable();
   #next: number;
   /** The log index at which to start scanning. Undefined if no scan is needed. */
   readonly fromIndex: number | undefined;
@@ -59,13 +59,13 @@ export class LegacyPositionScanner {
     const isOfFailure = this.#failureTaken.has(index);
     const append = decodeLegacyAppend(payload, isOfFailure);
     if (append === undefined) return;
-    this.#found.add({ first: this.#next, index, item: 0, isOfFailure });
+    this.#recoveredPositions.add({ first: this.#next, index, item: 0, isOfFailure });
     this.#next += append.count;
   }
 
   /** Prepends the recovered positions to those recorded after the snapshot. */
   finish(): void {
-    for (const position of this.#journal.places.capture()) this.#found.add(position);
-    this.#journal.places = this.#found;
+    for (const position of this.#journal.places.capture()) this.#recoveredPositions.add(position);
+    this.#journal.places = this.#recoveredPositions;
   }
 }

@@ -155,26 +155,26 @@ function applyLockOperation(
   draft: LegacyDraft,
   operation: LegacyLockOperation,
 ): LegacyOperationResult {
-  const held = findLock(draft, operation.lock);
+  const heldLock = findLock(draft, operation.lock);
   if (operation.op === 'acquire') {
-    if (held !== undefined && held.holder !== operation.holder) throw new Abort('lockHeld');
+    if (heldLock !== undefined && heldLock.holder !== operation.holder) throw new Abort('lockHeld');
     // The log index serves as the fencing token, because it exceeds all earlier tokens.
-    const token = held?.token ?? draft.entry.index;
+    const token = heldLock?.token ?? draft.entry.index;
     // A holder that retries after an unknown outcome must not shorten its existing lock.
-    const expiresAtMs = Math.max(held?.expiresAtMs ?? 0, draft.entry.nowMs + operation.ttlMs);
+    const expiresAtMs = Math.max(heldLock?.expiresAtMs ?? 0, draft.entry.nowMs + operation.ttlMs);
     const lock = { holder: operation.holder, token, expiresAtMs };
     draft.contents = withLock(draft.contents, operation.lock, lock);
     return { op: 'locked', token, ttlMs: expiresAtMs - draft.entry.nowMs };
   }
-  if (held?.token !== operation.token) throw new Abort('staleToken');
+  if (heldLock?.token !== operation.token) throw new Abort('staleToken');
   if (operation.op === 'guard') return { op: 'guarded' };
   if (operation.op === 'release') {
     draft.contents = withLock(draft.contents, operation.lock, undefined);
     return { op: 'released' };
   }
-  const renewed = { ...held, expiresAtMs: draft.entry.nowMs + operation.ttlMs };
-  draft.contents = withLock(draft.contents, operation.lock, renewed);
-  return { op: 'locked', token: held.token, ttlMs: operation.ttlMs };
+  const renewedLock = { ...heldLock, expiresAtMs: draft.entry.nowMs + operation.ttlMs };
+  draft.contents = withLock(draft.contents, operation.lock, renewedLock);
+  return { op: 'locked', token: heldLock.token, ttlMs: operation.ttlMs };
 }
 
 function write(
@@ -182,13 +182,13 @@ function write(
   key: ByteString,
   { value, type, ttlMs }: { value: ByteString; type: string; ttlMs: number | undefined },
 ): LegacyRecord {
-  const before = findKey(draft, key);
+  const previousRecord = findKey(draft, key);
   const { index } = draft.entry;
   const record: LegacyRecord = {
     value,
     type,
-    version: (before?.version ?? 0) + 1,
-    createRevision: before?.createRevision ?? index,
+    version: (previousRecord?.version ?? 0) + 1,
+    createRevision: previousRecord?.createRevision ?? index,
     modRevision: index,
     expiresAtMs: ttlMs === undefined ? undefined : draft.entry.nowMs + ttlMs,
   };
@@ -210,15 +210,15 @@ function get(draft: LegacyDraft, key: ByteString): LegacyOperationResult {
 
 /** Increments a key and preserves its expiry time. */
 function add(draft: LegacyDraft, key: ByteString, by: number): LegacyOperationResult {
-  const before = findKey(draft, key);
-  const text = before?.value ?? '0';
+  const previousRecord = findKey(draft, key);
+  const text = previousRecord?.value ?? '0';
   if (!integer.test(text)) throw new Abort('notANumber');
   const sum = BigInt(text) + BigInt(by);
   if (sum > integerMax || sum < integerMin) throw new Abort('outOfRange');
   const value = String(sum) as ByteString;
-  const expiresAtMs = before?.expiresAtMs;
+  const expiresAtMs = previousRecord?.expiresAtMs;
   const ttlMs = expiresAtMs === undefined ? undefined : expiresAtMs - draft.entry.nowMs;
-  const record = write(draft, key, { value, type: before?.type ?? 'text/plain', ttlMs });
+  const record = write(draft, key, { value, type: previousRecord?.type ?? 'text/plain', ttlMs });
   return { op: 'added', record: toView(record), value };
 }
 

@@ -122,18 +122,18 @@ export function removeExpired(
   nowMs: number,
   limit: number,
 ): LegacyContents {
-  const due: string[] = [];
+  const expiredNames: string[] = [];
   const keys: ByteString[] = [];
   const locks: string[] = [];
   for (const [dueAt, deadline] of contents.deadlines.entries()) {
-    if (deadlineMs(dueAt) > nowMs || due.length >= limit) break;
-    due.push(dueAt);
+    if (deadlineMs(dueAt) > nowMs || expiredNames.length >= limit) break;
+    expiredNames.push(dueAt);
     if ('key' in deadline) keys.push(deadline.key);
     else locks.push(deadline.lock);
   }
   return {
     keys: contents.keys.withoutAll(sortNames(keys)),
     locks: contents.locks.withoutAll(sortNames(locks)),
-    deadlines: contents.deadlines.withoutAll(due),
+    deadlines: contents.deadlines.withoutAll(expiredNames),
   };
 }

@@ -74,8 +74,10 @@ export class ComposeDriver implements Driver {
   }
 
   async listRunning(): Promise<readonly (RunId & RunningInstance)[]> {
-    const adopted = await Promise.all(this.#projects().map(project => this.#adopt(project)));
-    return adopted.flat();
+    const adoptedInstances = await Promise.all(
+      this.#projects().map(project => this.#adopt(project)),
+    );
+    return adoptedInstances.flat();
   }
 
   async start(spec: InstanceSpec, signal: AbortSignal): Promise<RunningInstance> {
@@ -198,16 +200,16 @@ async function poll(
     service,
     state: states.find(({ Service }) => Service === service.name),
   }));
-  const ended = statuses.find(
+  const exitedStatus = statuses.find(
     ({ state }) => state === undefined || exitedStates.includes(state.State),
   );
-  if (ended === undefined) return { problem: await checkHealth(states, addresses) };
+  if (exitedStatus === undefined) return { problem: await checkHealth(states, addresses) };
   // The services of an instance run together, so stop the others when one exits.
   if (states.some(({ State }) => !exitedStates.includes(State))) await compose(project, ['stop']);
   mkdirSync(dirname(logFile), { recursive: true, mode: 0o700 });
   const logs = await compose(project, ['logs', '--no-color', '--tail', String(logTailLines)]);
   appendFileSync(logFile, logs, { mode: 0o600 });
-  const { service, state } = ended;
+  const { service, state } = exitedStatus;
   const message = `${service.name}: ${describeUnexpectedExit(service, state?.ExitCode)}\n${lastLines(logFile)}`;
   rotate(logFile);
   return { end: { isSuccess: state?.ExitCode === 0, message: message.trimEnd() } };

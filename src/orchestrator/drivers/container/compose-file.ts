@@ -43,12 +43,12 @@ export function composeFile({ services, metadata, ...parts }: ComposeParts): str
     volumes: define(volumes),
   };
   // Escape dollar signs, or Compose would substitute variables from its own environment.
-  const escaped = JSON.stringify(file, (_, value) =>
+  const escapedJson = JSON.stringify(file, (_, value) =>
     typeof value === 'string' ? value.replaceAll('$', '$$$$') : value,
   );
   // Encode the metadata as Base64, so that Compose does not substitute variables in it.
-  const encoded = Buffer.from(JSON.stringify(metadata)).toString('base64');
-  return JSON.stringify({ ...JSON.parse(escaped), 'x-gossip-raft': encoded });
+  const encodedMetadata = Buffer.from(JSON.stringify(metadata)).toString('base64');
+  return JSON.stringify({ ...JSON.parse(escapedJson), 'x-gossip-raft': encodedMetadata });
 }
 
 /** Extracts the metadata that `composeFile` embedded. */

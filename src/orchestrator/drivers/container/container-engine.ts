@@ -33,11 +33,11 @@ export const allSockets = (environment: NodeJS.ProcessEnv): readonly string[] =>
 
 /** Returns the first engine that responds. */
 export async function findEngine(sockets: readonly string[]): Promise<ContainerEngine | undefined> {
-  const existing = sockets.filter(path => existsSync(path));
-  if (existing.length === 0) return undefined;
+  const existingSockets = sockets.filter(path => existsSync(path));
+  if (existingSockets.length === 0) return undefined;
   // Load dockerode lazily: it pulls in 25 packages that most servers never need.
   const { default: Api } = await import('dockerode');
-  for (const socketPath of existing) {
+  for (const socketPath of existingSockets) {
     const api = new Api({ socketPath, timeout: idleTimeoutMs });
     try {
       const { Components = [], Version } = await api.version();

@@ -20,15 +20,15 @@ export function createCommandProbe(
   const probe = engine.isPodman
     ? () => runPodmanCheck(engine, container)
     : () => execCheck(container, command);
-  let running: Promise<string | undefined> | undefined;
+  let pendingCheck: Promise<string | undefined> | undefined;
   return () => {
-    running ??= probe()
+    pendingCheck ??= probe()
       // An unresponsive engine does not mean that the service is unhealthy.
       .catch(() => undefined)
       .finally(() => {
-        running = undefined;
+        pendingCheck = undefined;
       });
-    return Promise.race([running, wait(timeoutMs, 'health check timed out')]);
+    return Promise.race([pendingCheck, wait(timeoutMs, 'health check timed out')]);
   };
 }
 

@@ -66,10 +66,10 @@ export type ParsedLabels = RunId & { readonly service: ServiceSpec; readonly ser
 
 /** Parses a container's `gossip-raft.` labels. Returns undefined if they are malformed. */
 export function readLabels(labels: Labels): ParsedLabels | undefined {
-  const prefixed = Object.entries(labels).filter(([label]) => label.startsWith(prefix));
+  const ownLabels = Object.entries(labels).filter(([label]) => label.startsWith(prefix));
   try {
     return labelsSchema.parse(
-      Object.fromEntries(prefixed.map(([label, value]) => [label.slice(prefix.length), value])),
+      Object.fromEntries(ownLabels.map(([label, value]) => [label.slice(prefix.length), value])),
     );
   } catch {
     return undefined;

@@ -42,9 +42,10 @@ export class DockerDriver implements Driver {
     if (!existsSync(this.#markerPath)) return [];
     const backend = await this.#findBackend();
     if (typeof backend === 'string') throw new Error(backend);
-    const adopted = await backend.driver.listRunning();
-    if (adopted.length === 0 && !this.#hasStarted) rmSync(this.#markerPath, { force: true });
-    return adopted;
+    const adoptedInstances = await backend.driver.listRunning();
+    if (adoptedInstances.length === 0 && !this.#hasStarted)
+      rmSync(this.#markerPath, { force: true });
+    return adoptedInstances;
   }
 
   async start(spec: InstanceSpec, signal: AbortSignal): Promise<RunningInstance> {
@@ -60,13 +61,13 @@ export class DockerDriver implements Driver {
    * backend that started them is considered.
    */
   async #findBackend(): Promise<Backend | string> {
-    const recorded = this.#recordedBackend;
-    const sockets = recorded === undefined ? engineSockets(process.env) : [recorded];
+    const recordedBackend = this.#recordedBackend;
+    const sockets = recordedBackend === undefined ? engineSockets(process.env) : [recordedBackend];
     const engine = await findEngine(sockets);
     if (engine !== undefined)
       return this.#useBackend(engine.socketPath, () => new EngineDriver(engine, this.#options));
     const message = `no container engine responds at ${sockets.join(', ') || 'DOCKER_HOST'}`;
-    if (recorded !== undefined && recorded !== composeBackendName) {
+    if (recordedBackend !== undefined && recordedBackend !== composeBackendName) {
       return `${message}, which may still run services; start it, or remove ${this.#markerPath}`;
     }
     const driver = new ComposeDriver(this.#options);

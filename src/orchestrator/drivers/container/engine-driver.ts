@@ -66,10 +66,10 @@ export class EngineDriver implements Driver {
       const key = getRunKey(info.Labels);
       runs.set(key, [...(runs.get(key) ?? []), info]);
     }
-    const adopted = await Promise.all([...runs.values()].map(infos => this.#adopt(infos)));
+    const adoptedUnits = await Promise.all([...runs.values()].map(infos => this.#adopt(infos)));
     await removeNetworks(this.#engine, labels, run => runs.has(run));
     this.#removeVolumes();
-    return adopted.flat();
+    return adoptedUnits.flat();
   }
 
   async start(spec: InstanceSpec, signal: AbortSignal): Promise<RunningInstance> {
@@ -89,20 +89,22 @@ export class EngineDriver implements Driver {
     };
     // Check every service against the allow list before creating anything.
     for (const service of order) buildCheckedRequest(service, context, engine);
-    const started: ServiceContainer[] = [];
+    const startedContainers: ServiceContainer[] = [];
     try {
       await resources.prepare(engine);
       for (const service of order) {
-        await waitForDependencies(service, started, signal);
+        await waitForDependencies(service, startedContainers, signal);
         const container = await startContainer(service, context);
         const monitored = { service, container, serviceCount: order.length, copiedUntilMs: 0 };
-        started.push(await this.#monitor(spec, monitored));
+        startedContainers.push(await this.#monitor(spec, monitored));
       }
-      return this.#createUnit(spec, started);
+      return this.#createUnit(spec, startedContainers);
     } catch (error) {
       await removeAll(engine, runLabels(owner, spec));
       const logTail =
-        started.length === 0 ? '' : lastLines(instanceLogPath(owner.folder, spec.instance));
+        startedContainers.length === 0
+          ? ''
+          : lastLines(instanceLogPath(owner.folder, spec.instance));
       throw new Error(`${engineMessage(error)}\n${logTail}`.trimEnd());
     }
   }
@@ -110,20 +112,20 @@ export class EngineDriver implements Driver {
   /** Takes over a previous agent's containers, or removes them if only some were started. */
   async #adopt(infos: readonly ContainerInfo[]): Promise<readonly ContainerUnit[]> {
     const { api } = this.#engine;
-    const labelled = infos.flatMap(({ Id, Labels, State }) => {
+    const labelledContainers = infos.flatMap(({ Id, Labels, State }) => {
       const labels = State === 'created' ? undefined : readLabels(Labels);
       return labels === undefined ? [] : [{ ...labels, container: api.getContainer(Id) }];
     });
-    const [first] = labelled;
-    if (first === undefined || labelled.length < first.serviceCount) {
+    const [first] = labelledContainers;
+    if (first === undefined || labelledContainers.length < first.serviceCount) {
       await Promise.all(infos.map(({ Id }) => api.getContainer(Id).remove({ force: true })));
       return [];
     }
     const { instance, epoch } = first;
-    const order = startOrder(labelled.map(({ service }) => service));
+    const order = startOrder(labelledContainers.map(({ service }) => service));
     const copiedUntilMs = lastWrittenAtMs(instanceLogPath(this.#options.home.folder, instance));
     const containers = await Promise.all(
-      labelled.map(entry => this.#monitor(first, { ...entry, copiedUntilMs })),
+      labelledContainers.map(entry => this.#monitor(first, { ...entry, copiedUntilMs })),
     );
     containers.sort((a, b) => order.indexOf(a.service) - order.indexOf(b.service));
     return [this.#createUnit({ instance, epoch }, containers)];

@@ -108,8 +108,8 @@ const remove = (name: string): Promise<string> =>
 /** Builds a selector for every run of the same instance, whichever node started it. */
 function instanceSelector({ metadata }: ReturnType<typeof buildManifest>): string {
   const labels: Readonly<Record<string, string>> = metadata.labels;
-  const shared = ['cluster', 'instance'].map(label => `${labelPrefix}${label}`);
-  return shared.map(label => `${label}=${labels[label]}`).join();
+  const sharedLabels = ['cluster', 'instance'].map(label => `${labelPrefix}${label}`);
+  return sharedLabels.map(label => `${label}=${labels[label]}`).join();
 }
 
 async function monitor({ metadata, spec }: KubernetesDeployment): Promise<CliInstance> {

@@ -18,11 +18,11 @@ export async function runCommand(
   { input = '', timeoutMs = commandMaxMs, signal }: CommandOptions = {},
 ): Promise<string> {
   const options = { timeout: timeoutMs, maxBuffer: outputMaxBytes, ...(signal && { signal }) };
-  const running = execute(program, args, options);
+  const execution = execute(program, args, options);
   // Ignore EPIPE: the program may exit without reading its input.
-  running.child.stdin?.on('error', () => undefined).end(input);
+  execution.child.stdin?.on('error', () => undefined).end(input);
   try {
-    return (await running).stdout;
+    return (await execution).stdout;
   } catch (error) {
     signal?.throwIfAborted();
     const { stderr = '', message, killed } = error as Error & { stderr?: string; killed?: boolean };

@@ -83,10 +83,10 @@ export class ProcessDriver implements Driver {
     const mainServices = services.flatMap(({ name }) =>
       isInitService(services, name) ? [] : name,
     );
-    const starting = this.#startUnit(order, { spec, home, addresses, lasting: mainServices });
-    const ended = starting.then(running => running.ended);
+    const unitPromise = this.#startUnit(order, { spec, home, addresses, lasting: mainServices });
+    const ended = unitPromise.then(running => running.ended);
     this.#ports.holdUntil([...addresses.values()].flat().map(getPort), ended);
-    return starting;
+    return unitPromise;
   }
 
   /** Assigns a free local address to each port of each service. */
@@ -94,10 +94,10 @@ export class ProcessDriver implements Driver {
     const servicePorts = services.flatMap(({ name: service, ports }) =>
       ports.map(port => ({ service, port })),
     );
-    const free = await this.#ports.reserve(servicePorts.length);
+    const freePorts = await this.#ports.reserve(servicePorts.length);
     const addresses = servicePorts.map((entry, index) => ({
       ...entry,
-      address: `${host}:${free[index]}`,
+      address: `${host}:${freePorts[index]}`,
     }));
     return new Map(
       services.map(({ name }) => [name, addresses.filter(({ service }) => service === name)]),
@@ -142,8 +142,10 @@ export class ProcessDriver implements Driver {
    * Resolves a program using the allow list and the agent's PATH. Undefined if it is not allowed.
    */
   #resolveProgram(name: string): string | undefined {
-    const allowed = this.#options.commands.find(entry => matchesCommand(name, entry));
-    return allowed === undefined || allowed.includes('/') ? allowed : findOnPath(allowed);
+    const allowListEntry = this.#options.commands.find(entry => matchesCommand(name, entry));
+    return allowListEntry === undefined || allowListEntry.includes('/')
+      ? allowListEntry
+      : findOnPath(allowListEntry);
   }
 
   async #startService(service: ServiceSpec, unit: PlannedUnit): Promise<ServiceProcess> {
@@ -163,13 +165,13 @@ export class ProcessDriver implements Driver {
         // Use a file rather than a pipe, because the service may outlive the agent.
         stdio: ['ignore', output, output],
       });
-      const failed = once(child, 'error').then(([error]) => Promise.reject(error));
+      const spawnFailure = once(child, 'error').then(([error]) => Promise.reject(error));
       const exited = once(child, 'exit') as Promise<Exit>;
-      failed.catch(() => undefined);
+      spawnFailure.catch(() => undefined);
       exited.catch(() => undefined);
       const record = toRecord(service, unit, { environment, pid: child.pid ?? 0 });
       if (child.pid !== undefined) writeRecord(folder, record);
-      await Promise.race([once(child, 'spawn'), failed]);
+      await Promise.race([once(child, 'spawn'), spawnFailure]);
       child.unref();
       return new ServiceProcess(record, folder, exited);
     } catch (error) {

@@ -107,8 +107,8 @@ export class ProcessUnit implements RunId, RunningInstance {
 
   /** True once every long-running service has been started. */
   get isFullyStarted(): boolean {
-    const started = new Set(this.#processes.map(({ record }) => record.service));
-    return this.#mainServices.every(service => started.has(service));
+    const startedServices = new Set(this.#processes.map(({ record }) => record.service));
+    return this.#mainServices.every(service => startedServices.has(service));
   }
 
   async #isReadyFor({ after }: ServiceSpec): Promise<boolean> {

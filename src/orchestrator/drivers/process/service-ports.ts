@@ -8,7 +8,7 @@ export const host = '127.0.0.1';
  * listens on it, and one service would then receive the traffic of two.
  */
 export class ServicePorts {
-  readonly #reserved = new Set<number>();
+  readonly #reservedPorts = new Set<number>();
   readonly #pickPort: () => Promise<number>;
 
   constructor(pickPort: () => Promise<number> = freePort) {
@@ -19,18 +19,19 @@ export class ServicePorts {
   async reserve(count: number): Promise<readonly number[]> {
     for (;;) {
       const ports = await Promise.all(Array.from({ length: count }, () => this.#pickPort()));
-      const isNew = new Set([...this.#reserved, ...ports]).size === this.#reserved.size + count;
+      const isNew =
+        new Set([...this.#reservedPorts, ...ports]).size === this.#reservedPorts.size + count;
       if (!isNew) continue;
-      for (const port of ports) this.#reserved.add(port);
+      for (const port of ports) this.#reservedPorts.add(port);
       return ports;
     }
   }
 
   /** Keeps the ports reserved until `ended` settles. */
   holdUntil(ports: readonly number[], ended: Promise<unknown>): void {
-    for (const port of ports) this.#reserved.add(port);
+    for (const port of ports) this.#reservedPorts.add(port);
     const release = (): void => {
-      for (const port of ports) this.#reserved.delete(port);
+      for (const port of ports) this.#reservedPorts.delete(port);
     };
     ended.then(release, release);
   }

@@ -14,7 +14,7 @@ async function flood(
   advanceClock: () => void,
   outcome: Outcome = 'answered',
 ): Promise<number> {
-  let admitted = 0;
+  let admittedCount = 0;
   let end = (): void => undefined;
   const finished = new Promise<void>((resolve, reject) => {
     end = outcome === 'refused' || outcome === 'incompleteBody' ? reject : resolve;
@@ -23,7 +23,7 @@ async function flood(
     const req = { socket: {}, headers: {}, complete: outcome !== 'incompleteBody' };
     const ctx = { req, state: {} } as unknown as Exchange;
     return limiter.run(ctx, () => {
-      admitted += 1;
+      admittedCount += 1;
       if (outcome === 'longPoll') ctx.state.permit?.release();
       return finished;
     });
@@ -33,7 +33,7 @@ async function flood(
   advanceClock();
   end();
   await Promise.allSettled(writes);
-  return admitted;
+  return admittedCount;
 }
 
 test('the concurrency limit shrinks under sustained high latency and then recovers', async t => {
@@ -50,8 +50,11 @@ test('the concurrency limit shrinks under sustained high latency and then recove
   await flood(limiter, 1, latency(1));
   t.is(await flood(limiter, 1000, latency(10_000)), 1000);
   t.is(await flood(limiter, 1000, latency(10_000)), 1000, 'one slow round is ignored');
-  const slow = await flood(limiter, 5000, latency(60_000));
-  t.true(slow >= 100 && slow <= 200, `${slow} admitted after 1000 writes took 10 s`);
+  const admittedWhileSlow = await flood(limiter, 5000, latency(60_000));
+  t.true(
+    admittedWhileSlow >= 100 && admittedWhileSlow <= 200,
+    `${admittedWhileSlow} admitted after 1000 writes took 10 s`,
+  );
   t.is(await flood(limiter, 5000, latency(1), 'refused'), 16, 'the minimum limit applies');
   t.is(await flood(limiter, 5000, latency(1)), 16, 'fast failures do not raise the limit');
   for (let round = 0; round < 20; round += 1) await flood(limiter, 5000, latency(1));

@@ -45,7 +45,7 @@ function send(method: string, path: string, headers: Headers, body = ''): Promis
   });
 }
 
-const evil = 'http://evil.example';
+const attackerOrigin = 'http://evil.example';
 /** Content types that a page can send without a CORS preflight. */
 const simpleTypes: readonly Headers[] = [
   {},
@@ -59,9 +59,9 @@ const simpleTypes: readonly Headers[] = [
 const browserHeaders: readonly Headers[] = [
   { 'sec-fetch-site': 'same-origin' },
   { host: 'localhost', origin: 'http://localhost' },
-  { origin: evil },
+  { origin: attackerOrigin },
   { origin: 'null' },
-  { origin: evil, 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'no-cors' },
+  { origin: attackerOrigin, 'sec-fetch-site': 'cross-site', 'sec-fetch-mode': 'no-cors' },
   { origin: 'http://127.0.0.1:3000', 'sec-fetch-site': 'same-site' },
 ];
 const writes: readonly (readonly [path: string, body: string])[] = [
@@ -102,13 +102,17 @@ test('CORS preflight requests are denied', async t => {
     ['PUT', '/v1/kv/a'],
     ['POST', '/v1/members/n0/replace'],
   ] as const) {
-    const preflight = { origin: evil, 'access-control-request-method': method };
+    const preflight = { origin: attackerOrigin, 'access-control-request-method': method };
     const { status, headers } = await send('OPTIONS', path, preflight);
     t.is(status, 403, path);
     const corsHeaders = Object.keys(headers).filter(name => name.startsWith('access-control-'));
     t.deepEqual(corsHeaders, [], path);
     // The request is also rejected if a browser skips the preflight.
-    t.is((await send(method, path, { origin: evil, 'x-gossip-raft': '1' })).status, 403, path);
+    t.is(
+      (await send(method, path, { origin: attackerOrigin, 'x-gossip-raft': '1' })).status,
+      403,
+      path,
+    );
   }
 });
 
@@ -117,8 +121,12 @@ test('cross-origin requests can read only the health probes and /metrics', async
     'content-type': 'text/html',
   });
   const dataPaths = ['/v1/kv/page', '/v1/kv', '/v1/entries', '/v1/cluster', '/v1/gossip?server=n0'];
-  const foreign = [{ origin: evil }, { 'sec-fetch-site': 'cross-site' }, { origin: 'null' }];
-  for (const headers of foreign) {
+  const crossOriginHeaders = [
+    { origin: attackerOrigin },
+    { 'sec-fetch-site': 'cross-site' },
+    { origin: 'null' },
+  ];
+  for (const headers of crossOriginHeaders) {
     for (const path of [...dataPaths, '/v1/watch', '/v1/batches/x']) {
       const { status, text } = await send('GET', path, headers);
       t.is(status, 403, path);

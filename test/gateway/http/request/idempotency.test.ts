@@ -58,8 +58,8 @@ test('reusing an Idempotency-Key for a different request returns 422', async t =
     ['POST', '/v1/kv/other/a/incr', ''],
   ];
   for (const [method, otherPath, body, extraHeaders] of variants) {
-    const sent = body === '' ? undefined : body;
-    const response = await request(method, otherPath, sent, { ...headers, ...extraHeaders });
+    const requestBody = body === '' ? undefined : body;
+    const response = await request(method, otherPath, requestBody, { ...headers, ...extraHeaders });
     t.is(response.status, 422, `${method} ${otherPath} ${JSON.stringify(extraHeaders)}`);
     t.like(response.body, { code: 'keyConflict', outcome: 'rejected' });
   }
@@ -71,7 +71,7 @@ test('retrying a write with the same Idempotency-Key replays its "precondition f
   const headers = { 'idempotency-key': 'refused', 'if-match': '"99999"' };
   t.is((await request('PUT', '/v1/kv/refused', 'x', headers)).status, 412);
   await request('PUT', '/v1/kv/refused', 'there');
-  const again = await request('PUT', '/v1/kv/refused', 'x', headers);
-  t.is(again.status, 412);
-  t.is(again.headers.get('idempotent-replayed'), 'true');
+  const retryResponse = await request('PUT', '/v1/kv/refused', 'x', headers);
+  t.is(retryResponse.status, 412);
+  t.is(retryResponse.headers.get('idempotent-replayed'), 'true');
 });

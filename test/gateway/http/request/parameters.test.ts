@@ -328,19 +328,22 @@ test.serial(
   },
 );
 
-test.serial('parameter values that are false, empty or negative are not treated as missing', async t => {
-  const getJson = async (path: string) => JSON.parse((await cluster.send('GET', path)).body);
-  await cluster.send('PUT', '/v1/kv/a', 'x');
-  const [withValue] = (await getJson('/v1/kv?keys_only=false')).keys;
-  t.is(withValue.value, 'x');
-  const [keyOnly] = (await getJson('/v1/kv?keys_only=true')).keys;
-  t.is(keyOnly.value, undefined);
-  t.is((await getJson('/v1/kv?prefix=&cursor=&limit=5')).keys.length, 1);
-  t.is((await cluster.send('POST', '/v1/kv/n/incr?by=-3')).status, 200);
-  t.is((await cluster.send('GET', '/v1/kv/n')).body, '-3');
-  t.is((await cluster.send('GET', '/v1/kv/')).status, 404, 'an empty key does not list all keys');
-  t.is((await cluster.send('POST', '/v1/kv/n/incr', '{"by":2}')).status, 400);
-});
+test.serial(
+  'parameter values that are false, empty or negative are not treated as missing',
+  async t => {
+    const getJson = async (path: string) => JSON.parse((await cluster.send('GET', path)).body);
+    await cluster.send('PUT', '/v1/kv/a', 'x');
+    const [withValue] = (await getJson('/v1/kv?keys_only=false')).keys;
+    t.is(withValue.value, 'x');
+    const [keyOnly] = (await getJson('/v1/kv?keys_only=true')).keys;
+    t.is(keyOnly.value, undefined);
+    t.is((await getJson('/v1/kv?prefix=&cursor=&limit=5')).keys.length, 1);
+    t.is((await cluster.send('POST', '/v1/kv/n/incr?by=-3')).status, 200);
+    t.is((await cluster.send('GET', '/v1/kv/n')).body, '-3');
+    t.is((await cluster.send('GET', '/v1/kv/')).status, 404, 'an empty key does not list all keys');
+    t.is((await cluster.send('POST', '/v1/kv/n/incr', '{"by":2}')).status, 400);
+  },
+);
 
 test('nearestName tolerates two typos, and fewer in short names', t => {
   const known = ['ttl', 'prefix', 'start', 'end', 'by', 'maxStalenessMs'];

@@ -31,8 +31,8 @@ import { loadOldLogs, type OldLog } from '../../../fixtures/old-logs.ts';
 
 const upgradeCommand = encodeCommand({ type: 'raiseLevel', level: 1 });
 const createUpgradeEntry = (log: OldLog) => {
-  const last = log.entries.at(-1);
-  const { term, wallMs } = last ?? { term: 0, wallMs: 0 };
+  const lastEntry = log.entries.at(-1);
+  const { term, wallMs } = lastEntry ?? { term: 0, wallMs: 0 };
   return {
     ...{ index: log.entries.length + 1, term, wallMs: wallMs + 50 },
     ...{ kind: 'command' as const, payload: upgradeCommand },
@@ -73,10 +73,10 @@ const serialize = (state: ReplicatedState): string =>
 
 /** Returns the legacy contents and log time at the point of the upgrade. */
 function beforeUpgrade(log: OldLog) {
-  const before = restoreSnapshot(log, log.entries.length).legacy;
-  if (before === undefined) throw new Error('the fixture has no snapshot at its last entry');
+  const legacyState = restoreSnapshot(log, log.entries.length).legacy;
+  if (legacyState === undefined) throw new Error('the fixture has no snapshot at its last entry');
   const { term, wallMs } = createUpgradeEntry(log);
-  const { clock, contents } = before;
+  const { clock, contents } = legacyState;
   return { contents, nowMs: clock.nowMs + (clock.term === term ? wallMs - clock.wallMs : 0) };
 }
 
@@ -94,7 +94,8 @@ function encodeLegacyCommand(header: object, data = ''): Buffer {
 
 export const legacyCases: readonly Case[] = [
   {
-    title: 'upgrading a legacy state gives the same result regardless of which snapshot the server starts from',
+    title:
+      'upgrading a legacy state gives the same result regardless of which snapshot the server starts from',
     run: () => {
       for (const log of loadOldLogs()) {
         const fromFullLog = upgradeFrom(log, 0);
@@ -111,7 +112,8 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'a state upgraded from the legacy format round-trips through a snapshot in the current format',
+    title:
+      'a state upgraded from the legacy format round-trips through a snapshot in the current format',
     run: () => {
       for (const log of loadOldLogs()) {
         const state = upgradeFrom(log, 0);
@@ -122,7 +124,8 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'upgrading a legacy state preserves the values, versions, revisions and remaining TTLs of keys',
+    title:
+      'upgrading a legacy state preserves the values, versions, revisions and remaining TTLs of keys',
     run: () => {
       for (const log of loadOldLogs()) {
         const state = upgradeFrom(log, 0);
@@ -140,7 +143,8 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'upgrading a legacy state preserves the holders, fencing tokens and remaining TTLs of locks',
+    title:
+      'upgrading a legacy state preserves the holders, fencing tokens and remaining TTLs of locks',
     run: () => {
       for (const log of loadOldLogs()) {
         const state = upgradeFrom(log, 0);
@@ -182,16 +186,16 @@ export const legacyCases: readonly Case[] = [
     run: () => {
       for (const log of loadOldLogs()) {
         const { places: positions, lastSeq: newest } = getJournal(upgradeFrom(log, 0));
-        const all = [...positions.capture()];
+        const allPositions = [...positions.capture()];
         for (const index of log.snapshots.keys()) {
           for (let throughIndex = 0; throughIndex <= index; throughIndex += 3) {
-            const next = all.find(position => position.index > throughIndex);
+            const next = allPositions.find(position => position.index > throughIndex);
             const lastSeq = next === undefined ? newest : next.first - 1;
             const state = restoreSnapshot(log, index, {
               archive: { lastSeq, throughIndex },
               firstIndex: 1,
             });
-            const expected = all.filter(
+            const expected = allPositions.filter(
               position => position.index > throughIndex && position.index <= index,
             );
             assert.deepEqual([...(state.legacy?.journal.places.capture() ?? [])], expected);
@@ -229,8 +233,8 @@ export const legacyCases: readonly Case[] = [
       };
       const transaction = { compare: [], success: [put], failure: [] } as never;
       const items = [{ sequence: 1, idempotency: undefined, transaction }];
-      const opened = encodeCommand({ type: 'openSession', nonce: 'n' });
-      assert.deepEqual(applyEntry(state, { ...at, index: 41, payload: opened }), []);
+      const openSessionCommand = encodeCommand({ type: 'openSession', nonce: 'n' });
+      assert.deepEqual(applyEntry(state, { ...at, index: 41, payload: openSessionCommand }), []);
       const outcomes = applyEntry(state, {
         ...{ ...at, index: 42 },
         payload: encodeCommand({ type: 'transact', session: 41, ackedBelow: 0, items }),
@@ -244,7 +248,8 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'an idempotency key migrated from a legacy state deduplicates requests regardless of their content',
+    title:
+      'an idempotency key migrated from a legacy state deduplicates requests regardless of their content',
     run: () => {
       let total = 0;
       for (const log of loadOldLogs()) {
@@ -281,7 +286,8 @@ export const legacyCases: readonly Case[] = [
     },
   },
   {
-    title: 'a journal batch ID that occurs twice in a legacy state is stored once after the upgrade',
+    title:
+      'a journal batch ID that occurs twice in a legacy state is stored once after the upgrade',
     run: () => {
       const sessionFields = { session: 1, ackedBelow: 0 };
       const put = { kind: 'put', batchId: 'again', count: 1, ...sessionFields };

@@ -42,54 +42,57 @@ const signal = new AbortController().signal;
 const allow = { images: ['nginx'], mounts: [], pull: false };
 const hasDeployment = async () => true;
 
-test.serial('without a container engine socket, each instance runs as a docker compose project', async t => {
-  process.env['DOCKER_HOST'] = 'ssh://elsewhere';
-  const { home, called } = fakeProgram(
-    t,
-    'docker',
-    `case "$*" in
+test.serial(
+  'without a container engine socket, each instance runs as a docker compose project',
+  async t => {
+    process.env['DOCKER_HOST'] = 'ssh://elsewhere';
+    const { home, called } = fakeProgram(
+      t,
+      'docker',
+      `case "$*" in
       *' up --detach') echo running > $state ;;
       *' stop') echo exited > $state ;;
       *' port web 80') echo 127.0.0.1:1 ;;
       *' ps '*) echo "{\\"Service\\":\\"web\\",\\"State\\":\\"$(cat $state)\\",\\"ExitCode\\":3}" ;;
       *' logs '*) echo 'web  | why' ;;
     esac`,
-  );
-  const driver = new DockerDriver({ home, allow, hasDeployment });
-  t.is(await driver.checkAvailability(), undefined);
-  const service = { name: 'web', image: 'nginx:1.27', ports: [80], environment: { PRICE: '$5' } };
-  const running = await driver.start(toSpec({ services: [service] }), signal);
-  t.deepEqual(running.addresses, [{ service: 'web', port: 80, address: '127.0.0.1:1' }]);
-  const [name = ''] = readdirSync(home.folder).filter(entry => entry.endsWith('.compose.json'));
-  const file = JSON.parse(readFileSync(join(home.folder, name), 'utf8'));
-  t.like(file.services.web, {
-    image: 'nginx:1.27',
-    cap_drop: ['ALL'],
-    security_opt: ['no-new-privileges'],
-    ports: ['127.0.0.1::80'],
-    pull_policy: 'never',
-  });
-  // The dollar sign must be escaped, or Compose would interpolate it.
-  t.true(file.services.web.environment.includes('PRICE=$$5'));
+    );
+    const driver = new DockerDriver({ home, allow, hasDeployment });
+    t.is(await driver.checkAvailability(), undefined);
+    const service = { name: 'web', image: 'nginx:1.27', ports: [80], environment: { PRICE: '$5' } };
+    const running = await driver.start(toSpec({ services: [service] }), signal);
+    t.deepEqual(running.addresses, [{ service: 'web', port: 80, address: '127.0.0.1:1' }]);
+    const [name = ''] = readdirSync(home.folder).filter(entry => entry.endsWith('.compose.json'));
+    const file = JSON.parse(readFileSync(join(home.folder, name), 'utf8'));
+    t.like(file.services.web, {
+      image: 'nginx:1.27',
+      cap_drop: ['ALL'],
+      security_opt: ['no-new-privileges'],
+      ports: ['127.0.0.1::80'],
+      pull_policy: 'never',
+    });
+    // The dollar sign must be escaped, or Compose would interpolate it.
+    t.true(file.services.web.environment.includes('PRICE=$$5'));
 
-  const restarted = new DockerDriver({ home, allow, hasDeployment });
-  const adopted = await restarted.listRunning();
-  t.like(adopted, [{ instance: 'calm-otter-3', epoch: 7 }]);
-  running.stop();
-  const end = await running.ended;
-  // Wait for the adopted handle too, or it would poll forever after the fake program is removed.
-  await adopted[0]?.ended;
-  t.false(end.isSuccess);
-  // Both handles may have appended the output to the same log file.
-  t.regex(end.message, /^web: exit code 3(\nweb {2}\| why)+$/);
-  const project = name.replace('.compose.json', '');
-  const commands = called().filter(line => line.startsWith(`compose -p ${project} -f `));
-  const subcommands = commands.map(line => line.split('.compose.json ')[1]);
-  for (const command of ['up --detach', 'stop', 'down --timeout 0']) {
-    t.true(subcommands.includes(command), subcommands.join('\n'));
-  }
-  t.false(existsSync(join(home.folder, name)));
-});
+    const restartedDriver = new DockerDriver({ home, allow, hasDeployment });
+    const adopted = await restartedDriver.listRunning();
+    t.like(adopted, [{ instance: 'calm-otter-3', epoch: 7 }]);
+    running.stop();
+    const end = await running.ended;
+    // Wait for the adopted handle too, or it would poll forever after the fake program is removed.
+    await adopted[0]?.ended;
+    t.false(end.isSuccess);
+    // Both handles may have appended the output to the same log file.
+    t.regex(end.message, /^web: exit code 3(\nweb {2}\| why)+$/);
+    const project = name.replace('.compose.json', '');
+    const commands = called().filter(line => line.startsWith(`compose -p ${project} -f `));
+    const subcommands = commands.map(line => line.split('.compose.json ')[1]);
+    for (const command of ['up --detach', 'stop', 'down --timeout 0']) {
+      t.true(subcommands.includes(command), subcommands.join('\n'));
+    }
+    t.false(existsSync(join(home.folder, name)));
+  },
+);
 
 test.serial('logs copied from docker compose are rotated', async t => {
   process.env['DOCKER_HOST'] = 'ssh://elsewhere';
@@ -119,41 +122,50 @@ test.serial('a failed docker compose start reports its stderr and is cleaned up'
   const script = `case "$*" in *' up --detach') echo 'no such image' >&2; exit 17 ;; esac`;
   const { home, called } = fakeProgram(t, 'docker', script);
   const driver = new DockerDriver({ home, allow, hasDeployment });
-  const starting = driver.start(toSpec({ services: [{ name: 'web', image: 'nginx' }] }), signal);
-  await t.throwsAsync(starting, { message: 'docker: no such image' });
+  const startPromise = driver.start(
+    toSpec({ services: [{ name: 'web', image: 'nginx' }] }),
+    signal,
+  );
+  await t.throwsAsync(startPromise, { message: 'docker: no such image' });
   t.regex(called().at(-1) ?? '', / down --timeout 0$/);
   t.deepEqual(await new DockerDriver({ home, allow, hasDeployment }).listRunning(), []);
 });
 
-test.serial("a directory containing the container engine's socket cannot be mounted into a container", async t => {
-  process.env['DOCKER_HOST'] = 'ssh://elsewhere';
-  const { home } = fakeProgram(t, 'docker', '');
-  const before = process.env['XDG_RUNTIME_DIR'];
-  t.teardown(() => {
-    if (before === undefined) delete process.env['XDG_RUNTIME_DIR'];
-    else process.env['XDG_RUNTIME_DIR'] = before;
-  });
-  process.env['XDG_RUNTIME_DIR'] = home.folder;
-  mkdirSync(join(home.folder, 'podman'));
-  writeFileSync(join(home.folder, 'podman/podman.sock'), '');
-  const mounts = [{ kind: 'folder', source: home.folder, target: '/host', isReadOnly: true }];
-  const options = { home, allow: { ...allow, mounts: [home.folder] }, hasDeployment };
-  const starting = new DockerDriver(options).start(
-    toSpec({ services: [{ name: 'web', image: 'nginx', mounts }] }),
-    signal,
-  );
-  await t.throwsAsync(starting, { message: /leads to the socket of a container engine$/ });
-});
+test.serial(
+  "a directory containing the container engine's socket cannot be mounted into a container",
+  async t => {
+    process.env['DOCKER_HOST'] = 'ssh://elsewhere';
+    const { home } = fakeProgram(t, 'docker', '');
+    const originalRuntimeDir = process.env['XDG_RUNTIME_DIR'];
+    t.teardown(() => {
+      if (originalRuntimeDir === undefined) delete process.env['XDG_RUNTIME_DIR'];
+      else process.env['XDG_RUNTIME_DIR'] = originalRuntimeDir;
+    });
+    process.env['XDG_RUNTIME_DIR'] = home.folder;
+    mkdirSync(join(home.folder, 'podman'));
+    writeFileSync(join(home.folder, 'podman/podman.sock'), '');
+    const mounts = [{ kind: 'folder', source: home.folder, target: '/host', isReadOnly: true }];
+    const options = { home, allow: { ...allow, mounts: [home.folder] }, hasDeployment };
+    const startPromise = new DockerDriver(options).start(
+      toSpec({ services: [{ name: 'web', image: 'nginx', mounts }] }),
+      signal,
+    );
+    await t.throwsAsync(startPromise, { message: /leads to the socket of a container engine$/ });
+  },
+);
 
-test.serial('the Docker driver detects its backend again if the file that records the backend is empty', async t => {
-  process.env['DOCKER_HOST'] = 'ssh://elsewhere';
-  const { home } = fakeProgram(t, 'docker', '');
-  // A full disk leaves the marker file empty.
-  writeFileSync(join(home.folder, 'containers'), '');
-  const driver = new DockerDriver({ home, allow, hasDeployment });
-  t.is(await driver.checkAvailability(), undefined);
-  t.deepEqual(await driver.listRunning(), []);
-});
+test.serial(
+  'the Docker driver detects its backend again if the file that records the backend is empty',
+  async t => {
+    process.env['DOCKER_HOST'] = 'ssh://elsewhere';
+    const { home } = fakeProgram(t, 'docker', '');
+    // A full disk leaves the marker file empty.
+    writeFileSync(join(home.folder, 'containers'), '');
+    const driver = new DockerDriver({ home, allow, hasDeployment });
+    t.is(await driver.checkAvailability(), undefined);
+    t.deepEqual(await driver.listRunning(), []);
+  },
+);
 
 const kubectl = `case "$*" in
   'apply '*) cat > $state ;;

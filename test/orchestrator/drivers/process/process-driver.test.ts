@@ -296,16 +296,16 @@ test('a group of co-scheduled services ends when one of them exits or fails to s
   t.like(ended, { isSuccess: false });
   t.regex(ended.message, /^job: exit code 3\n/);
   const dependent = { ...web, after: [{ service: 'job', is: 'completed' }] };
-  const blocked = await (await startAll('twelve', [dependent, failing])).ended;
-  t.deepEqual(blocked, { isSuccess: false, message: 'exit code 3\njob' });
-  const stopped = await startAll('thirteen', [
+  const blockedExit = await (await startAll('twelve', [dependent, failing])).ended;
+  t.deepEqual(blockedExit, { isSuccess: false, message: 'exit code 3\njob' });
+  const stoppedUnit = await startAll('thirteen', [
     { ...web, after: [{ service: 'job', is: 'completed' }] },
     { name: 'job', command: printCommand('job', runForever) },
   ]);
-  t.is(await stopped.check(), undefined);
-  stopped.stop();
+  t.is(await stoppedUnit.check(), undefined);
+  stoppedUnit.stop();
   t.regex(
-    (await stopped.ended).message,
+    (await stoppedUnit.ended).message,
     /^the instance was stopped before all its services had started/,
   );
   const outside = startAll('fourteen', [{ ...web, workingFolder: '../eleven' }]);
