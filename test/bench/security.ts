@@ -14,8 +14,8 @@ import { deadlineHeaders, value } from './target.ts';
 
 const clients = 64;
 const firstCount = 1000;
-const warmUpRounds = 2;
-const rounds = 6;
+const warmUpRounds = 6;
+const rounds = 18;
 const workloads = ['PUT', 'GET'] as const;
 const variants = ['secured', 'unsecured', '0.3.0'] as const;
 const goals = [
@@ -33,7 +33,7 @@ type Series = {
 
 const { values } = parseArgs({
   options: {
-    seconds: { type: 'string', default: '75' },
+    seconds: { type: 'string', default: '180' },
     servers: { type: 'string', default: '3' },
   },
 });
