@@ -90,7 +90,7 @@ const invalidCalls: readonly (readonly [object, string, readonly unknown[], stri
 ];
 
 for (const [target, method, values, expected] of invalidCalls) {
-  test(`${method} rejects invalid arguments with: ${expected}`, async t => {
+  test(`${method}() throws InvalidArgumentError for a bad argument, with a message containing: ${expected}`, async t => {
     const error = await t.throwsAsync(call(target, method, values), invalidArgumentError);
     t.true(error.message.includes(expected), error.message);
   });
@@ -99,7 +99,7 @@ for (const [target, method, values, expected] of invalidCalls) {
 for (const { title, run } of keySelectorCases)
   test(title, t => t.notThrowsAsync(async () => run()));
 
-test('every public client method that takes arguments validates them', async t => {
+test('every ClusterClient and TextKeys method that takes arguments throws InvalidArgumentError when passed null', async t => {
   for (const target of [client, keys]) {
     const members = Object.getOwnPropertyDescriptors(Object.getPrototypeOf(target));
     for (const [name, { value }] of Object.entries(members)) {
@@ -117,7 +117,7 @@ test('every query and watch filter has a schema that rejects unknown fields', t 
   }
 });
 
-test('transact accepts an operation that omits flags and optional fields', async t => {
+test('argument validation in transact() accepts a put operation that omits its boolean and optional fields', async t => {
   await t.throwsAsync(call(client, 'transact', [toTransaction(put), options]), {
     code: 'noLeader',
   });

@@ -65,7 +65,7 @@ test('closing the client does not throw at any stage of connecting', async t => 
   t.is(leader.sessions(), ticksMax);
 });
 
-test('a client that only reads opens no session', async t => {
+test('a ClusterClient that connects lazily and only reads opens no client session on the leader', async t => {
   const leader = await startSilentLeader(() => undefined);
   t.teardown(leader.close);
   const client = createClient(leader.port, false);

@@ -17,7 +17,7 @@ test('tokenize rejects unbalanced quotes and a trailing backslash', t => {
   }
 });
 
-test('quoted tokens round-trip through tokenize', t => {
+test('tokenize recovers arbitrary strings that were quoted with quoteToken and joined with spaces', t => {
   fc.assert(
     fc.property(fc.array(fc.string(), { minLength: 1 }), words => {
       t.deepEqual(tokenize(words.map(quoteToken).join(' ')), words);

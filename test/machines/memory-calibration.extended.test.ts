@@ -25,8 +25,9 @@ const workloads: Readonly<Record<string, Grow>> = {
   ...Object.fromEntries<Grow>(
     stateFillers.map(filler => [filler.kind, (log, step) => log.do(...createBatch(filler, step))]),
   ),
-  'interleaved queues': (log, step) => log.do(addJob(`j${step}`, { queue: `q${step % 100}` })),
-  'queues after a restore': (log, step) => {
+  'jobs spread over 100 queues': (log, step) =>
+    log.do(addJob(`j${step}`, { queue: `q${step % 100}` })),
+  'job queues created after a restore from backup': (log, step) => {
     log.state.token = Math.max(log.state.token, 1e12);
     log.do(addJob(`j${step}`, { queue: `q${step}` }));
   },
@@ -39,7 +40,7 @@ const workloads: Readonly<Record<string, Grow>> = {
     log.renewNodes(['n0', 'n1', 'n2']);
     log.deploy(1000, `d${step}`);
   },
-  'abandoned sessions': log => {
+  'abandoned client sessions': log => {
     log.open();
     log.do(...Array.from({ length: 10 }, () => putKey('key', 'value')));
   },
@@ -57,15 +58,18 @@ function createLog(): ServicesHarness {
 }
 
 for (const [kind, grow] of Object.entries(workloads)) {
-  test.serial(`the memory estimate for ${kind} is close to the real heap use`, t => {
-    const log = createLog();
-    const heapBytesBefore = heapBytes();
-    for (let step = 0; estimate(log) < 8 * mebibyte; step += 1) grow(log, step);
-    const ratio = (heapBytes() - heapBytesBefore) / estimate(log);
-    t.log(`heap / estimate: ${ratio.toFixed(2)}`);
-    // Some estimates include memory that only a leader uses, or optional fields.
-    t.true(ratio > 0.2 && ratio < 1.25);
-  });
+  test.serial(
+    `a state filled with ${kind} uses between 0.2 and 1.25 times its estimated heap memory`,
+    t => {
+      const log = createLog();
+      const heapBytesBefore = heapBytes();
+      for (let step = 0; estimate(log) < 8 * mebibyte; step += 1) grow(log, step);
+      const ratio = (heapBytes() - heapBytesBefore) / estimate(log);
+      t.log(`heap / estimate: ${ratio.toFixed(2)}`);
+      // Some estimates include memory that only a leader uses, or optional fields.
+      t.true(ratio > 0.2 && ratio < 1.25);
+    },
+  );
 }
 
 test.serial('compacting the key history frees the memory of old values', t => {

@@ -205,7 +205,7 @@ function runSeed(seed: number, appliedOperations: Set<string>): void {
   }
 }
 
-test('applying any operation never throws, and every result, response, event and snapshot can be encoded', t => {
+test('state machine operations with random and boundary values never throw during apply, and their results and snapshots can be encoded', t => {
   const appliedOperations = new Set<string>();
   forEachSeed(4 * models.length, seed => runSeed(seed, appliedOperations));
   t.deepEqual(

@@ -10,7 +10,7 @@ import {
 
 const secret = createInvitationSecret();
 
-test('an invitation round-trips, and every truncation is rejected', t => {
+test('parseInvitation reads back a formatted invitation to join the cluster, and rejects every truncated copy of it', t => {
   const servers = [{ id: 'n0', host: '::1', port: 1 }];
   const invitation = { clusterName: 'zürich', servers, ca: 'CA', secret };
   const text = formatInvitation(invitation);
@@ -20,7 +20,7 @@ test('an invitation round-trips, and every truncation is rejected', t => {
   }
 });
 
-test('encrypted join files can be decrypted only with the invitation secret and only if unmodified', t => {
+test('the encrypted certificate, key and configuration for a joining server decrypt only with the invitation secret and only if unmodified', t => {
   const files = { name: 'n1', address: 'a:1', configuration: '{}', cert: 'CERT', key: 'PRIVATE' };
   const sealed = sealJoinFiles(secret, files);
   const error = { message: /cannot be decrypted/ };

@@ -44,7 +44,7 @@ function createWorkspace(t: Owner) {
   return { read, write, openssl, createCa, init, verify };
 }
 
-test('certificates from a generated CA pass strict verification', async t => {
+test('server and gateway certificates issued by the generated CA pass "openssl verify -x509_strict"', async t => {
   const { init, verify } = createWorkspace(t);
   await init();
   t.notThrows(() => verify('tls/ca.pem'));
@@ -59,7 +59,7 @@ const keyCommands = {
   'Ed25519 PKCS#8': 'genpkey -algorithm ed25519',
 };
 for (const [format, command] of Object.entries(keyCommands)) {
-  test(`an operator's CA with a key in ${format} issues valid certificates`, async t => {
+  test(`certificates issued from a user-supplied CA with a key in ${format} format pass "openssl verify"`, async t => {
     const { createCa, init, verify, read } = createWorkspace(t);
     createCa('own', command);
     await init('own.pem');
@@ -68,7 +68,7 @@ for (const [format, command] of Object.entries(keyCommands)) {
   });
 }
 
-test('an intermediate CA with CRLF line endings works once its root is included', async t => {
+test('createCredentials rejects an intermediate CA without its root certificate, and accepts a PEM bundle of both with CRLF line endings', async t => {
   const { createCa, init, verify, read, write, openssl } = createWorkspace(t);
   createCa('root', 'genrsa 2048');
   createCa('own', ecKey, ' -CA root.pem -CAkey root.key -days 10');
@@ -84,7 +84,7 @@ test('an intermediate CA with CRLF line endings works once its root is included'
   );
 });
 
-test('init rejects an unusable CA with an explanation and writes no files', async t => {
+test('createCredentials rejects a user-supplied CA whose key is encrypted, mismatched or weak, or whose certificate is not a CA', async t => {
   const { createCa, init, read, openssl } = createWorkspace(t);
   createCa('own', ecKey);
   createCa('weak', 'genrsa 1024');

@@ -4,7 +4,7 @@ import { formatHealth } from '../../../src/client/cluster/health.ts';
 import { buildView, healthCases, staleAgeMs } from './health-cases.ts';
 
 for (const [title, overrides, health, reason, survives] of healthCases) {
-  test(`health: ${title}`, t => {
+  test(`cluster health status: ${title}`, t => {
     const view = buildView(overrides);
     t.is(view.health, health, view.reason);
     t.regex(view.reason, reason);
@@ -13,7 +13,7 @@ for (const [title, overrides, health, reason, survives] of healthCases) {
   });
 }
 
-test('the health summary states how many more servers may fail', t => {
+test('formatHealth states how many more server failures the cluster can tolerate', t => {
   const healthyView = buildView({ n0: {}, n1: {}, n2: {} });
   t.is(formatHealth(healthyView), 'GREEN: all 3 servers are healthy; 1 may fail');
   const degradedView = buildView({
@@ -37,7 +37,7 @@ test('the health report names the servers that block a pending member removal', 
   t.deepEqual(buildView({ n0: {}, n1: { member: leaving }, n2: {} }).changes, ['n1 is leaving']);
 });
 
-test("a joining server below the cluster's feature level is reported as needing an upgrade", t => {
+test("the health report asks to upgrade a joining server that does not support the cluster's feature level (command format version)", t => {
   const notStarted = { isVoter: false, directoryId: undefined };
   const outdatedJoinerView = buildView({
     n0: { commandLevel: 2 },
@@ -52,7 +52,7 @@ test("a joining server below the cluster's feature level is reported as needing 
   t.deepEqual(sameLevelView.changes, ['n2 was added: waiting for it to start at localhost:2']);
 });
 
-test('the cluster view reports membership as unknown when no server responds', t => {
+test('mergeViews reports RED health and an unknown membership status for every server when no server responds', t => {
   const servers = ['n0', 'n1'].map((id, index) => ({ id, host: 'localhost', port: 1 + index }));
   const { health, reason, members } = mergeViews(servers, []);
   t.is(health, 'RED');

@@ -3,7 +3,7 @@ import { ClusterIdentity } from '../../../src/client/connection/cluster-identity
 
 const servers = ['n0', 'n1', 'n2'];
 
-test('the client does not adopt the cluster ID of a single server from another cluster', t => {
+test('the client adopts the cluster ID that a majority of servers report, even if the first reply has a different ID', t => {
   const identity = new ClusterIdentity('name');
   t.deepEqual(identity.cluster, { clusterName: 'name', clusterId: '' });
   identity.record('n1', 'other');
@@ -26,7 +26,7 @@ test('the client treats a cluster ID from a minority of servers as provisional, 
   t.is(identity.cluster.clusterId, 'ours');
 });
 
-test('cluster IDs reported by servers that are no longer listed are ignored', t => {
+test('when choosing the cluster ID, the client ignores replies from servers that are no longer in its server list', t => {
   const identity = new ClusterIdentity('name');
   identity.record('n7', 'old');
   identity.record('n8', 'old');

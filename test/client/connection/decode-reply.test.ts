@@ -29,7 +29,7 @@ for (const [title, reason, code] of [
   ['an unknown reason', unknownReason, 'notUnderstood'],
   ['no reason', 'REFUSAL_UNSPECIFIED', 'notUnderstood'],
 ] as const) {
-  test(`a put refused for ${title} is rejected without retries`, async t => {
+  test(`transact() fails with ${code} before its timeout when the server refuses the write and reports ${title}`, async t => {
     const client = await connectToFakeServers(t, [
       {
         PutEntries: call => {
@@ -47,7 +47,7 @@ for (const [title, reason, code] of [
     t.true(performance.now() - startedAt < 8000);
   });
 
-  test(`a read refused for ${title} fails with ${code}`, async t => {
+  test(`readEntries() fails with ${code} when the server refuses the read and reports ${title}`, async t => {
     const client = await connectToFakeServers(t, [
       {
         Query: (_, callback) => callback(null, { refused: { reason, detail: 'injected' } }),
@@ -59,7 +59,7 @@ for (const [title, reason, code] of [
   });
 }
 
-test('a session refused for a full disk is reported as diskFull, not as noLeader', async t => {
+test('transact() fails with diskFull, not noLeader, when the server cannot open a client session because its disk is full', async t => {
   const refused = { reason: 'REFUSAL_DISK_FULL', detail: 'the disk is full' } as const;
   const client = await connectToFakeServers(t, [
     { OpenSession: (_, callback) => callback(null, { refused }) },
@@ -96,7 +96,7 @@ for (const [title, result] of [
   });
 }
 
-test('an undecodable server description fails with notUnderstood', async t => {
+test('describe() fails with the error code notUnderstood when the client cannot decode the DescribeServer reply', async t => {
   const client = await connectToFakeServers(t, [
     {
       DescribeServer: (_, callback) =>
@@ -113,10 +113,10 @@ test('an undecodable server description fails with notUnderstood', async t => {
 for (const [title, answer] of [
   ['an unknown consistency level', { consistency: 42 as never, view }],
   ['undecodable fields', { consistency: 'CONSISTENCY_LEASE', view, fields: Buffer.of(99) }],
-  ['no view', { consistency: 'CONSISTENCY_LEASE' }],
+  ['no server metadata (term and applied index)', { consistency: 'CONSISTENCY_LEASE' }],
   ['an applied index above the safe integer range', { view: { ...view, appliedIndex: 2 ** 53 } }],
 ] as const) {
-  test(`a query reply with ${title} fails with notUnderstood`, async t => {
+  test(`query() fails with the error code notUnderstood when the reply has ${title}`, async t => {
     const fields = encodeQueryResult('keys.range', {
       ...emptyRange,
       count: 0,

@@ -31,7 +31,7 @@ const cases: readonly (readonly [LeaderSearch, code: ClusterErrorCode, pattern: 
   ],
 ];
 
-test('the noLeader error explains why the last search for a leader failed', t => {
+test('createNoLeaderError names the cause: no server reachable, no quorum, no leader elected, not bootstrapped, or leader unresponsive', t => {
   for (const [search, code, pattern] of cases) {
     const error = createNoLeaderError(search);
     t.is(error.code, code);
@@ -39,7 +39,7 @@ test('the noLeader error explains why the last search for a leader failed', t =>
   }
 });
 
-test('an unresponsive leader is reported as overloaded, not as noLeader', async t => {
+test('a query fails with overloaded, not noLeader, when the client finds the leader but the leader does not answer in time', async t => {
   const leader = {
     DescribeServer: (_: unknown, callback: (error: null, reply: object) => void) =>
       callback(null, { description: { server: 'n0', leadsTerm: 1, facts: [] } }),

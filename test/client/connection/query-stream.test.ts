@@ -48,7 +48,7 @@ test('queries made in the same event-loop iteration are batched into one message
   t.deepEqual(servers, ['n1', 'n2', 'n3']);
 });
 
-test('a stream failure rejects sent queries, and unsent queries open a new stream', async t => {
+test('when its gRPC stream fails, QueryStream rejects the queries already sent and sends the queued ones on a new stream', async t => {
   const { stream, calls, written: waitForFlush } = createFakeStream();
   const sentQuery = stream.query(query, 10_000);
   await waitForFlush();

@@ -10,7 +10,7 @@ import { until } from '../../fixtures/until.ts';
 
 const host = '127.0.0.1';
 
-test('watches at the HTTP/2 stream limit do not block other calls', async t => {
+test("a DescribeServer call still succeeds when the client's watches have reached the HTTP/2 concurrent stream limit", async t => {
   const [port = 0] = await freePorts(1);
   let watches = 0;
   const Watch: ClientToServerHandlers['Watch'] = call => {
@@ -32,7 +32,7 @@ test('watches at the HTTP/2 stream limit do not block other calls', async t => {
   t.is((await connection.describe(10_000)).refused?.detail, 'it works');
 });
 
-test('Work and Backup streams beyond the per-connection stream limit are served without blocking other calls', async t => {
+test('a client can open more Work and Backup RPC streams than one HTTP/2 connection allows, and can still call DescribeServer', async t => {
   const [port = 0] = await freePorts(1);
   let streams = 0;
   const accept = (): void => {

@@ -46,7 +46,7 @@ const ticket = {
 const waitOptions = { waitMs: 20_000, signal: new AbortController().signal };
 const compacted = new ClusterError('forgotten', 'no longer kept');
 
-test('a lock waiter still gets its lock when the grant event was compacted before its watch saw it', async t => {
+test('LockWaiters.wait still reports the lock as acquired when its watch missed the grant because the key history was compacted', async t => {
   const { waiters, startRevisions, grant, end, fail } = fakeCluster();
   const acquired = waiters.wait(ticket, waitOptions);
   await new Promise(resolve => setImmediate(resolve));
@@ -59,7 +59,7 @@ test('a lock waiter still gets its lock when the grant event was compacted befor
   t.deepEqual(startRevisions, [5, 90]);
 });
 
-test('waiting for a lock fails when the underlying watch fails permanently', async t => {
+test('LockWaiters.wait rejects when its watch on the lock ends with a non-retryable error', async t => {
   const { waiters, end } = fakeCluster();
   const acquired = waiters.wait(ticket, waitOptions);
   await new Promise(resolve => setImmediate(resolve));

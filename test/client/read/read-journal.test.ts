@@ -82,28 +82,31 @@ for (const [title, read] of leaders) {
   });
 }
 
-test.serial('readEntries fails with unreadable when no server has a complete page', async t => {
-  const client = await connectToFakeServers(t, [
-    createFakeServer({ id: 'n0', leads: true, read: () => [] }),
-    createFakeServer({ id: 'n1', read: () => undefined }),
-    createFakeServer({ id: 'n2', read: (from, limit) => fullPage(from, limit).slice(1) }),
-  ]);
-  const error = await client.readEntries({ from: 2, limit: 6 }, 5000).then(
-    () => undefined,
-    (reason: unknown) => reason,
-  );
-  t.true(error instanceof ClusterError);
-  if (!(error instanceof ClusterError)) return;
-  t.is(error.code, 'unreadable');
-  t.is(error.outcome, 'rejected');
-  t.regex(
-    error.message,
-    /n0 is missing journal entry 2; object 2 cannot be read here; n2 is missing/,
-  );
-});
+test.serial(
+  'readEntries fails with the error code unreadable when no server can return the requested journal entries without gaps',
+  async t => {
+    const client = await connectToFakeServers(t, [
+      createFakeServer({ id: 'n0', leads: true, read: () => [] }),
+      createFakeServer({ id: 'n1', read: () => undefined }),
+      createFakeServer({ id: 'n2', read: (from, limit) => fullPage(from, limit).slice(1) }),
+    ]);
+    const error = await client.readEntries({ from: 2, limit: 6 }, 5000).then(
+      () => undefined,
+      (reason: unknown) => reason,
+    );
+    t.true(error instanceof ClusterError);
+    if (!(error instanceof ClusterError)) return;
+    t.is(error.code, 'unreadable');
+    t.is(error.outcome, 'rejected');
+    t.regex(
+      error.message,
+      /n0 is missing journal entry 2; object 2 cannot be read here; n2 is missing/,
+    );
+  },
+);
 
 test.serial(
-  "journal entries read from a follower do not go past the leader's last sequence number",
+  "when readEntries falls back to a follower, it returns no journal entries beyond the leader's last sequence number",
   async t => {
     const leader = createFakeServer({ id: 'n0', leads: true, read: () => undefined, last: 6 });
     const client = await connectToFakeServers(t, [leader, ...followers]);

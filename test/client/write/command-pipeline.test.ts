@@ -8,7 +8,7 @@ import { inFlightCases } from './in-flight-cases.ts';
 
 type Transact = Extract<Command, { type: 'transact' }>;
 
-test('a refused command is resent with the same sequence number and is not marked as acknowledged', async t => {
+test('the client resends a write rejected as overloaded with the same sequence number, and does not advance ackedBelow past it', async t => {
   const receivedCommands: Transact[] = [];
   let acks: { write(reply: object): void } | undefined;
   const result = encodeResult({ type: 'done', succeeded: true, answers: [] });

@@ -59,7 +59,7 @@ for (const [name, codec] of Object.entries(codecs)) {
   });
 }
 
-test('arbitrary numbers, strings and bytes round-trip', t => {
+test('a record of random integer, float, text and binary fields is unchanged by encoding and decoding', t => {
   const recordCodec = fields({ n: integer, f: float, t: text({ max: 1e6 }), b: byteString() });
   const value = fc.record({
     n: fc.maxSafeInteger().map(n => n + 0),
@@ -87,7 +87,7 @@ test('a UUID identifier encodes to 17 bytes and round-trips', t => {
   );
 });
 
-test('encode rejects values that decode would reject', t => {
+test("encode throws RangeError for a value that violates the codec's constraints, such as its range or maximum length", t => {
   const invalid: readonly (readonly [Codec<never>, unknown])[] = [
     [count() as never, -1],
     [count() as never, 1.5],
@@ -134,7 +134,7 @@ test('decoding rejects a forged length prefix before allocating memory', t => {
   t.true(after.heapTotal + after.external - before.heapTotal - before.external < 32 * 1024 * 1024);
 });
 
-test('decoding distinguishes an unknown union variant from corrupt input', t => {
+test('decode throws UnknownVariant when the tag of a union value matches no declared variant', t => {
   t.throws(() => decode(codecs['oneOf'] as Codec<unknown>, Buffer.of(3, 1)), {
     instanceOf: UnknownVariant,
     message: 'unknown is code 3',

@@ -71,22 +71,27 @@ const documents = [
   '10',
 ].map(text => Buffer.from(text));
 
-fuzz('the JSON scanner and splitter agree with JSON.parse', 10_000, documents, bytes => {
-  const value = parse(bytes);
-  const scan = scanJson(bytes);
-  assert.equal(scan.isValid, value !== undefined);
-  if (!scan.isValid) return;
-  assert.equal(scan.isArray, Array.isArray(value));
-  if (!Array.isArray(value)) return;
-  assert.equal(scan.elementCount, value.length);
-  assert.equal(
-    scan.firstNonObject ?? -1,
-    value.findIndex(element => !JSON.stringify(element).startsWith('{')),
-  );
-  assert.deepEqual(splitJsonArray(bytes).map(parse), value);
-});
+fuzz(
+  'scanJson and splitJsonArray agree with JSON.parse on the validity and elements of randomly mutated JSON',
+  10_000,
+  documents,
+  bytes => {
+    const value = parse(bytes);
+    const scan = scanJson(bytes);
+    assert.equal(scan.isValid, value !== undefined);
+    if (!scan.isValid) return;
+    assert.equal(scan.isArray, Array.isArray(value));
+    if (!Array.isArray(value)) return;
+    assert.equal(scan.elementCount, value.length);
+    assert.equal(
+      scan.firstNonObject ?? -1,
+      value.findIndex(element => !JSON.stringify(element).startsWith('{')),
+    );
+    assert.deepEqual(splitJsonArray(bytes).map(parse), value);
+  },
+);
 
-test('the JSON scanner handles nesting deeper than the call stack', t => {
+test('scanJson accepts arrays nested 100,000 levels deep without overflowing the call stack', t => {
   const depth = 100_000;
   t.like(scanJson(Buffer.from('['.repeat(depth) + ']'.repeat(depth))), { isValid: true, depth });
 });
@@ -98,38 +103,63 @@ function unwrap(element: Uint8Array): Uint8Array {
   return value?.malformed_base64 ? Buffer.from(value.malformed_base64, 'base64') : element;
 }
 
-fuzz('a stored batch reads as JSON with the same count and content', 4000, documents, bytes => {
-  const elements = readStoredBatch(bytes);
-  assert.equal(elements.length, splitJsonArray(bytes).length);
-  // Skip empty batches: every release rejected them, so they cannot occur in stored data.
-  if (elements.length === 0) return;
-  const content = (data: Buffer): string => data.toString('latin1').replace(/[[\], \t\r\n]/g, '');
-  assert.equal(content(Buffer.concat(elements.map(unwrap))), content(bytes));
-});
+fuzz(
+  'readStoredBatch returns valid JSON for every element of a randomly corrupted JSON array, without losing content',
+  4000,
+  documents,
+  bytes => {
+    const elements = readStoredBatch(bytes);
+    assert.equal(elements.length, splitJsonArray(bytes).length);
+    // Skip empty batches: every release rejected them, so they cannot occur in stored data.
+    if (elements.length === 0) return;
+    const content = (data: Buffer): string => data.toString('latin1').replace(/[[\], \t\r\n]/g, '');
+    assert.equal(content(Buffer.concat(elements.map(unwrap))), content(bytes));
+  },
+);
 
 const commands = Array.from({ length: 24 }, (_, seed) => encodeCommand(generateCommand(seed)));
-fuzz('a mutated command is rejected or re-encodes to the same bytes', 1500, commands, bytes => {
-  const command = tryDecode(() => decodeCommand(bytes), MalformedBytes);
-  if (command !== undefined) assert.deepEqual(encodeCommand(command), bytes);
-  const admitted = tryDecode(() => readTransactions([bytes]), MalformedMessage);
-  if (admitted !== undefined) assert.deepEqual(admitted, [command]);
-});
+fuzz(
+  'decodeCommand either rejects randomly corrupted bytes or returns a command that encodes to the same bytes',
+  1500,
+  commands,
+  bytes => {
+    const command = tryDecode(() => decodeCommand(bytes), MalformedBytes);
+    if (command !== undefined) assert.deepEqual(encodeCommand(command), bytes);
+    const admitted = tryDecode(() => readTransactions([bytes]), MalformedMessage);
+    if (admitted !== undefined) assert.deepEqual(admitted, [command]);
+  },
+);
 
 const results = Array.from({ length: 24 }, (_, seed) => encodeResult(generateResult(seed)));
-fuzz('a mutated result is rejected or re-encodes to the same bytes', 1500, results, bytes => {
-  const result = tryDecode(() => decodeResult(bytes), MalformedBytes);
-  if (result !== undefined) assert.deepEqual(encodeResult(result), bytes);
-});
+fuzz(
+  'decodeResult either rejects randomly corrupted bytes or returns a command result that encodes to the same bytes',
+  1500,
+  results,
+  bytes => {
+    const result = tryDecode(() => decodeResult(bytes), MalformedBytes);
+    if (result !== undefined) assert.deepEqual(encodeResult(result), bytes);
+  },
+);
 
 const oldCommands = loadOldLogs()[0]?.entries.map(({ payload }) => payload) ?? [];
-fuzz('a mutated command of release 0.1.0 still has a text form', 1500, oldCommands, bytes => {
-  assert.notEqual(formatLegacyCommand(bytes), '');
-});
+fuzz(
+  'formatLegacyCommand returns non-empty text for randomly corrupted log commands written by release 0.1.0',
+  1500,
+  oldCommands,
+  bytes => {
+    assert.notEqual(formatLegacyCommand(bytes), '');
+  },
+);
 
-fuzz('a mutated gossip fact is rejected or round-trips', 3000, [writeFact(fact('n0'))], bytes => {
-  const read = tryDecode(() => readFact(bytes), MalformedMessage);
-  if (read !== undefined) assert.equal(readFact(writeFact({ ...read })).owner, read.owner);
-});
+fuzz(
+  'readFact either rejects a randomly corrupted record of gossiped server state or returns one that can be encoded and read again',
+  3000,
+  [writeFact(fact('n0'))],
+  bytes => {
+    const read = tryDecode(() => readFact(bytes), MalformedMessage);
+    if (read !== undefined) assert.equal(readFact(writeFact({ ...read })).owner, read.owner);
+  },
+);
 
 const entry = {
   index: 7,
@@ -140,10 +170,15 @@ const entry = {
 } as unknown as Entry;
 const record = Buffer.alloc(recordBytes(entry));
 encodeEntry(record, 0, entry, { previousCrc: 1, durableBefore: 6 });
-fuzz('a mutated log record is rejected or unchanged', 3000, [record], bytes => {
-  const read = decodeRecord(bytes, 0);
-  if (read !== undefined) assert.deepEqual(read, decodeRecord(record, 0));
-});
+fuzz(
+  'decodeRecord either rejects a randomly corrupted Raft log record or returns the original entry',
+  3000,
+  [record],
+  bytes => {
+    const read = decodeRecord(bytes, 0);
+    if (read !== undefined) assert.deepEqual(read, decodeRecord(record, 0));
+  },
+);
 
 const log = new LogHarness();
 log.open();
@@ -154,6 +189,11 @@ log.transact(
   { key: 'k', fingerprint: '' },
 );
 const records = captureRecords(log.state);
-fuzz('a mutated snapshot record loads or throws MalformedBytes', 1000, records, (bytes, index) => {
-  tryDecode(() => restoreState(records.with(index, bytes), log.state), MalformedBytes);
-});
+fuzz(
+  'restoring a snapshot with one randomly corrupted record either succeeds or throws MalformedBytes, never another error',
+  1000,
+  records,
+  (bytes, index) => {
+    tryDecode(() => restoreState(records.with(index, bytes), log.state), MalformedBytes);
+  },
+);

@@ -5,7 +5,7 @@ import { splitJsonArray } from '../../../src/common/codec/split-json-array.ts';
 const text = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 const split = (json: string): string[] => splitJsonArray(new TextEncoder().encode(json)).map(text);
 
-test('splitJsonArray returns elements verbatim', t => {
+test('splitJsonArray returns the exact source text of each element, including inner whitespace and large integers', t => {
   t.deepEqual(split(' [ {"a" : "x,]\\"}" } , {"n":12345678901234567890} ]\n'), [
     '{"a" : "x,]\\"}" }',
     '{"n":12345678901234567890}',
@@ -29,7 +29,7 @@ test('splitJsonArray agrees with JSON.parse for arbitrary arrays', t => {
   );
 });
 
-test('splitJsonArray handles long strings with escaped quotes and backslashes', t => {
+test('splitJsonArray splits at the right commas when long string elements contain commas, escaped quotes and backslashes', t => {
   const strings = fc.string({
     unit: fc.constantFrom('x', '"', '\\', ','),
     minLength: 20,

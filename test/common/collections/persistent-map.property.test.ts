@@ -43,7 +43,7 @@ test('PersistentMap behaves like a sorted Map, and old versions never change', t
   fc.assert(property, { numRuns: 100 });
 });
 
-test('fromSorted builds a map whose entries can all be read and removed', t => {
+test('PersistentMap.fromSorted builds a map whose entries can all be iterated in order and removed', t => {
   const entries = Array.from(
     { length: 5000 },
     (_, number) => [String(number).padStart(5, '0'), { number }] as const,
@@ -57,7 +57,7 @@ test('fromSorted builds a map whose entries can all be read and removed', t => {
   t.deepEqual([...emptied.entries()], []);
 });
 
-test('withoutAll removes the given keys and leaves the old version unchanged', t => {
+test('PersistentMap.withoutAll returns a map without the given keys and leaves the original map unchanged', t => {
   const names = fc.uniqueArray(fc.string({ maxLength: 3 }), { maxLength: 1500, size: 'max' });
   const property = fc.property(names, fc.double({ min: 0, max: 1, noNaN: true }), (all, share) => {
     let map = PersistentMap.empty<Item>();
@@ -83,7 +83,7 @@ test('withoutAll removes the given keys and leaves the old version unchanged', t
   fc.assert(property, { numRuns: 60 });
 });
 
-test('withAll is equivalent to inserting the entries one by one', t => {
+test('PersistentMap.withAll gives the same result as inserting the entries one by one', t => {
   const names = fc.uniqueArray(fc.string({ maxLength: 3 }), { maxLength: 1500, size: 'max' });
   const property = fc.property(names, names, (first, second) => {
     let map = PersistentMap.empty<Item>();
@@ -128,7 +128,7 @@ test('PersistentMap.differences yields exactly the entries that changed between 
   fc.assert(property, { numRuns: 60 });
 });
 
-test('withoutRange removes the range and leaves the old version unchanged', t => {
+test('PersistentMap.withoutRange returns a map without the keys in the range and leaves the original map unchanged', t => {
   const names = fc.uniqueArray(fc.string({ maxLength: 3 }), { maxLength: 1500, size: 'max' });
   const bound = fc.string({ maxLength: 2 });
   const property = fc.property(names, bound, bound, (all, sample, other) => {

@@ -30,7 +30,7 @@ function buildVersions(plan: readonly Step[], start: number): Version[] {
   return versions;
 }
 
-test('PersistentQueue behaves like an array, and appending never changes another version', t => {
+test('PersistentQueue matches an array under random appends and removals from the front, and earlier versions stay unchanged', t => {
   const property = fc.property(fc.array(step, { maxLength: 12 }), fc.nat(2000), (plan, start) => {
     for (const { sequence, items } of buildVersions(plan, start)) {
       t.is(sequence.length, items.length);

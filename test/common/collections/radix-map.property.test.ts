@@ -12,7 +12,7 @@ const number = fc.oneof(
 const step = fc.record({ number, item: fc.option(fc.nat(), { nil: undefined }) });
 const sorted = (map: ReadonlyMap<number, number>) => [...map].sort(([a], [b]) => a - b);
 
-test('RadixMap behaves like a Map sorted by key', t => {
+test('RadixMap returns the same entries as a Map sorted by key after random sets and deletes', t => {
   const property = fc.property(fc.array(step, { maxLength: 100 }), number, (steps, from) => {
     const map = new RadixMap<number>();
     const model = new Map<number, number>();

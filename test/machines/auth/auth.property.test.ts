@@ -75,7 +75,7 @@ function runSeed(seed: number, outcomes: Set<string | undefined>): void {
   }
 }
 
-test('users, roles, tokens and the writes they allow match the reference model', t => {
+test('the auth state machine gives the same results and permission denials as its reference model for random user, role and token changes', t => {
   const outcomes = new Set<string | undefined>();
   forEachSeed(15, seed => runSeed(seed, outcomes));
   for (const code of ['done', 'lastAdmin', 'roleInUse', 'unauthenticated', 'permissionDenied'])

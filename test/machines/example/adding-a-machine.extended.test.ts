@@ -26,12 +26,12 @@ const toGuideSource = (source: string): string =>
     .replace(/import \{\n([^}]*),\n\}/, (_, names: string) => `import {${joinLines(names)} }`);
 const joinLines = (names: string): string => names.replaceAll(/\n? +/g, ' ');
 
-test('the code in the guide matches the tested counters.ts', t => {
+test('the counters.ts listing in the custom state machine guide matches the file that the tests run', t => {
   const source = toGuideSource(readFileSync('test/machines/example/counters.ts', 'utf8'));
   t.is(readGuideFiles().get('src/machines/counters/counters.ts'), source);
 });
 
-test('adding a machine takes three new files and three registration lines', t => {
+test("the guide's example state machine needs only three new files (under 300 lines in total) and three lines to register them", t => {
   t.deepEqual(project.added, [
     'src/machines/counters/counters.ts',
     'src/gateway/counters/routes.ts',
@@ -43,7 +43,7 @@ test('adding a machine takes three new files and three registration lines', t =>
 });
 const countLines = (path: string): number => readGuideFiles().get(path)?.split('\n').length ?? 0;
 
-test('the example machine passes the lint, import and codec checks', t => {
+test("the guide's example state machine passes the linter, the import rule tests and the runtime property tests", t => {
   const written = project.added.map(path => `${project.folder}/${path}`);
   t.is(
     project.run('@biomejs/biome/bin/biome', 'check', '--error-on-warnings', ...written),
@@ -72,7 +72,7 @@ async function runSeeds(folder: string): Promise<number | string> {
   return queryCount;
 }
 
-test('the simulator exercises the example machine and detects bugs injected into it', async t => {
+test('the cluster simulator queries the example counters state machine and detects bugs injected into its expiry and snapshot code', async t => {
   const queryCount = await runSeeds(project.createVariant(shortLived));
   t.true(Number(queryCount) > 30, String(queryCount));
   const neverDue = [rules, 'endsAtMs > draft.at.nowMs', 'true'] as const;
@@ -92,7 +92,7 @@ const openLog = async (): Promise<Log> => {
 /** Builds an operation whose type exists only in the project copy. */
 const increment = (name: string, by: number) => ({ op: 'counters.add', name, by }) as never;
 
-test('simultaneous expiries are spread over several entries in order, without blocking writes', async t => {
+test('2,500 counters that expire at the same time are removed in order over several log entries, while writes still succeed', async t => {
   const log = await openLog();
   const due = 2500;
   const { duePerEntryMax } = log.state.limits;
@@ -120,7 +120,7 @@ test('simultaneous expiries are spread over several entries in order, without bl
 });
 type Named = { readonly name: string };
 
-test('the example HTTP routes increment and read counters', async t => {
+test("in the guide's example, POST /v1/counters/:name increments a counter and GET returns its value", async t => {
   const log = await openLog();
   const { executeQuery } = await project.load<typeof Queries>('src/machines/runtime/query.js');
   const { createApp } = await project.load<typeof App>('src/gateway/app.js');

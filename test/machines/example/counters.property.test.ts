@@ -67,7 +67,7 @@ test('counters match a reference model and expire a minute after their last upda
   fc.assert(property, { numRuns: 200, includeErrorInReport: true });
 });
 
-test('an aborted transaction changes nothing in the table', t => {
+test('an aborted transaction leaves all counters unchanged', t => {
   const property = fc.property(
     fc.array(stepArbitrary, { maxLength: 10 }),
     stepArbitrary,
@@ -95,7 +95,7 @@ test('a snapshot of the counter table is unaffected by later changes', t => {
   fc.assert(property, { includeErrorInReport: true });
 });
 
-test('counters restored from a snapshot behave like the originals', t => {
+test('counters restored from a snapshot return the same results as the originals for later transactions', t => {
   const steps = fc.array(stepArbitrary, { maxLength: 15 });
   const property = fc.property(steps, steps, (first, second) => {
     const harness = createHarness();
@@ -123,7 +123,7 @@ test('the atLeast condition and the get query see the current counter value', t 
   t.is(operations.add.text({ name: 'a b', by: 2 }), 'COUNT "a b" 2');
 });
 
-test('CounterTable iterates in expiry order', t => {
+test('CounterTable.values yields the counter that expires soonest first, also after another counter is updated', t => {
   const table = new CounterTable();
   const counter = (name: string, endsAtMs: number): Counter => ({ name, value: 1, endsAtMs });
   table.put(counter('a', 1));

@@ -2,7 +2,7 @@ import test from 'ava';
 import { jobsCases } from './jobs-cases.ts';
 import { checkJobs } from './jobs-check.ts';
 
-test('the jobs machine matches the reference model across snapshots and aborted transactions', t => {
+test('the job queue state machine matches its reference model under random operations, snapshot restores and aborted transactions', t => {
   t.is(checkJobs(100), undefined);
 });
 

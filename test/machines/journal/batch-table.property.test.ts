@@ -9,7 +9,7 @@ const step = fc.record({
   isCapture: fc.constantFrom(false, false, true),
 });
 
-test('BatchTable finds recent batches by ID and evicts old ones, across snapshots', t => {
+test('BatchTable finds recent journal appends by batch ID and evicts the oldest beyond its capacity, also after a snapshot restore', t => {
   const plans = fc.array(step, { maxLength: 30, size: 'max' });
   const property = fc.property(plans, fc.constantFrom(1, 50, 3000), (steps, rowsMax) => {
     let table = new BatchTable(rowsMax);

@@ -9,7 +9,7 @@ import {
 } from './property-checks.ts';
 import { checkHistoryRetention } from './retention-check.ts';
 
-test('keys, locks and leases match their reference models at every retained revision', t => {
+test('under random operations, keys, locks and leases match their reference models at every revision not yet compacted', t => {
   t.is(checkKeys(300), undefined);
 });
 
@@ -21,7 +21,7 @@ test('a key-value state restored from a snapshot behaves like the original', t =
   t.is(checkRestores(100), undefined);
 });
 
-test('operations and results round-trip through their codecs, and truncated input is rejected', t => {
+test('key-value operations and their results survive encoding and decoding, and truncated encodings are rejected', t => {
   t.is(checkEncoding(50), undefined);
 });
 

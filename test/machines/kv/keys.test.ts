@@ -48,7 +48,7 @@ const text = (
 const refusal = (t: ExecutionContext, run: () => void): string | undefined =>
   t.throws(run, { instanceOf: QueryRefused })?.reason;
 
-test('revisions start at 1 and increase only for transactions that change keys', t => {
+test("the key-value store's revision starts at 1 and increases only for transactions that change keys", t => {
   const harness = new MachineHarness();
   t.is(harness.do(draft => put(draft, 'a', '1')).revision, 1);
   harness.do(draft => operations.range.apply(draft, { ...fullRange, limit: 1, withValues: true }));
@@ -63,7 +63,7 @@ test('revisions start at 1 and increase only for transactions that change keys',
   t.is(read(harness)?.revision, 3);
 });
 
-test('a key tracks its version and revisions, which reset after a delete', t => {
+test("each put increases a key's version and modRevision; a key recreated after a delete has version 1 and a new createRevision", t => {
   const harness = new MachineHarness();
   const putValue = (value: string) => harness.do(draft => put(draft, 'a', value)).item;
   t.like(putValue('1'), { version: 1, createRevision: 1, modRevision: 1, bytes: 1 });
@@ -79,7 +79,7 @@ test('a key tracks its version and revisions, which reset after a delete', t => 
   t.like(putValue('3'), { version: 1, createRevision: 4, modRevision: 4 });
 });
 
-test('every revision can be read until it is compacted', t => {
+test('a range query returns the keys as of any past revision, and rejects a compacted or future revision', t => {
   const harness = new MachineHarness();
   harness.do(draft => put(draft, 'a', '1'));
   harness.do(draft => put(draft, 'b', '1'));
@@ -106,7 +106,7 @@ test('every revision can be read until it is compacted', t => {
   t.is(harness.keys.deleted.size, 0);
 });
 
-test('a range comparison must hold for every key, and treats an empty range as an absent key', t => {
+test('a transaction condition on a key range holds only if it holds for every key; an empty range is compared like a missing key', t => {
   const harness = new MachineHarness();
   harness.do(draft => [put(draft, 'a', '5'), put(draft, 'b', '6')]);
   const holds = <Input>(
@@ -124,7 +124,7 @@ test('a range comparison must hold for every key, and treats an empty range as a
   }
 });
 
-test('increments are exact for 64-bit integers and abort on overflow', t => {
+test('keys.add increments exactly up to the largest 64-bit integer, and aborts on overflow or a non-numeric value', t => {
   const harness = new MachineHarness();
   const maxInt64 = String(2n ** 63n - 1n);
   harness.do(draft => put(draft, 'n', String(2n ** 63n - 2n)));
@@ -141,7 +141,7 @@ test('increments are exact for 64-bit integers and abort on overflow', t => {
   t.is(text(harness, singleKey('n')), `n=${maxInt64}`);
 });
 
-test('a key with a TTL gets a private lease, which is removed with the key', t => {
+test('a put with a TTL creates a lease that no other key can use, and deleting the key removes that lease', t => {
   const harness = new MachineHarness();
   const first = harness.do(draft => put(draft, 'a', '1', { ttlMs: 1000 })).item.lease;
   t.is(harness.do(draft => put(draft, 'a', '2', { ttlMs: 50 })).item.lease, first);
@@ -173,7 +173,7 @@ test('revoking a lease deletes all its keys in one revision', t => {
   );
 });
 
-test('puts and deletes of reserved keys are rejected', t => {
+test('a put or delete of an internal key (one that starts with a NUL byte) aborts with reservedKey', t => {
   const harness = new MachineHarness();
   t.is(
     harness.run(draft => put(draft, '\0lock\0x', '1')),
@@ -185,7 +185,7 @@ test('puts and deletes of reserved keys are rejected', t => {
   );
 });
 
-test('compaction keeps later revisions readable and rejects a future revision', t => {
+test('keys.compact keeps the given revision and later ones readable, and aborts if the revision does not exist yet', t => {
   const harness = new MachineHarness();
   harness.do(draft => put(draft, 'a', '1'));
   harness.do(draft => remove(draft, singleKey('a')));
@@ -201,7 +201,7 @@ test('compaction keeps later revisions readable and rejects a future revision', 
   );
 });
 
-test('a watch receives retained changes and is rejected for compacted revisions', t => {
+test('a key watch replays the changes after its start revision, and is rejected if those changes were compacted', t => {
   const harness = new MachineHarness();
   for (const value of ['1', '2', '3']) harness.do(draft => put(draft, 'a', value));
   harness.do(draft => operations.compact.apply(draft, { revision: 1 }));
@@ -238,7 +238,7 @@ test('key history older than the age limit is compacted', t => {
   t.is(text(harness, fullRange, { revision: 1 }), 'a=1');
 });
 
-test('history compaction by age respects the limit on work per log entry', t => {
+test('compaction of key history past the age limit is split into steps that each remove at most the allowed number of revisions', t => {
   const harness = new MachineHarness();
   harness.do(draft => operations.limit.apply(draft, { setsMax: 99, bytesMax: 99_999, ageMs: 100 }));
   for (let step = 1; step <= 25; step += 1) harness.do(draft => put(draft, 'a', String(step)));
@@ -280,7 +280,7 @@ test('a transaction aborts if it would return more than 64 KiB of values', t => 
   t.is(get(fullRange), 'answerTooLarge');
 });
 
-test('key operations are formatted as kv commands, with binary data in base64', t => {
+test('put, delete and increment operations are formatted as SET, DEL and INCR text commands, with binary data in base64', t => {
   const binary = '\u00ff' as ByteString;
   const line = (name: ByteString, value: ByteString, overrides: Partial<Put> = {}) =>
     operations.put.text({
@@ -303,7 +303,7 @@ test('key operations are formatted as kv commands, with binary data in base64', 
   t.is(operations.add.text({ key: key('n'), by: -3 }), 'INCR n -3');
 });
 
-test('a transaction aborts if it scans too many keys', t => {
+test('a delete or a condition that covers 110,000 keys aborts the transaction with rangeTooLarge', t => {
   const harness = new MachineHarness();
   for (let part = 0; part < 11; part += 1) {
     harness.do(draft => {

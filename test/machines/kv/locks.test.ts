@@ -67,7 +67,7 @@ test('acquiring a lock again as its holder never shortens the lock’s TTL', t =
   t.is(harness.held?.found?.revision, 1);
 });
 
-test('waiters acquire a lock in FIFO order, in the same revision in which it is released', t => {
+test('releasing a lock hands it to the longest-waiting client atomically, in the same key-value revision', t => {
   const harness = new LockHarness();
   const firstToken = harness.tokenFor('a');
   t.like(harness.acquire('b', 500, true), { token: undefined, ahead: 0 });
@@ -85,7 +85,7 @@ test('waiters acquire a lock in FIFO order, in the same revision in which it is 
   t.true((harness.held?.found?.token ?? 0) > firstToken);
 });
 
-test('a waiter that leaves the queue does not acquire the lock', t => {
+test("a client that leaves a lock's wait queue is not granted the lock when the holder releases it", t => {
   const harness = new LockHarness();
   const firstToken = harness.tokenFor('a');
   const waiterResult = harness.acquire('b', 500, true);
@@ -118,7 +118,7 @@ test('lock changes appear in a watch on the lock key, but not in a watch on all 
   t.deepEqual(watchChanges({ start: '' as ByteString, end: '' as ByteString }), []);
 });
 
-test('locks are listed by name, page by page', t => {
+test('the keys.locks query lists locks sorted by name and returns a cursor for the next page', t => {
   const harness = new LockHarness();
   for (const lock of ['b', 'a', 'a\0', 'ä']) {
     const request = { lock, holder: 'x', ttlMs: 10, lease: undefined, waits: false };

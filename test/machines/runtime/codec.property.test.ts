@@ -39,7 +39,7 @@ const codecsByKind: Readonly<Record<string, readonly NamedCodec[]>> = {
 };
 
 for (const [kind, list] of Object.entries(codecsByKind)) {
-  test(`every ${kind} codec accepts only the canonical encoding`, t => {
+  test(`every state machine ${kind} codec round-trips random values and accepts only one encoding of each value`, t => {
     t.true(list.length >= 2);
     for (const { name, shape } of list) {
       const property = fc.property(seeds, seed => {
@@ -62,7 +62,7 @@ const flipBits = (bytes: Buffer, offset: number, mask: number): Buffer => {
   return copy;
 };
 
-test('the command and result codecs accept only the canonical encoding', t => {
+test('a bit-flipped or truncated log command or result is either rejected or decodes to a value that encodes to the same bytes', t => {
   const kinds = [
     { shape: commandCodec, of: (seed: number) => encodeCommand(generateCommand(seed)) },
     {
@@ -87,7 +87,7 @@ test('the command and result codecs accept only the canonical encoding', t => {
   }
 });
 
-test('commands and results round-trip through their codecs', t => {
+test('random log commands and their results encode to the same bytes after being decoded', t => {
   const property = fc.property(seeds, seed => {
     const command = generateCommand(seed);
     t.deepEqual(encodeCommand(decodeCommand(encodeCommand(command))), encodeCommand(command));
@@ -109,7 +109,7 @@ test('decodeCommand rejects a truncated command', t => {
   fc.assert(property, { numRuns: 50 });
 });
 
-test('decoding arbitrary bytes either succeeds or reports malformed input', t => {
+test('decoding random bytes as a log command or a result either succeeds or reports malformed input', t => {
   const head = fc.constantFrom([], [1], [2], [3], [4], [4, 1, 1, 1], [4, 1, 1, 1, 1, 0]);
   const property = fc.property(head, fc.uint8Array({ maxLength: 80 }), (begin, rest) => {
     const bytes = Buffer.from([...begin, ...rest]);
@@ -132,7 +132,7 @@ test('encodeTransact with pre-encoded requests produces the same bytes as encode
   fc.assert(property, { numRuns: 100 });
 });
 
-test('encoding enforces the limits on operations per transaction and transactions per entry', t => {
+test('encodeCommand throws RangeError for too many operations in a transaction or too many transactions in a log entry', t => {
   const operation = generateOperations(1, 1)[0];
   if (operation === undefined) return t.fail();
   const transact = (count: number, items = 1) =>

@@ -10,7 +10,7 @@ import { incrementKey, putKey } from '../../fixtures/commands.ts';
 import { acquire, append } from './log-harness.ts';
 import { createLog, hour, idempotencyKey, minute, resultBytes } from './state-fixtures.ts';
 
-test('an idempotency key deduplicates every kind of write, across sessions and snapshots', t => {
+test('a write retried with the same idempotency key returns its original result, even from another session after a snapshot restore', t => {
   const log = createLog();
   const otherSession = log.session;
   log.open();
@@ -58,7 +58,7 @@ test('an idempotency key deduplicates every kind of write, across sessions and s
   t.is(log.state.token, token);
 });
 
-test('an idempotency key repeated within one entry is applied once', t => {
+test('of two transactions with the same idempotency key in one log entry, only the first is applied', t => {
   const log = createLog();
   const item = { named: idempotencyKey('order'), transaction: { success: [incrementKey('n', 1)] } };
   const [first, second] = log.entry([
@@ -81,7 +81,7 @@ test('an aborted transaction can be retried with the same idempotency key', t =>
   t.is(log.value('n'), '2');
 });
 
-test('an idempotency key expires after one day on the replicated clock', t => {
+test('an idempotency key stops deduplicating writes 24 hours after its first use, as measured by log entry timestamps', t => {
   const log = createLog();
   const order = (fingerprint?: string) =>
     log.transact({ success: [append('a')] }, idempotencyKey('order', fingerprint));
@@ -118,7 +118,7 @@ function createLimitedLog(capacity: number) {
   return { log, putWithKey, bytesForKeys: (keys: number) => keys * (bytesPerRecord + resultBytes) };
 }
 
-test('a full idempotency table rejects new keys until the minimum retention has passed', t => {
+test('a full idempotency table rejects writes with new idempotency keys until its oldest key reaches the minimum retention time', t => {
   const { log, putWithKey } = createLimitedLog(3);
   for (const [index, name] of ['a', 'b', 'c'].entries()) {
     t.like(putWithKey(name, 1000 * index), { isReplay: false, windowMs: 24 * hour });
@@ -147,7 +147,7 @@ test('changing the capacity of the idempotency table evicts no key before its mi
   t.is(log.state.idempotency.uses.size, 1);
 });
 
-test('results replayed for an idempotency key count towards the size limit on cached results', t => {
+test("results returned again for a repeated idempotency key count towards the byte limit of the client sessions' result cache", t => {
   const sessions = { ...stateLimits.sessions, valuesMaxBytes: 5000 };
   const log = createLog(createReplicatedState({ ...stateLimits, sessions }));
   log.do(putKey('a', 'x'.repeat(1000)));

@@ -10,7 +10,7 @@ test('the idempotency table keeps its records across snapshots and evicts the ol
   t.is(checkIdempotencyTable(50), undefined);
 });
 
-test('strings hash to the MurmurHash3 (x86, 128-bit) of their UTF-16 encoding', t => {
+test('murmur3 returns the reference MurmurHash3 (x86, 128-bit) values for UTF-16 encoded strings', t => {
   const vectors: readonly (readonly [string, readonly number[]])[] = [
     ['', [0, 0, 0, 0]],
     ['a', [0x033bb196, 0xccef4fe1, 0xccef4fe1, 0xccef4fe1]],
@@ -21,7 +21,7 @@ test('strings hash to the MurmurHash3 (x86, 128-bit) of their UTF-16 encoding', 
   for (const [text, hash] of vectors) t.deepEqual([...murmur3(text)], hash, text);
 });
 
-test('evicting part of a page reduces the size of the idempotency table, also after a restore', t => {
+test('IdempotencyTable.sizeBytes drops by the size of each evicted record, and is the same after a snapshot restore', t => {
   const createFilledTable = (from: number): IdempotencyTable => {
     const table = new IdempotencyTable();
     for (let index = 1; index <= 100; index += 1) {
@@ -38,7 +38,7 @@ test('evicting part of a page reduces the size of the idempotency table, also af
   t.is(restored.sizeBytes, createFilledTable(20).sizeBytes);
 });
 
-test('a page of the idempotency table stays bounded in size when the cached results are large', t => {
+test('IdempotencyTable.capture splits large cached results into snapshot pages of at most 128 KiB of results each', t => {
   const table = new IdempotencyTable();
   const answer = Buffer.alloc(60_000);
   for (let index = 1; index <= 100; index += 1) {

@@ -11,7 +11,7 @@ const createLog = (): LogHarness => {
 };
 const singleKey = (key: string) => ({ start: encodeUtf8(key), end: endOfKey(encodeUtf8(key)) });
 
-test('conditions of several kinds decide which branch of a transaction runs', t => {
+test("conditions on a key's value, version or revision select the success or failure branch of a transaction", t => {
   const log = createLog();
   log.do(putKey('a', '5'));
   const branch = (condition: Condition): boolean | undefined => {
@@ -30,7 +30,7 @@ test('conditions of several kinds decide which branch of a transaction runs', t 
   }
 });
 
-test('the transaction branch that is not taken has no effect', t => {
+test('a transaction whose condition is false applies its failure operations and none of its success operations', t => {
   const log = createLog();
   const compare = [{ on: 'keys.version', ...singleKey('a'), is: '=', number: 1 } as const];
   const result = log.transact({

@@ -10,11 +10,11 @@ import { checkLogTime } from './log-time.ts';
 const hour = 60 * 60 * 1000;
 const tick = encodeCommand({ type: 'tick', idempotencyMaxBytes: undefined, operations: [] });
 
-test('the replicated clock advances only with the monotonic clock of the current leader', t => {
+test("the state machine clock, derived from log entry timestamps, advances only with the current leader's monotonic clock", t => {
   t.is(checkLogTime(300), undefined);
 });
 
-test('the replicated clock keeps advancing under a new leader when the previous leader’s clock was a day ahead', t => {
+test("the state machine clock keeps advancing under a new leader when the previous leader's wall clock was a day ahead", t => {
   const aheadMs = 1_000_000 + 25 * hour;
   const server = replica({ terms: [1], wallMs: aheadMs });
   const state = createReplicatedState();

@@ -55,7 +55,7 @@ const toTransaction = (...success: Operation[]): Transaction => ({
   failure: [],
 });
 
-test('a transaction round-trips through a single line of logs.txt', t => {
+test('a key-value transaction formats to one line of the text log (logs.txt) and parses back to the same transaction', t => {
   const property = fc.property(fc.array(operation, { minLength: 1, maxLength: 3 }), operations => {
     const line = formatLine(toTransaction(...operations));
     t.notRegex(line, /[\n\r]/);
@@ -66,7 +66,7 @@ test('a transaction round-trips through a single line of logs.txt', t => {
   fc.assert(property);
 });
 
-test('journal entries round-trip through logs.txt byte for byte', t => {
+test('JSON appended to the journal is byte-identical after being formatted as a text log (logs.txt) line and parsed back', t => {
   const property = fc.property(fc.json(), text => {
     const data = Buffer.from(`[{"a":${text}}]`);
     const put = { op: 'journal.append', batchId: 'b', count: 1, data } as const;
@@ -83,7 +83,7 @@ test('journal entries round-trip through logs.txt byte for byte', t => {
   fc.assert(property);
 });
 
-test('each transaction of a batched log entry gets its own line in logs.txt', t => {
+test('formatCommand returns one line of text per transaction when a log entry contains several transactions', t => {
   const items = [toTransaction(append('a')), toTransaction(acquire('l', 'x')), toTransaction()].map(
     (transaction, sequence) => ({
       ...{ sequence, idempotency: undefined },
@@ -101,7 +101,7 @@ test('each transaction of a batched log entry gets its own line in logs.txt', t 
   t.deepEqual(formatCommand(tick), ['TICK', 'PUT_ALL [{}]']);
 });
 
-test('the logs.txt parser ignores the "&" prefix that marks a line of a batched entry', t => {
+test('parseCommandLine ignores the "&" prefix, which marks a line as part of the same log entry as the previous line', t => {
   t.deepEqual(parseCommandLine('& INCR a 1 7'), parseCommandLine('INCR a 1 7'));
 });
 
@@ -148,7 +148,7 @@ test('a logs.txt TXN line written by version 0.1 is parsed into the current tran
   });
 });
 
-test('the logs.txt parser drops lock conditions and writes of leased keys, and keeps the other writes', t => {
+test("parseCommandLine drops a transaction's fencing token checks and its puts attached to a lease, and keeps the other writes", t => {
   const guard = { op: 'keys.guard', lock: 'l', token: 7 } as const;
   const tokenCondition = { on: 'keys.token', lock: 'l', token: 7 } as const;
   const leasedPut = { ...putKey('gone', 'with its lease'), lease: 3 } as Operation;
@@ -162,7 +162,7 @@ test('the logs.txt parser drops lock conditions and writes of leased keys, and k
   t.deepEqual(read, { type: 'transact', transaction: plainTransaction });
 });
 
-test('the logs.txt parser skips lines that need no replay and rejects malformed lines', t => {
+test('parseCommandLine returns undefined for lines such as NO-OP, SESSION and REFUSED, and throws UnreadableLine for malformed lines', t => {
   for (const line of [
     'NO-OP 1',
     'SESSION 1',

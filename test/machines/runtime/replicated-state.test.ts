@@ -14,7 +14,7 @@ import { incrementKey, putKey } from '../../fixtures/commands.ts';
 import { acquire, append, LogHarness, serializeState } from './log-harness.ts';
 import { createLog, firstResult, hour, idempotencyKey, resultBytes } from './state-fixtures.ts';
 
-test('a session ID is its log index, and journal numbering is shared by all sessions', t => {
+test("a client session's ID is the log index that opened it, and journal appends from different sessions are numbered consecutively", t => {
   const log = new LogHarness();
   t.is(log.open(), 1);
   t.is(log.open(), 2);
@@ -27,7 +27,7 @@ test('a session ID is its log index, and journal numbering is shared by all sess
   t.like(log.journal.byBatchId.get('a'), { first: 1, last: 3, term: 1, index: 3 });
 });
 
-test('a retried transaction returns its original result and is not applied again', t => {
+test('a transaction resent with the same session and sequence number returns its original result and is not applied again', t => {
   const log = createLog();
   const item = { sequence: 5, transaction: { success: [append('a'), incrementKey('n', 7)] } };
   const [first] = log.entry([item]);
@@ -52,7 +52,7 @@ test('a request whose sequence number appears twice in one log entry is applied 
   t.is(log.value('n'), '2');
 });
 
-test('an aborted transaction does not affect the other transactions in its entry', t => {
+test('an aborted transaction does not affect the other transactions batched in the same log entry', t => {
   const log = createLog();
   log.do(putKey('text', 'x'));
   const abortingTransaction = {
@@ -84,7 +84,7 @@ test('an aborted transaction does not affect the other transactions in its entry
   );
 });
 
-test('a transaction is atomic across all state machines', t => {
+test('when the last operation of a transaction fails, its earlier key, journal, lease and lock changes are all rolled back', t => {
   const log = createLog();
   log.do(putKey('text', 'x'), acquire('held', 'x'));
   const before = serializeState(log.state);
@@ -104,7 +104,7 @@ test('a transaction is atomic across all state machines', t => {
   t.like(log.do(putKey('a', '1'), append('b')), [{ item: { version: 1 } }, { first: 1 }]);
 });
 
-test('a comparison over too many keys aborts the transaction without crashing the server', t => {
+test('a transaction whose condition covers 101,000 keys aborts with rangeTooLarge instead of throwing during apply', t => {
   const log = createLog();
   for (let count = 0; count < 101; count += 1) {
     log.do(...Array.from({ length: 1000 }, (_, index) => putKey(`k${count}/${index}`, 'x')));
@@ -142,7 +142,7 @@ test('transactions of an unknown session return sessionExpired and have no effec
   t.is(log.journal.lastSeq, 0);
 });
 
-test('the least recently used session is evicted at the session limit', t => {
+test('opening a client session beyond sessionsMax evicts the least recently used session', t => {
   const sessions = { ...stateLimits.sessions, sessionsMax: 2 };
   const log = createLog(createReplicatedState({ ...stateLimits, sessions }));
   log.open();
@@ -154,7 +154,7 @@ test('the least recently used session is evicted at the session limit', t => {
   t.deepEqual(from(2, 1), { type: 'sessionExpired' });
 });
 
-test('an unreadable entry throws UnreadableEntry and leaves the state unchanged', t => {
+test('applying a malformed or unsupported log entry throws UnreadableEntry and leaves the state unchanged', t => {
   const log = createLog();
   const before = serializeState(log.state);
   const unknownOperation = Buffer.from([4, 1, 1, 1, 1, 0, 0, 1, 0xff, 0x7f, 0, 0]);
@@ -180,7 +180,7 @@ test('an unreadable entry throws UnreadableEntry and leaves the state unchanged'
   t.is(serializeState(log.state), before);
 });
 
-test('the feature level never decreases', t => {
+test("a raiseLevel command with a lower value does not lower the cluster's feature level (command format version)", t => {
   const log = createLog();
   const levelAfter = (level: number): number => {
     log.run({ type: 'raiseLevel', level });
@@ -192,7 +192,7 @@ test('the feature level never decreases', t => {
   t.is(log.state.level, supportedLevel);
 });
 
-test('the operations that the leader proposes in one tick command are applied atomically', t => {
+test("if one operation of a leader-generated tick command fails, none of the command's operations take effect", t => {
   const log = createLog();
   log.tick([{ op: 'leases.grant', ttlMs: 5 }, putKey('a', '1')]);
   t.is(log.value('a'), '1');
@@ -209,7 +209,7 @@ test('the operations that the leader proposes in one tick command are applied at
   t.is(nextDueMs(log.state), undefined);
 });
 
-test('an expire operation is limited to 1000 leases', t => {
+test('a leases.expire operation accepts 1,000 leases and throws RangeError for 1,001', t => {
   const log = createLog();
   const expire = (count: number) => {
     const leases = Array.from({ length: count }, (_, lease) => ({ lease, renewals: 0 }));
@@ -244,7 +244,7 @@ test('each lock acquisition gets a higher fencing token, even within one log ent
   t.is(log.state.token, granted.token);
 });
 
-test('a no-op entry advances the applied index but not the replicated clock', t => {
+test('a no-op log entry advances the applied index but not the state machine clock', t => {
   const log = createLog();
   const { clock } = log.state;
   const entry = {
@@ -259,7 +259,7 @@ test('a no-op entry advances the applied index but not the replicated clock', t 
   t.is(log.state.clock, clock);
 });
 
-test('cached results and idempotency records stay within their limits', t => {
+test('the number of cached session results and of idempotency keys stays at the configured limits as more writes are applied', t => {
   const log = createLog(
     createReplicatedState({
       ...stateLimits,

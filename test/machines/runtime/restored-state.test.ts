@@ -20,7 +20,7 @@ const all = {
 const getToken = (answers: readonly OperationResult[], index: number): number =>
   Number((answers[index] as { readonly token?: number }).token);
 
-test('a restored cluster never reuses session IDs, revisions or tokens of the original', t => {
+test('a cluster restored from a backup never reissues session IDs, key revisions or fencing tokens of the original cluster', t => {
   const original = new LogHarness();
   original.open();
   const [, held] = [
@@ -65,7 +65,7 @@ test('a restored cluster never reuses session IDs, revisions or tokens of the or
   t.is(feed.changes.filter(({ key }) => (key as string) === 'a').length, 1);
 });
 
-test('a state restored from a backup round-trips through a snapshot', t => {
+test('a state restored from a backup, including its idempotency keys, is unchanged by saving and loading a snapshot', t => {
   const log = new LogHarness();
   log.open();
   log.do(putKey('a', '1'), acquire('l', 'x'));
@@ -82,7 +82,7 @@ test('a state restored from a backup round-trips through a snapshot', t => {
   t.like(again, { type: 'remembered', isReplay: true, index: 3 });
 });
 
-test('a restore starts the log between 1e12 and 2e12 indexes after the backup, for 4000 restores in a row', t => {
+test('restoreBaseIndex skips 1e12 to 2e12 log indexes past the backup, and is still a safe integer after 4,000 restores', t => {
   let index = 0;
   for (let restores = 0; restores < 4000; restores += 1) {
     const baseIndex = restoreBaseIndex(index);

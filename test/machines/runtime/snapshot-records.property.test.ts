@@ -158,7 +158,7 @@ test('StateBuilder rejects a snapshot record that is truncated or has a trailing
   }
 });
 
-test('StateBuilder throws UnknownKind for an unknown machine or section', t => {
+test('StateBuilder throws UnknownVariant for a snapshot record of an unknown state machine or with an unknown section name', t => {
   const unknown = [
     Buffer.from([99, 4, ...Buffer.from('keys'), 0]),
     Buffer.from([2, 7, ...Buffer.from('nothing'), 0]),
@@ -168,7 +168,7 @@ test('StateBuilder throws UnknownKind for an unknown machine or section', t => {
   }
 });
 
-test('StateBuilder requires exactly one header record', t => {
+test('StateBuilder rejects a snapshot with no header record or with two', t => {
   const [head, ...rest] = captureRecords(createFilledLog().state);
   t.truthy(head);
   const deferBuild = (records: readonly (Uint8Array | undefined)[]) => () => {
@@ -184,7 +184,7 @@ test('StateBuilder requires exactly one header record', t => {
   t.notThrows(deferBuild([...rest, head]));
 });
 
-test('StateBuilder rejects an idempotency page with an inconsistent length', t => {
+test('StateBuilder either loads a bit-flipped snapshot record of idempotency keys or throws MalformedBytes, never another error', t => {
   const record = captureRecords(createFilledLog().state).find(
     bytes => bytes[0] === 0 && Buffer.from(bytes.subarray(2, 6)).toString() === 'uses',
   );
@@ -206,7 +206,7 @@ test('StateBuilder rejects an idempotency page with an inconsistent length', t =
   t.true(rejectedCount >= 5);
 });
 
-test('keys can be counted from snapshot record headers', t => {
+test('countKeysInRecord, summed over all records of a snapshot, equals the number of stored keys, including locks', t => {
   const count = captureRecords(createFilledLog().state).reduce(
     (sum, record) => sum + countKeysInRecord(record),
     0,
@@ -230,7 +230,7 @@ test('a large state is split into snapshot records of bounded size', t => {
   t.is(log.value('19/499'), 'x'.repeat(100));
 });
 
-test('a snapshot omits machines above the feature level of the cluster', t => {
+test("a snapshot has no records for state machines that the cluster's feature level (command format version) does not enable yet", t => {
   const codesAt = (level: number): ReadonlySet<number> =>
     new Set(captureRecords({ ...createReplicatedState(), level }).map(([code = 0]) => code));
   // Consider only machines that write records even when they are unused.
@@ -241,7 +241,7 @@ test('a snapshot omits machines above the feature level of the cluster', t => {
   for (const { name, code, since } of newerMachines) t.false(codesAt(since - 1).has(code), name);
 });
 
-test('StateBuilder reports the feature level of a snapshot after reading its first record', t => {
+test("StateBuilder.level returns the snapshot's feature level (command format version) as soon as the first record is added", t => {
   const state = createReplicatedState();
   state.level = 7;
   const [first = new Uint8Array()] = captureRecords(state);

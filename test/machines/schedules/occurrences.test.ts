@@ -20,7 +20,7 @@ test('a daily schedule fires exactly once per day across DST changes', t => {
   t.is(october.length, 3);
 });
 
-test('the latest occurrences of a schedule are found after a year of downtime without enumerating all missed ones', t => {
+test("occurrencesBetween finds a schedule's most recent run times after a year of downtime without iterating over all missed runs", t => {
   const span = { throughMs: at('2025-01-01T00:00:00Z'), nowMs: at('2026-01-01T00:00:00Z') };
   let calls = 0;
   const calendar = {
@@ -41,7 +41,7 @@ test('the latest occurrences of a schedule are found after a year of downtime wi
   t.true(last <= span.nowMs && last > span.nowMs - 7000);
 });
 
-test('an invalid cron pattern or time zone has no occurrences', t => {
+test('nextOccurrence returns undefined for an invalid cron pattern or time zone', t => {
   for (const pattern of [
     '',
     'daily',

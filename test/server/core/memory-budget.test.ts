@@ -20,14 +20,14 @@ test('the default memory budget is derived from the heap limit and the container
   t.is(memoryBudgetBytes(limits, { ...largeHeap, systemBytes: 512 * mebibyte }), 64 * mebibyte);
 });
 
-test('a configured memory quota is used, with a warning if the process has too little memory for it', t => {
+test('memoryQuotaBytes overrides the default memory budget, and causes a warning if the heap is too small for it', t => {
   const limitsWithQuota = { ...limits, memoryQuotaBytes: 100 * mebibyte };
   t.is(memoryBudgetBytes(limitsWithQuota, smallHeap), 100 * mebibyte);
   t.is(memoryWarnings(limitsWithQuota, smallHeap).length, 1);
   t.deepEqual(memoryWarnings(limitsWithQuota, largeHeap), []);
 });
 
-test('the in-memory log tail gets a lower size limit on a small heap', t => {
+test('tailBudgetBytes shrinks the cache of recent log entries from 8 MiB to 1 MiB when the heap is limited to 128 MiB', t => {
   t.is(tailBudgetBytes(limits, largeHeap), 8 * mebibyte);
   t.is(tailBudgetBytes(limits, smallHeap), mebibyte);
 });

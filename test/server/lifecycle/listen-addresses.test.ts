@@ -45,7 +45,7 @@ test.serial(
 );
 
 test.serial(
-  'a server that returns to its original address within the grace period keeps listening on it',
+  'a server whose address changes and changes back within 30 seconds keeps listening on the original address',
   async t => {
     mock.timers.enable({ apis: ['setTimeout'] });
     t.teardown(() => mock.timers.reset());

@@ -3,7 +3,7 @@ import type { Host } from '../../../src/host/core/host.ts';
 import { PendingRequests } from '../../../src/host/core/pending-requests.ts';
 import { handOverLeadership, stopConsensus } from '../../../src/server/lifecycle/shutdown.ts';
 
-test('a pending leadership transfer ends immediately when the whole cluster shuts down', async t => {
+test('stopConsensus resolves a pending handOverLeadership call without waiting for the leadership transfer to time out', async t => {
   const calls: string[] = [];
   const host = {
     view: () => ({ role: 'leader' }),

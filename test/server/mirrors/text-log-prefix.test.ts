@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import test from 'ava';
 import { measureLogPrefix } from '../../../src/server/mirrors/text-log-prefix.ts';
 
-test('the retained part of the text log ends at the correct line regardless of read chunk boundaries', t => {
+test('measureLogPrefix returns the byte length of logs.txt up to a given log index, even when a line spans two 64 KiB reads', t => {
   const directory = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   t.teardown(() => rmSync(directory, { recursive: true }));
   const path = join(directory, 'logs.txt');

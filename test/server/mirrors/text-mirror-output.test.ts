@@ -27,7 +27,7 @@ const batchedCommand: Command = {
   })),
 };
 
-test('logs.txt marks duplicate requests, rejected requests and requests that share an entry', t => {
+test('the text log (logs.txt) prefixes duplicate requests with REPEATED, aborted ones with REFUSED, and further requests of an entry with &', t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   t.teardown(() => rmSync(root, { recursive: true }));
   const mirror = new TextMirror({
@@ -68,7 +68,7 @@ test('logs.txt marks duplicate requests, rejected requests and requests that sha
   ]);
 });
 
-test('closing the text mirror reports a write failure once and does not throw', t => {
+test('TextMirror.close calls onFailure once and does not throw when its output directory has been deleted', t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   const failures: string[] = [];
   const mirror = new TextMirror({
@@ -88,7 +88,7 @@ test('closing the text mirror reports a write failure once and does not throw', 
   t.regex(failures[0] ?? '', /ENOENT/);
 });
 
-test('servers whose IDs have the same digits get separate text mirror directories', t => {
+test('servers whose IDs contain the same number (rome1, oslo1) write their text logs to separate directories', t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   t.teardown(() => rmSync(root, { recursive: true }));
   const servers = ['rome1', 'oslo1', 'n2'];

@@ -48,7 +48,7 @@ class SlowStream extends EventEmitter {
   }
 }
 
-test('AckStream disconnects a client that does not read, to bound memory', t => {
+test('AckStream ends the stream when the client stops reading write acknowledgements, instead of buffering them without limit', t => {
   const call = new SlowStream();
   const options = { intervalMs: 1000, isBusy: () => false };
   const acks = new AckStream(call as never, options);
@@ -90,7 +90,7 @@ test("a stream write blocked by backpressure fails with the stream's error, not 
   await t.throwsAsync(written, { message: 'the connection is gone' });
 });
 
-test('a stream write blocked by backpressure times out only if the client makes no progress', async t => {
+test('a stream write blocked by backpressure keeps waiting while the client reads slowly, and times out when it stops reading', async t => {
   const call = Object.assign(new EventEmitter(), {
     cancelled: false,
     writableLength: 16,
@@ -118,7 +118,7 @@ function setKeys(state: ReplicatedState, count: number): void {
   }
 }
 
-test('a watch pauses while the client does not read, then delivers every change', t => {
+test('the Watch RPC stops sending while the client does not read, and delivers every change once the client resumes', t => {
   const state = createReplicatedState();
   const range = { start: encodeUtf8('k'), end: encodeUtf8('l') };
   const options = { ...range, puts: true, deletes: true, withPrevious: false };
@@ -148,7 +148,7 @@ test('a watch pauses while the client does not read, then delivers every change'
   call.emit('close');
 });
 
-test('a replication stream bounds its buffer for a slow follower and drops the batches of a superseded pull request', t => {
+test('PullReplyQueue limits the log entries buffered for a slow follower, and drops those queued for its previous replication request', t => {
   const call = new SlowStream();
   const answers = new PullReplyQueue(call as never);
   const { envelope } = makeMessage({ type: 'updatePosition', isOneWay: false }, [fact('n1')]);
@@ -179,7 +179,7 @@ test('a replication stream bounds its buffer for a slow follower and drops the b
   t.true(call.written.length < 6 + 4 * 34);
 });
 
-test('the Queries RPC encodes large responses only as fast as the client reads, and drops expired ones', async t => {
+test('the Queries RPC encodes large responses only as fast as the client reads, and skips queries whose deadline has passed', async t => {
   const state = createReplicatedState();
   setKeys(state, 10);
   const view = { nowMs: 0, wallMs: 0, leaseRemainingMs: () => undefined } as never;

@@ -93,7 +93,7 @@ test('when the leader cannot read some journal entries, a backup fetches them fr
   t.deepEqual(await runBackup(await startCluster(t, fixtures)), leader?.posted);
 });
 
-test('a backup fails, naming the range, if no server can read some journal entries', async t => {
+test('a backup fails with an error that names the missing sequence numbers when no server can read part of the journal', async t => {
   const fixtures = await createServers(3);
   for (const server of fixtures) server.disk.remove(server.archiveFiles[1] ?? '');
   const error = await t.throwsAsync(async () => runBackup(await startCluster(t, fixtures)), {
@@ -105,7 +105,7 @@ test('a backup fails, naming the range, if no server can read some journal entri
   );
 });
 
-test('a backup detects a lost chunk and continues from another server', async t => {
+test("when a chunk of journal entries is missing from the leader's Backup stream, the client fetches the rest from another server", async t => {
   const fixtures = await createServers(2);
   let chunks = 0;
   const dropChunk = (id: string, call: Call): void => {
@@ -119,7 +119,7 @@ test('a backup detects a lost chunk and continues from another server', async t 
   t.deepEqual(await runBackup(await startCluster(t, fixtures, dropChunk)), fixtures[0]?.posted);
 });
 
-test('a backup fails if the leader disconnects while sending the state', async t => {
+test('a backup fails when the leader ends the Backup stream before it has sent the state machine snapshot', async t => {
   const fixtures = await createServers(2);
   const disconnect = (_: string, call: Call): void => {
     const write = call.write.bind(call);
@@ -134,7 +134,7 @@ test('a backup fails if the leader disconnects while sending the state', async t
   });
 });
 
-test('the Backup RPC rejects a range of entries that is invalid or not yet applied', async t => {
+test('the Backup RPC rejects a journal range with invalid numbers or with a log index that the server has not applied yet', async t => {
   const [server] = await createServers(1);
   const getRejection = (range: object): string | undefined => {
     let refused: string | undefined;

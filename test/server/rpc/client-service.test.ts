@@ -43,7 +43,7 @@ test('every client RPC rejects a request addressed to another cluster', async t 
   }
 });
 
-test('the server ends a bidirectional stream when the client ends its side', async t => {
+test('the server ends a PutEntries, Queries or Work stream when the client half-closes it', async t => {
   const handlers: Readonly<Record<string, unknown>> = clientService(context as never);
   for (const name of ['PutEntries', 'Queries', 'Work']) {
     const call = Object.assign(new EventEmitter(), { sendMetadata: () => undefined });

@@ -51,7 +51,7 @@ test('PutEntries rejects chunks as overloaded while the buffer for reassembling 
   t.is(lateStream.replies.length, 1, 'a closed stream has released its memory');
 });
 
-test('PutEntries ends a stream that stops sending chunks in the middle of a request', async t => {
+test('the PutEntries RPC closes the stream after a timeout when the client sends only the first chunk of a multi-chunk request', async t => {
   const context = { host: { view: () => ({ role: 'leader' }) } };
   const call = Object.assign(new EventEmitter(), { sendMetadata: () => undefined });
   const ended = new Promise<void>(resolve => Object.assign(call, { end: resolve }));

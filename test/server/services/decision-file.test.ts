@@ -23,7 +23,7 @@ async function writeAndRead(path: string, log: ServicesHarness): Promise<Decisio
   return JSON.parse(readFileSync(path, 'utf8'));
 }
 
-test('the keys in the placement decision file stay the same after a leader change and a restart', async t => {
+test('the JSON file that records on which node each service instance was placed keeps its keys after a leader change and a restart', async t => {
   const path = join(createTempDirectory(t), 'log', 'decisions.json');
   const log = new ServicesHarness();
   t.deepEqual(await writeAndRead(path, log), {}, 'the initial file is valid JSON');
@@ -43,7 +43,7 @@ test('the keys in the placement decision file stay the same after a leader chang
   t.deepEqual(readdirSync(join(path, '..')), ['decisions.json'], 'no temporary file remains');
 });
 
-test('decisionPath appends the server name to a directory and leaves a file path unchanged', t => {
+test('decisionPath returns DIRECTORY/SERVER.json for a directory and returns a file path unchanged', t => {
   const directory = createTempDirectory(t);
   const file = join(directory, 'all.json');
   writeFileSync(file, '{}');

@@ -93,7 +93,7 @@ function corruptFile(directory: string, pattern: RegExp, index = 0): string {
   return name ?? '';
 }
 
-test('the scrubber reads intact files at the configured rate and reports no corruption', async t => {
+test('verifyFiles reads no faster than the configured byte rate and reports no corruption for intact data files', async t => {
   const server = await createFixture(t);
   t.true(server.log.files.length > 3);
   const startedAt = performance.now();
@@ -109,7 +109,7 @@ test('the scrubber reads intact files at the configured rate and reports no corr
   t.true(waitedMs + durationMs > leastMs - 20, `${waitedMs} of ${leastMs} ms`);
 });
 
-test('a file deleted during a scrub is not reported as corrupt and does not hide corruption in other files', async t => {
+test('verifyFiles does not report an archive file deleted during the scan as corrupt, and still finds corruption in the next file', async t => {
   const server = await createFixture(t);
   const { archive, directory } = server;
   await archive.add(toAsync(batches(21, 10)), 31);
@@ -130,7 +130,7 @@ test('a file deleted during a scrub is not reported as corrupt and does not hide
   t.deepEqual(archive.damagedFiles, [name]);
 });
 
-test('a corrupt log segment is kept while the snapshot that covers it is also corrupt', async t => {
+test('the scrubber keeps a corrupt log segment while the snapshot that covers it is also corrupt, and deletes it after a new snapshot', async t => {
   const { directory, scrubber, messages } = await createFixture(t);
   const [log, snapshot] = [/\.wal$/, /\.snap$/].map(pattern => corruptFile(directory, pattern));
   scrubber.start();
@@ -165,7 +165,7 @@ test('the scrubber reports corrupt archive, snapshot and log files', async t => 
   t.true(messages.some(text => /restart this server/.test(text)));
 });
 
-test('the scrubber discards a corrupt log segment that a snapshot covers', async t => {
+test('the scrubber deletes a corrupt log segment when a valid snapshot already covers its entries', async t => {
   const { directory, scrubber, messages } = await createFixture(t);
   const name = corruptFile(directory, /\.wal$/);
   scrubber.start();
@@ -187,7 +187,7 @@ test('the scrubber rewrites a corrupt metadata file from memory', async t => {
   t.deepEqual(scrubber.damagedFiles, []);
 });
 
-test('the scrubber starts no further repair downloads after it is stopped', async t => {
+test('after stop(), the scrubber starts no further downloads of missing journal entries from peers', async t => {
   const downloads: string[] = [];
   let cancel = (): void => undefined;
   const archive = {
