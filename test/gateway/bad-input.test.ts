@@ -146,7 +146,7 @@ const invalidRequests: readonly (readonly [string, TestRequest, number, string, 
   ['no server', { method: 'GET', path: '/v1/gossip' }, 400, 'badParameter', /server.*missing/],
 ];
 
-test.serial('invalid requests get a descriptive error and store nothing', async t => {
+test.serial('the gateway rejects an invalid body, header, path or query parameter with a descriptive JSON error and stores nothing', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   for (const [label, input, status, code, detail] of invalidRequests) {
     const reply = await send(cluster.gatewayPort, input);
@@ -164,7 +164,7 @@ test.serial('invalid requests get a descriptive error and store nothing', async 
   t.deepEqual(await cluster.entries(), []);
 });
 
-test.serial('unusual JSON is stored byte for byte, apart from trailing commas', async t => {
+test.serial('/put_all and /put_key store JSON verbatim, including huge numbers and duplicate keys, and remove only trailing commas', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const bodies: readonly TestRequest[] = [
     { body: '[{"big":12345678901234567890, "x" : 1e400}]' },
@@ -199,7 +199,7 @@ test.serial('unusual JSON is stored byte for byte, apart from trailing commas', 
 });
 
 test.serial(
-  'the gateway serves entry pages, local reads, gossip, batch status and metrics',
+  'GET /v1/entries paginates, /v1/gossip names the leader, /v1/batches returns 404 for an unknown ID, and /metrics counts requests',
   async t => {
     const cluster = await TestCluster.start(t, { count: 1 });
     await cluster.put(Array.from({ length: 250 }, (_, index) => ({ place: index })));
@@ -228,7 +228,7 @@ test.serial(
   },
 );
 
-test.serial('requests return 503 when no server is reachable', async t => {
+test.serial('the gateway responds to writes, reads and /readyz with 503 when no Raft server is reachable', async t => {
   const parsed = parseConfiguration({ nodes: { n0: { host: 'localhost', port: 1 } } });
   if (parsed.type === 'invalid') throw new Error(parsed.problem);
   const gateway = await runGateway({
@@ -260,7 +260,7 @@ test.serial('requests return 503 when no server is reachable', async t => {
 });
 
 test.serial(
-  'requests return 502 with the cluster name when the servers belong to another cluster',
+  'the gateway returns 502 and names both clusters when its configured cluster name differs from that of the servers',
   async t => {
     const cluster = await TestCluster.start(t, { count: 1 });
     const text = readFileSync(join(cluster.folder, 'n0.json'), 'utf8');

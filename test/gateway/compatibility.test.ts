@@ -24,7 +24,7 @@ async function send(method: string, path: string, content = '', extraHeaders = {
   return { status: response.statusCode ?? 0, body, headers: response.headers };
 }
 
-test('every boolean parameter and header accepts 1 and 0', async t => {
+test('every boolean HTTP query parameter and header accepts 1 for true and 0 for false', async t => {
   const booleans = routes
     .flatMap(({ query, headers }) => Object.entries({ ...query.shape, ...headers.shape }))
     .filter(([, schema]) => z.safeParse(schema, 'true').data === true);
@@ -65,7 +65,7 @@ test('non-browser clients can call every route without a CSRF header or a conten
   }
 });
 
-test('a route that takes no request body accepts {} and rejects any other body', async t => {
+test('a route that takes no request body accepts an empty JSON object and rejects any other body with 400', async t => {
   for (const content of ['{}', ' { }\n']) {
     t.is((await send('POST', '/v1/kv/empty/incr', content, form)).status, 200);
   }
@@ -89,7 +89,7 @@ test('only the health probes and /metrics accept a Host header that is not on th
   }
 });
 
-test('errors introduced after version 0.1.0 keep their HTTP status and error code', async t => {
+test('invalid key reads and writes, unknown server or batch IDs and cross-origin requests each return a fixed HTTP status and error code', async t => {
   for (const [method, path, content, status, code] of [
     ['GET', '/v1/kv/a?_=1', '', 400, 'badParameter'],
     ['GET', '/v1/kv/a?revision=0', '', 400, 'badParameter'],
@@ -106,13 +106,13 @@ test('errors introduced after version 0.1.0 keep their HTTP status and error cod
   t.like(body, { status: 403, code: 'foreignOrigin' });
 });
 
-test('a transaction that only appends journal entries (put_all) returns a null revision', async t => {
+test('POST /v1/txn returns a null revision when the transaction only appends journal entries and changes no key', async t => {
   const reply = await send('POST', '/v1/txn', '{"then":[{"op":"put_all","entries":[{}]}]}');
   t.like(reply, { status: 200, body: { revision: null } });
 });
 
 test.serial(
-  'the log index in X-Raft-Index cannot be used as a revision in reads or watches',
+  'a key read or watch fails with the error code "future" when given the log index from X-Raft-Index as its revision',
   async t => {
     const index = (await send('PUT', '/v1/kv/index', '1')).headers['x-raft-index'];
     t.like((await send('GET', `/v1/kv/index?revision=${index}`)).body, { code: 'future' });

@@ -36,7 +36,7 @@ for (const [allowed, pattern, content] of routeTable) {
     typeof content === 'function'
       ? content(`localhost:${gateway.cluster.addressOf('n0').port}`)
       : content;
-  test.serial(`${pattern} serves only: ${allowed.join(', ')}`, async t => {
+  test.serial(`the route ${pattern} returns 401 or 403 to all callers except these: ${allowed.join(', ')}`, async t => {
     for (const [caller, token] of tokens) {
       const response = await gateway.send(token, request, getBody());
       const text = await readUnlessStream(response);
@@ -59,7 +59,7 @@ for (const [allowed, pattern, content] of routeTable) {
       ({ method, path }) => `${method.toUpperCase()} ${path}` === pattern.split('?')[0],
     ) ?? {};
   if (!permission.includes(':')) continue;
-  test.serial(`${pattern} is allowed by its declared permission, ${permission}`, async t => {
+  test.serial(`the route ${pattern} accepts a user who has the permission it declares, ${permission}`, async t => {
     const extraGrants = additionalGrants[pattern] ?? [];
     const { token } = await gateway.addUserWithGrants(permission, ...extraGrants);
     const status = await gateway.status(token, request, getBody());
@@ -67,7 +67,7 @@ for (const [allowed, pattern, content] of routeTable) {
   });
 }
 
-test('concurrent callers can access only the key prefixes granted to them, both on the fast path and through Koa', async t => {
+test('a user with write permission on a key prefix can only write keys under it, whether or not the request bypasses the Koa router', async t => {
   const { token } = await gateway.addUserWithGrants('keys:write:app/');
   // The fast path leaves uppercase paths to Koa.
   for (const base of ['/v1/kv', '/V1/KV']) {
@@ -173,7 +173,7 @@ test('users, roles and tokens can be managed over HTTP, and the audit log contai
   t.notRegex(`${audit}${gateway.cluster.output('client')}`, /grt_/);
 });
 
-test('a running gateway applies each security mode change, from plaintext to mandatory TLS', async t => {
+test('a running gateway follows the cluster from plaintext through optional TLS to mandatory TLS without a restart', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const { url } = cluster;
   const secured = new SecuredGateway(cluster);

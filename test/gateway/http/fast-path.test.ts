@@ -106,7 +106,7 @@ async function collectResponses(t: ExecutionContext, create: typeof createApp): 
   return responses;
 }
 
-test('the fast path and Koa return identical responses', async t => {
+test('the gateway returns the same status, headers and body whether a request goes through Koa or the fast path that bypasses it', async t => {
   const [fast, koa] = [
     await collectResponses(t, createApp),
     await collectResponses(t, createKoaApp),
@@ -116,7 +116,7 @@ test('the fast path and Koa return identical responses', async t => {
   }
 });
 
-test('the fast path matches plain URLs and leaves ambiguous ones to Koa', t => {
+test('createRouteMatcher matches /put_all and single-key URLs, but not list routes, absolute URLs or URLs with a fragment', t => {
   const find = createRouteMatcher(routes);
   const match = (method: string, url: string) => {
     const { route, captures } = find({ method, url }) ?? {};
@@ -129,7 +129,7 @@ test('the fast path matches plain URLs and leaves ambiguous ones to Koa', t => {
   }
 });
 
-test('an absolute request URL is routed by its path, on the fast path and in Koa', async t => {
+test('the gateway routes a request by its path when the request line contains an absolute URL', async t => {
   const app = new InMemoryGateway();
   const put = { method: 'PUT', path: 'http://127.0.0.1:8000/v1/kv/a\\b', body: '1' };
   t.is((await app.request(put)).status, 201);

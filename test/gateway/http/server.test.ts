@@ -66,10 +66,10 @@ const malformedRequests: readonly (readonly [
   status: number,
   code: string,
 ])[] = [
-  ['plain text', 'hello there\r\n\r\n', 400, 'badRequest'],
+  ['text that is not HTTP', 'hello there\r\n\r\n', 400, 'badRequest'],
   ['a TLS handshake', '\x16\x03\x01\x02\x00\x01\x00\x01\xfc\x03\x03', 400, 'badRequest'],
   ['an unknown method', 'FLY / HTTP/1.1\r\nHost: a\r\n\r\n', 400, 'badRequest'],
-  ['a space before the colon', `${get}X : 1\r\n\r\n`, 400, 'badRequest'],
+  ['a header name followed by a space', `${get}X : 1\r\n\r\n`, 400, 'badRequest'],
   [
     'two Content-Length headers',
     `${get}Content-Length: 1\r\nContent-Length: 2\r\n\r\n`,
@@ -82,11 +82,11 @@ const malformedRequests: readonly (readonly [
     400,
     'badRequest',
   ],
-  ['large headers', `${get}X: ${'x'.repeat(20_000)}\r\n\r\n`, 431, 'headersTooLarge'],
+  ['headers over the size limit', `${get}X: ${'x'.repeat(20_000)}\r\n\r\n`, 431, 'headersTooLarge'],
 ];
 
 for (const [title, sent, status, code] of malformedRequests) {
-  test(`malformed HTTP gets a JSON error response: ${title}`, async t => {
+  test(`the HTTP server sends a JSON error and closes the connection when it receives ${title}`, async t => {
     const client = new RawClient(t, await startServer(t));
     client.socket.write(sent, 'latin1');
     await until('the server responds and closes', () => client.isClosed);
@@ -98,7 +98,7 @@ for (const [title, sent, status, code] of malformedRequests) {
   });
 }
 
-test('incomplete headers time out with 408', async t => {
+test('the HTTP server responds with 408 and disconnects when the request headers are incomplete after headersTimeoutMs', async t => {
   const port = await startServer(t, { headersTimeoutMs: 300 });
   const startedAt = performance.now();
   const clients = Array.from({ length: 20 }, () => new RawClient(t, port));
@@ -109,7 +109,7 @@ test('incomplete headers time out with 408', async t => {
   for (const client of clients) t.like(client.problem, { status: 408, code: 'requestTimeout' });
 });
 
-test('the HTTP server closes an idle connection', async t => {
+test('the HTTP server closes a connection that has been idle for idleTimeoutMs in the middle of a response', async t => {
   const port = await listen(
     t,
     createHttpServer((_, response) => response.write('a part'), {
@@ -123,7 +123,7 @@ test('the HTTP server closes an idle connection', async t => {
   t.regex(client.received, /a part/);
 });
 
-test('connections over the limit get 503 until another connection closes', async t => {
+test('at its connection limit, the HTTP server responds to new connections with 503 until an existing connection closes', async t => {
   const port = await startServer(t, { connectionsMax: 5 });
   const clients = Array.from({ length: 5 }, () => new RawClient(t, port));
   for (const { socket } of clients) socket.write(`${get}\r\n`);
@@ -147,7 +147,7 @@ test('connections over the limit get 503 until another connection closes', async
   });
 });
 
-test('open connections stay bounded during a connection flood', async t => {
+test('the HTTP server keeps the number of open sockets bounded when 500 clients connect at once with a connection limit of 10', async t => {
   const server = createHttpServer((_, response) => response.end('served'), {
     ...defaultHttpLimits,
     connectionsMax: 10,
@@ -163,7 +163,7 @@ test('open connections stay bounded during a connection flood', async t => {
   t.is(await countOpen(server), 10);
 });
 
-test('busy connections do not starve new connections', async t => {
+test('the HTTP server does not starve new connections while 300 existing connections send requests continuously', async t => {
   let servedCount = 0;
   const port = await listen(
     t,
@@ -225,7 +225,7 @@ test('a write over the concurrency limit gets 429 before its body arrives, and /
   await until('the next write is admitted', () => finishers.length === 2);
 });
 
-test('the limit on in-flight write bytes counts only the body bytes received so far', async t => {
+test('the limit on in-flight write bytes counts the body bytes received so far, not the declared Content-Length', async t => {
   const limiter = new ConcurrencyLimiter({ writesMax: 100, bytesMax: 50_000, hasLeader });
   const { ends: finishers, port } = slowApp(t, limiter);
   const [slow, other] = [new RawClient(t, await port), new RawClient(t, await port)];
@@ -238,7 +238,7 @@ test('the limit on in-flight write bytes counts only the body bytes received so 
   t.like(slow.problem, { status: 429, code: 'overloaded', outcome: 'rejected' });
 });
 
-test('an incomplete body times out with 408 at the request deadline', async t => {
+test('the gateway responds with 408 when the request body is still incomplete at the deadline set by X-Deadline-Ms', async t => {
   const limiter = new ConcurrencyLimiter({ writesMax: 100, bytesMax: 50_000, hasLeader });
   const client = new RawClient(t, await slowApp(t, limiter).port);
   client.socket.write(`${put(10, 'X-Deadline-Ms: 100\r\n')}x`);
@@ -246,7 +246,7 @@ test('an incomplete body times out with 408 at the request deadline', async t =>
   t.like(client.problem, { status: 408, code: 'requestTimeout', outcome: 'rejected' });
 });
 
-test('a complete request gets its own response even if malformed bytes follow it', async t => {
+test('a PUT followed by stray bytes beyond its Content-Length gets the response to the write, not an HTTP parse error', async t => {
   const { ends: finishers, port } = slowApp(
     t,
     new ConcurrencyLimiter({ writesMax: 100, bytesMax: 50_000, hasLeader }),
@@ -263,7 +263,7 @@ test('a complete request gets its own response even if malformed bytes follow it
   t.is(client.received.split('HTTP/1.1').length, 2, 'exactly one response');
 });
 
-test('a malformed request pipelined after a pending write closes the connection silently', async t => {
+test('the HTTP server closes the connection without a response when a request with a malformed body is pipelined after a pending write', async t => {
   const { ends: finishers, port } = slowApp(
     t,
     new ConcurrencyLimiter({ writesMax: 100, bytesMax: 50_000, hasLeader }),
@@ -277,7 +277,7 @@ test('a malformed request pipelined after a pending write closes the connection 
   finishers[0]?.();
 });
 
-test('pipelined requests run one at a time, in order', async t => {
+test('the HTTP server handles pipelined requests one at a time, in order, and drops queued ones when the client disconnects', async t => {
   const started: string[] = [];
   const finishers: (() => void)[] = [];
   const handler: RequestListener = ({ url = '' }, response) => {

@@ -5,7 +5,7 @@ import test from 'ava';
 import { SseResponse } from '../../../src/gateway/http/sse-response.ts';
 import { checkSseResponse } from './sse-response-checks.ts';
 
-test('an event stream writes nothing after its end event', t => {
+test('a server-sent events response writes nothing more after it has sent its "end" event', t => {
   t.is(checkSseResponse(), undefined);
 });
 

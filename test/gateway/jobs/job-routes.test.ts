@@ -19,7 +19,7 @@ const settle = (
   fields: object = {},
 ) => app.post(`/v1/jobs/${id}/${action}`, { token, ...fields });
 
-test("a job's payload and result are returned byte for byte", async t => {
+test("the job routes return a job's JSON payload and result byte for byte as they were submitted", async t => {
   const app = new InMemoryGateway();
   const payload = '{"n":12345678901234567890, "n" : 1e400,"ü":[ ]}';
   const added = await app.post('/v1/jobs', `{"payload": ${payload} , "queue":"mail"}`, json);
@@ -61,7 +61,7 @@ test('a batch of jobs can be added as a JSON array or as NDJSON', async t => {
   );
 });
 
-test('a custom job ID deduplicates identical jobs and rejects conflicting ones', async t => {
+test('POST /v1/jobs with an existing job ID reports a duplicate if the job is identical and returns 409 if its payload differs', async t => {
   const app = new InMemoryGateway();
   const job = { id: 'order-7', payload: { n: 1 } };
   t.like(await app.post('/v1/jobs', job), { status: 201, body: { id: 'order-7' } });
@@ -80,7 +80,7 @@ test('a custom job ID deduplicates identical jobs and rejects conflicting ones',
   t.is(((await app.get('/v1/jobs')).body['jobs'] as unknown[]).length, 2);
 });
 
-test('a job retried with its Idempotency-Key is added once, with the same response', async t => {
+test('repeating POST /v1/jobs with the same Idempotency-Key adds the job only once and returns the original response', async t => {
   const app = new InMemoryGateway();
   const job = { payload: 1, runAt: app.log.wallMs + 1000 };
   const add = () => app.post('/v1/jobs', job, { 'idempotency-key': 'k' });
@@ -103,7 +103,7 @@ test('adding a job returns 429 with the byte limit when job storage is full', as
   t.regex(String(fullResponse.body['detail']), /1000 bytes/);
 });
 
-test('a claim token can finish a job attempt only once, and only an identical retry is accepted', async t => {
+test('after a worker completes or releases a job, reusing its claim token returns 409 unless it repeats the same completion request', async t => {
   const app = new InMemoryGateway();
   await app.post('/v1/jobs', [{ payload: 1 }, { payload: 2 }, { payload: 3 }]);
   const [job1, job2, threeJobs] = (await claim(app, { max: 5 })) as [
@@ -132,7 +132,7 @@ test('a claim token can finish a job attempt only once, and only an identical re
   t.like(await settle(app, threeJobs, 'complete'), stale);
 });
 
-test('cancelling a claimed job is reported in the heartbeat response and invalidates the claim token', async t => {
+test("when a claimed job is cancelled, the worker's next heartbeat reports the cancellation and completing the job returns 409", async t => {
   const app = new InMemoryGateway();
   const { id } = (await app.post('/v1/jobs', { payload: 1 })).body as ClaimedJob;
   const [job] = (await claim(app)) as [ClaimedJob];
@@ -151,7 +151,7 @@ test('cancelling a claimed job is reported in the heartbeat response and invalid
   t.like(await cancel(), wrongState);
 });
 
-test('POST /v1/jobs/settle returns a separate result for each job', async t => {
+test('POST /v1/jobs/settle accepts or rejects each complete, fail, release or heartbeat action in a batch independently', async t => {
   const app = new InMemoryGateway();
   await app.post('/v1/jobs', [{ payload: 1 }, { payload: 2 }]);
   const [job1, job2] = (await claim(app, { max: 2 })) as [ClaimedJob, ClaimedJob];
@@ -204,7 +204,7 @@ test('the job list is paginated and filters by queue, state, type and worker', a
   });
 });
 
-test('one bulk request cancels thousands of jobs, and a dry run only counts them', async t => {
+test('POST /v1/jobs/bulk cancels all 2,500 matching jobs in one request, and only counts them when dryRun is set', async t => {
   const app = new InMemoryGateway();
   await app.post(
     '/v1/jobs',
@@ -218,7 +218,7 @@ test('one bulk request cancels thousands of jobs, and a dry run only counts them
   t.is((await app.post('/v1/jobs/bulk', cancel)).body['count'], 0);
 });
 
-test('long polls on jobs share one watch and return when their job finishes', async t => {
+test('concurrent GET /v1/jobs/:id?wait= requests share one subscription to job events, and each responds when its job finishes', async t => {
   const app = new InMemoryGateway();
   const ids = [
     await app.post('/v1/jobs', { payload: 1 }),

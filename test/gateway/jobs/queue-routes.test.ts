@@ -14,7 +14,7 @@ const claimPayloads = async (app: InMemoryGateway, max = 10): Promise<unknown[]>
 const patchSettings = (app: InMemoryGateway, body: object): Promise<InjectedResponse> =>
   app.request({ method: 'PATCH', path: '/v1/queues/default', body });
 
-test('a paused queue accepts jobs but does not deliver them', async t => {
+test('a paused queue accepts new jobs, but workers cannot claim them until the queue is resumed', async t => {
   const app = new InMemoryGateway();
   t.like(await patchSettings(app, { paused: true }), { status: 200, body: { paused: true } });
   t.is((await app.post('/v1/jobs', { payload: 1 })).status, 201);
@@ -23,7 +23,7 @@ test('a paused queue accepts jobs but does not deliver them', async t => {
   t.deepEqual(await claimPayloads(app), [1]);
 });
 
-test('PATCH changes only the given queue settings, and null resets one', async t => {
+test('PATCH /v1/queues/:queue changes only the settings in the body, and a null value resets a setting to its default', async t => {
   const app = new InMemoryGateway();
   const rate = { count: 5, perMs: 1000 };
   const defaults = { maxAttempts: 7, backoff: { kind: 'fixed', ms: 5 }, priority: 9 };
@@ -52,7 +52,7 @@ test('PATCH changes only the given queue settings, and null resets one', async t
   t.like(after, { priority: null, max_attempts: null, lease_ms: 50 });
 });
 
-test('an unused queue can be read but is not listed until it is configured', async t => {
+test('reading an unused queue returns default settings, and GET /v1/queues lists an empty queue only once it has been configured', async t => {
   const app = new InMemoryGateway();
   t.like(await app.get('/v1/queues/new'), { status: 200, body: { queue: 'new', paused: false } });
   t.like((await app.get('/v1/queues')).body, { queues: [] });
@@ -70,14 +70,14 @@ test("adding jobs to a full queue returns 429 and states the queue's job limit",
   t.is((await app.post('/v1/jobs', threeJobs.slice(1))).status, 201);
 });
 
-test('jobs are claimed round-robin across groups', async t => {
+test('POST /v1/jobs/claim returns the jobs of a queue round-robin by their "group" field rather than in submission order', async t => {
   const app = new InMemoryGateway();
   const jobsInGroup = (group: string) => [1, 2, 3].map(n => ({ group, payload: `${group}${n}` }));
   await app.post('/v1/jobs', [...jobsInGroup('a'), ...jobsInGroup('b')]);
   t.deepEqual(await claimPayloads(app), ['a1', 'b1', 'a2', 'b2', 'a3', 'b3']);
 });
 
-test('a job waits for its parents, whose results can be read in one request', async t => {
+test('a job stays blocked until the jobs it depends on are done, and GET /v1/jobs/:id/after returns their results', async t => {
   const app = new InMemoryGateway();
   const flow = [
     { id: 'fetch', payload: 1 },
@@ -102,7 +102,7 @@ test('a job waits for its parents, whose results can be read in one request', as
   t.deepEqual((await app.get('/v1/jobs/join/after')).body, { jobs: results, next: null });
 });
 
-test('a transaction completes a job, writes a key and adds a job exactly once', async t => {
+test('POST /v1/txn can complete a job, write a key and add a job together, and has no effect when repeated with the same claim token', async t => {
   const app = new InMemoryGateway();
   await app.post('/v1/jobs', { id: 'first', payload: 1 });
   const [{ token } = { token: 0 }] = await claim(app);

@@ -5,7 +5,7 @@ import { InMemoryGateway } from '../in-memory-gateway.ts';
 
 const daily = { cron: '0 8 * * MON-FRI', timezone: 'Europe/Rome', queue: 'mail' };
 
-test('a schedule can be created, read, listed, replaced and deleted', async t => {
+test('the /v1/schedules routes create, read, list, replace and delete recurring job schedules and report the next run time', async t => {
   const app = new InMemoryGateway();
   app.log.wallMs = Date.parse('2026-07-03T07:00:00Z');
   app.log.tick();

@@ -286,7 +286,7 @@ const tables = {
   'Queues and schedules': settingsCases,
 };
 for (const [label, table] of Object.entries(tables)) {
-  test(`${label}: invalid requests get a descriptive error and change nothing`, async t => {
+  test(`invalid HTTP requests get a descriptive error and leave jobs and queues unchanged (category: ${label})`, async t => {
     const app = new InMemoryGateway();
     await app.post('/v1/jobs', { id: 'kept', payload: 1 });
     const readState = async () =>

@@ -36,7 +36,7 @@ async function flood(
   return admittedCount;
 }
 
-test('the concurrency limit shrinks under sustained high latency and then recovers', async t => {
+test('the limit on concurrent writes shrinks while write latency stays high and grows to its maximum once writes are fast again', async t => {
   let nowMs = 0;
   let hasLeader = true;
   const options = { bytesMax: 1, hasLeader: () => hasLeader, nowMs: () => nowMs };
@@ -61,7 +61,7 @@ test('the concurrency limit shrinks under sustained high latency and then recove
   t.is(await flood(limiter, 5000, latency(1)), 4000, 'the limit grows to its maximum');
 });
 
-test('incomplete uploads and long polls do not affect the concurrency limit', async t => {
+test('stalled uploads do not lower the limit on concurrent writes, and long polls do not stop slow writes from lowering it', async t => {
   let nowMs = 0;
   const limiter = new ConcurrencyLimiter({
     ...{ writesMax: 4000, bytesMax: 1, hasLeader: () => true, nowMs: () => nowMs },

@@ -96,7 +96,7 @@ test('browser POSTs that need no CORS preflight are rejected and change nothing'
   t.like(members, [{ id: 'n0', voter: true, role: 'leader' }]);
 });
 
-test('CORS preflight requests are denied', async t => {
+test('the gateway rejects CORS preflight requests with 403 and sends no Access-Control headers', async t => {
   for (const [method, path] of [
     ['DELETE', '/v1/members/n0'],
     ['PUT', '/v1/kv/a'],
@@ -170,7 +170,7 @@ test('an unlisted Host header is rejected to prevent DNS rebinding', async t => 
   t.is((await send('GET', '/v1/kv', { host: 'localhost:8000' })).status, 200);
 });
 
-test('the host check accepts IP addresses, localhost and listed names, but no lookalikes', t => {
+test('the Host header check accepts IP addresses, localhost and allow-listed names, and rejects names that only resemble them', t => {
   t.is(checkHosts(), undefined);
 });
 
@@ -189,7 +189,7 @@ test('responses set nosniff, and stored HTML is served with a sandbox CSP', asyn
   t.regex(String(headers['content-security-policy']), /default-src 'none'; sandbox/);
 });
 
-test('listening on a non-loopback address produces a warning', t => {
+test('getExposureWarning warns about unauthenticated access only when the listen address is not a loopback address', t => {
   for (const host of ['127.0.0.1', '127.8.8.8', 'localhost', '::1']) {
     t.is(getExposureWarning(host), undefined, host);
   }

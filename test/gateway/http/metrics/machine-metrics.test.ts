@@ -19,7 +19,7 @@ const waitForMetrics = (stats: Readonly<Record<string, number>>): Promise<unknow
     });
   });
 
-test.serial('state machine metrics track keys, leases, locks and journal entries', async t => {
+test.serial('GET /metrics reports the current number of keys, leases, locks, lock waiters and journal entries after writes and deletes', async t => {
   await request('PUT', '/v1/kv/a', '1');
   await request('PUT', '/v1/kv/b', '1');
   const second = Number((await request('PUT', '/v1/kv/b', '2')).body['revision']);
@@ -48,7 +48,7 @@ test.serial('state machine metrics track keys, leases, locks and journal entries
   await waitForMetrics({ 'keys.keys': 1, 'leases.leases': 1 });
 });
 
-test('the documentation lists every metric', async t => {
+test('docs/reference/metrics.md lists every gossip_raft_ metric that GET /metrics exports', async t => {
   const page = readFileSync('docs/reference/metrics.md', 'utf8');
   const names = [...(await metrics()).matchAll(/^# TYPE gossip_raft_(\w+) /gm)].map(
     ([, name]) => name,

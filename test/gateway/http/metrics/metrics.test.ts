@@ -9,7 +9,7 @@ const members = (...ids: readonly string[]): ClusterView =>
     members: ids.map(id => ({ id, reachable: true, leaseRemainingMs: 0, figures: [] })),
   }) as unknown as ClusterView;
 
-test("a server's metrics disappear when it leaves the cluster", async t => {
+test('the gateway stops exporting Prometheus metrics for a server that has left the cluster', async t => {
   const metrics = new GatewayMetrics({
     client: { pendingBytes: 0, sent: { commands: 0, messages: 0 } },
     ...{

@@ -205,7 +205,7 @@ const parameters: readonly InvalidCase[] = [
   ['GET', '/v1/watch', /Last-Event-ID is "last", expected/, { 'last-event-id': 'last' }],
 ];
 
-test.serial('unknown, repeated, malformed and conflicting parameters are rejected', async t => {
+test.serial('the gateway rejects unknown, repeated, malformed or conflicting request parameters with a specific error and changes nothing', async t => {
   for (const [method, path, detail, headers = {}] of parameters) {
     const body = method === 'PUT' ? 'x' : undefined;
     const response = await cluster.send(method, path, body, headers);
@@ -314,7 +314,7 @@ const bodies: readonly Body[] = [
 ];
 
 test.serial(
-  "an invalid body is rejected with a specific message instead of zod's default",
+  "an invalid transaction, lock, lease or membership request body gets an error that explains the mistake, not zod's default message",
   async t => {
     for (const [method, path, body, detail] of bodies) {
       const response = await cluster.send(method, path, JSON.stringify(body));
@@ -329,7 +329,7 @@ test.serial(
 );
 
 test.serial(
-  'parameter values that are false, empty or negative are not treated as missing',
+  'the key-value routes accept query parameter values that are false, empty or negative, such as keys_only=false, prefix= and by=-3',
   async t => {
     const getJson = async (path: string) => JSON.parse((await cluster.send('GET', path)).body);
     await cluster.send('PUT', '/v1/kv/a', 'x');
@@ -345,7 +345,7 @@ test.serial(
   },
 );
 
-test('nearestName tolerates two typos, and fewer in short names', t => {
+test('nearestName suggests the known parameter name for input with up to two typos, and allows fewer typos in short names', t => {
   const known = ['ttl', 'prefix', 'start', 'end', 'by', 'maxStalenessMs'];
   const cases: readonly (readonly [string, string | undefined])[] = [
     ['tll', 'ttl'],
@@ -364,7 +364,7 @@ test('nearestName tolerates two typos, and fewer in short names', t => {
   for (const [input, expected] of cases) t.is(nearestName(input, known), expected, input);
 });
 
-test('a 404 lists all endpoints, and a 405 lists the allowed methods', async t => {
+test('the 404 response for an unknown path lists all endpoints, and the 405 response for a wrong method lists the allowed methods', async t => {
   const { status, body } = await cluster.send('GET', '/v1/leese');
   const { detail, hint } = JSON.parse(body);
   t.is(status, 404);
@@ -383,7 +383,7 @@ test('a 404 lists all endpoints, and a 405 lists the allowed methods', async t =
   t.regex(response.body, /\/v1\/leases does not support PUT.*Use POST, HEAD, GET/);
 });
 
-test('an empty Idempotency-Key is rejected', async t => {
+test('POST /put_all returns 400 when the Idempotency-Key header is empty', async t => {
   const response = await fetch(`${cluster.url}/put_all`, {
     method: 'POST',
     headers: { 'content-type': 'application/json', 'idempotency-key': '' },
@@ -393,7 +393,7 @@ test('an empty Idempotency-Key is rejected', async t => {
   t.regex(await response.text(), /the header Idempotency-Key is empty/);
 });
 
-test('a watch from a future revision ends with an error event', async t => {
+test('GET /v1/watch ends the event stream with the error code "future" when the start revision does not exist yet', async t => {
   const response = await fetch(`${cluster.url}/v1/watch?from=99999999`);
   t.is(response.status, 200);
   t.regex(
