@@ -146,57 +146,63 @@ const invalidRequests: readonly (readonly [string, TestRequest, number, string, 
   ['no server', { method: 'GET', path: '/v1/gossip' }, 400, 'badParameter', /server.*missing/],
 ];
 
-test.serial('the gateway rejects an invalid body, header, path or query parameter with a descriptive JSON error and stores nothing', async t => {
-  const cluster = await TestCluster.start(t, { count: 1 });
-  for (const [label, input, status, code, detail] of invalidRequests) {
-    const reply = await send(cluster.gatewayPort, input);
-    t.is(reply.status, status, label);
-    t.like(reply.body, { code, status, outcome: 'rejected' }, label);
-    t.regex(String(reply.body['detail']), detail, label);
-    t.notRegex(
-      JSON.stringify(reply.body),
-      /\bat .*\.[jt]s|node_modules/,
-      `${label}: no stack trace`,
-    );
-    t.true(String(reply.body['hint']).length > 5, label);
-    t.regex(String(reply.headers['content-type']), /^application\/problem\+json/, label);
-  }
-  t.deepEqual(await cluster.entries(), []);
-});
+test.serial(
+  'the gateway rejects an invalid body, header, path or query parameter with a descriptive JSON error and stores nothing',
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1 });
+    for (const [label, input, status, code, detail] of invalidRequests) {
+      const reply = await send(cluster.gatewayPort, input);
+      t.is(reply.status, status, label);
+      t.like(reply.body, { code, status, outcome: 'rejected' }, label);
+      t.regex(String(reply.body['detail']), detail, label);
+      t.notRegex(
+        JSON.stringify(reply.body),
+        /\bat .*\.[jt]s|node_modules/,
+        `${label}: no stack trace`,
+      );
+      t.true(String(reply.body['hint']).length > 5, label);
+      t.regex(String(reply.headers['content-type']), /^application\/problem\+json/, label);
+    }
+    t.deepEqual(await cluster.entries(), []);
+  },
+);
 
-test.serial('/put_all and /put_key store JSON verbatim, including huge numbers and duplicate keys, and remove only trailing commas', async t => {
-  const cluster = await TestCluster.start(t, { count: 1 });
-  const bodies: readonly TestRequest[] = [
-    { body: '[{"big":12345678901234567890, "x" : 1e400}]' },
-    { body: '[{"a":[1,2,],},]' },
-    { body: '[{"__proto__":{"admin":true},"constructor":1}]' },
-    { body: '[{"a":1,"a":2}]' },
-    { headers: gzip, body: gzipSync('[{"zipped":"ü"}]') },
-    { headers: { 'content-type': 'application/vnd.x+json; charset=utf-8' }, body: '[{"v":1}]' },
-    { path: '/put_key', body: ' {"k":"v"} ' },
-  ];
-  for (const input of bodies)
-    t.is((await send(cluster.gatewayPort, input)).status, 200, String(input.body));
-  const response = await fetch(`${cluster.url}/v1/entries`);
-  t.is(
-    // Ignore the term, because an election can happen on a busy machine.
-    (await response.text()).replaceAll(/"term":\d+/g, '"term":1'),
-    '{"entries":[' +
-      [
-        '{"big":12345678901234567890, "x" : 1e400}',
-        '{"a":[1,2]}',
-        '{"__proto__":{"admin":true},"constructor":1}',
-        '{"a":1,"a":2}',
-        '{"zipped":"ü"}',
-        '{"v":1}',
-        '{"k":"v"}',
-      ]
-        .map((data, index) => `{"seq":${index + 1},"term":1,"data":${data}}`)
-        .join(',') +
-      '],"next":null,"last":7,"first_kept":1}',
-  );
-  t.is(({} as { admin?: boolean }).admin, undefined);
-});
+test.serial(
+  '/put_all and /put_key store JSON verbatim, including huge numbers and duplicate keys, and remove only trailing commas',
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1 });
+    const bodies: readonly TestRequest[] = [
+      { body: '[{"big":12345678901234567890, "x" : 1e400}]' },
+      { body: '[{"a":[1,2,],},]' },
+      { body: '[{"__proto__":{"admin":true},"constructor":1}]' },
+      { body: '[{"a":1,"a":2}]' },
+      { headers: gzip, body: gzipSync('[{"zipped":"ü"}]') },
+      { headers: { 'content-type': 'application/vnd.x+json; charset=utf-8' }, body: '[{"v":1}]' },
+      { path: '/put_key', body: ' {"k":"v"} ' },
+    ];
+    for (const input of bodies)
+      t.is((await send(cluster.gatewayPort, input)).status, 200, String(input.body));
+    const response = await fetch(`${cluster.url}/v1/entries`);
+    t.is(
+      // Ignore the term, because an election can happen on a busy machine.
+      (await response.text()).replaceAll(/"term":\d+/g, '"term":1'),
+      '{"entries":[' +
+        [
+          '{"big":12345678901234567890, "x" : 1e400}',
+          '{"a":[1,2]}',
+          '{"__proto__":{"admin":true},"constructor":1}',
+          '{"a":1,"a":2}',
+          '{"zipped":"ü"}',
+          '{"v":1}',
+          '{"k":"v"}',
+        ]
+          .map((data, index) => `{"seq":${index + 1},"term":1,"data":${data}}`)
+          .join(',') +
+        '],"next":null,"last":7,"first_kept":1}',
+    );
+    t.is(({} as { admin?: boolean }).admin, undefined);
+  },
+);
 
 test.serial(
   'GET /v1/entries paginates, /v1/gossip names the leader, /v1/batches returns 404 for an unknown ID, and /metrics counts requests',
@@ -228,36 +234,39 @@ test.serial(
   },
 );
 
-test.serial('the gateway responds to writes, reads and /readyz with 503 when no Raft server is reachable', async t => {
-  const parsed = parseConfiguration({ nodes: { n0: { host: 'localhost', port: 1 } } });
-  if (parsed.type === 'invalid') throw new Error(parsed.problem);
-  const gateway = await runGateway({
-    configuration: { ...parsed.configuration, path: '', dataRoot: '', warnings: [] },
-    host: '127.0.0.1',
-    port: 0,
-    onError: (_, error) => t.fail(error.message),
-  });
-  t.teardown(() => gateway.stop());
-  const reply = await send(gateway.port, {
-    headers: { ...json, 'x-deadline-ms': '200' },
-    body: '[{}]',
-  });
-  t.is(reply.status, 503);
-  t.is(reply.headers['retry-after'], '1');
-  t.like(reply.body, { code: 'noLeader', outcome: 'rejected' });
-  t.is(
-    (
-      await send(gateway.port, {
-        method: 'GET',
-        path: '/v1/entries',
-        headers: { 'x-deadline-ms': '200' },
-      })
-    ).status,
-    503,
-  );
-  t.is((await send(gateway.port, { method: 'GET', path: '/v1/entries?server=n0' })).status, 503);
-  t.is((await send(gateway.port, { method: 'GET', path: '/readyz' })).status, 503);
-});
+test.serial(
+  'the gateway responds to writes, reads and /readyz with 503 when no Raft server is reachable',
+  async t => {
+    const parsed = parseConfiguration({ nodes: { n0: { host: 'localhost', port: 1 } } });
+    if (parsed.type === 'invalid') throw new Error(parsed.problem);
+    const gateway = await runGateway({
+      configuration: { ...parsed.configuration, path: '', dataRoot: '', warnings: [] },
+      host: '127.0.0.1',
+      port: 0,
+      onError: (_, error) => t.fail(error.message),
+    });
+    t.teardown(() => gateway.stop());
+    const reply = await send(gateway.port, {
+      headers: { ...json, 'x-deadline-ms': '200' },
+      body: '[{}]',
+    });
+    t.is(reply.status, 503);
+    t.is(reply.headers['retry-after'], '1');
+    t.like(reply.body, { code: 'noLeader', outcome: 'rejected' });
+    t.is(
+      (
+        await send(gateway.port, {
+          method: 'GET',
+          path: '/v1/entries',
+          headers: { 'x-deadline-ms': '200' },
+        })
+      ).status,
+      503,
+    );
+    t.is((await send(gateway.port, { method: 'GET', path: '/v1/entries?server=n0' })).status, 503);
+    t.is((await send(gateway.port, { method: 'GET', path: '/readyz' })).status, 503);
+  },
+);
 
 test.serial(
   'the gateway returns 502 and names both clusters when its configured cluster name differs from that of the servers',

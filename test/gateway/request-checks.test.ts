@@ -7,22 +7,22 @@ import {
   checkTypes,
 } from './request-checks.ts';
 
-test('the idempotency fingerprint covers everything that affects a write', t => {
+test('the request hash that detects Idempotency-Key reuse differs between write requests that have different effects', t => {
   t.is(checkFingerprints(), undefined);
 });
 
-test('valid pagination cursors round-trip, and invalid ones are rejected', t => {
+test('a pagination cursor for listing keys decodes to the value that was encoded, and an invalid cursor is rejected', t => {
   t.is(checkCursors(), undefined);
 });
 
-test('content types that are invalid in a header are neither accepted nor served', t => {
+test("a stored value's content type is neither accepted on write nor sent on read if it is not a valid HTTP header value", t => {
   t.is(checkTypes(), undefined);
 });
 
-test('an empty key range is rejected and an unbounded one is accepted', t => {
+test('key range validation rejects a range whose end is not after its start and accepts a range with no end', t => {
   t.is(checkBounds(), undefined);
 });
 
-test('watch events include the previous value only on request', t => {
+test("a key watch event includes the key's previous value only when the client asked for previous values", t => {
   t.is(checkPrevious(), undefined);
 });

@@ -35,7 +35,7 @@ const cases: readonly Case[] = [
   ['POST', '/v1/locks/l/release', json, '{"token":1}', /staleToken .* already released/],
 ];
 
-test('the error for a write with an unknown outcome includes recovery advice specific to its route', async t => {
+test('when a write times out and may have committed, the 504 response gives route-specific advice on checking or retrying it', async t => {
   const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
   for (const [method, path, headers, content, hint] of cases) {
     await until('the gateway is connected', async () => (await cluster.put([{}])).status === 200);
@@ -57,7 +57,7 @@ test('the error for a write with an unknown outcome includes recovery advice spe
   }
 });
 
-test('a write with an unknown outcome can be retried with the same Idempotency-Key, as the error response advises', async t => {
+test('a key increment that timed out with 504 is applied only once when the client retries it with the same Idempotency-Key', async t => {
   const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
   await until('the gateway is connected', async () => (await cluster.put([{}])).status === 200);
   const headers = { ...csrf, 'idempotency-key': 'one' };
@@ -75,7 +75,7 @@ test('a write with an unknown outcome can be retried with the same Idempotency-K
 /** A read that uses POST because its input is too long for a URL. */
 const readOnlyPostPath = '/v1/jobs/held';
 
-test('every mutating route defines recovery advice for writes whose outcome is unknown', t => {
+test('every write route, and no read route, defines a retryHint message for clients that cannot tell whether their write committed', t => {
   for (const { method, path, retryHint } of routes) {
     const isRead = method === 'get' || path === readOnlyPostPath;
     t.is(retryHint !== undefined, !isRead, `${method} ${path}`);

@@ -3,7 +3,7 @@ import * as sdk from '../../src/sdk/client.ts';
 import { Queue } from '../../src/sdk/jobs/index.ts';
 import { withMockGateway } from './jobs/mock-gateway.ts';
 
-test('deprecated exports are identical to their replacements', t => {
+test('each deprecated SDK export is the same function or class as the export that replaces it', t => {
   t.is(sdk.utf8BytesOf, sdk.encodeUtf8);
   t.is(sdk.byteStringOf, sdk.toByteString);
   t.is(sdk.bytesOf, sdk.toBuffer);
@@ -24,7 +24,7 @@ test('deprecated ClusterClient methods delegate to their replacements', t => {
   }
 });
 
-test('Queue accepts either patienceMs or requestTimeoutMs, but not both', t =>
+test('Queue takes its request timeout from requestTimeoutMs or the alias patienceMs, and throws if both options are set', t =>
   withMockGateway(
     () => undefined,
     async url => {

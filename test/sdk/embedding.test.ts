@@ -34,14 +34,14 @@ test("connect() ignores unrelated or unparsable lines in the host application's 
   t.is(connectToPort(t, `A=${'b'.repeat(2 ** 20)}`), port);
 });
 
-test('connect rejects an unusable RPC_PORT in .env', t => {
+test('connect() throws StartupError when RPC_PORT in the .env file has an unclosed quote, is not a number or is encoded as UTF-16', t => {
   const utf16 = Buffer.from(`RPC_PORT=${envPort}`, 'utf16le');
   for (const envFile of [`export RPC_PORT="${envPort}`, 'RPC_PORT=auto', utf16]) {
     t.throws(() => connectToPort(t, envFile), { instanceOf: StartupError });
   }
 });
 
-test('runServer and runGateway work when their optional callbacks and flags are omitted', async t => {
+test('runServer and runGateway start and serve a key write and read when their optional callbacks and flags are omitted', async t => {
   const configuration = loadConfiguration(writeConfig(t, `RPC_PORT=${serverPort}`), {});
   const { dataRoot } = configuration;
   const server = await runServer({ nodeId: 'n0', configuration, dataRoot, settings: {} as never });
@@ -53,7 +53,7 @@ test('runServer and runGateway work when their optional callbacks and flags are 
   t.regex(await response.text(), /hello/);
 });
 
-test('the default onFatal ends the process even if its caller catches errors', t => {
+test("an embedded server's default fatal error handler exits the process with code 1, even if the calling code catches exceptions", t => {
   const url = new URL('../../src/server/core/server-options.js', import.meta.url);
   const script = `import('${url}').then(m => m.throwUncaught('disk failed')).catch(() => {})`;
   const { status, stderr } = spawnSync(process.execPath, ['-e', script], { encoding: 'utf8' });

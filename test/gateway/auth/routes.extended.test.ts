@@ -36,35 +36,41 @@ for (const [allowed, pattern, content] of routeTable) {
     typeof content === 'function'
       ? content(`localhost:${gateway.cluster.addressOf('n0').port}`)
       : content;
-  test.serial(`the route ${pattern} returns 401 or 403 to all callers except these: ${allowed.join(', ')}`, async t => {
-    for (const [caller, token] of tokens) {
-      const response = await gateway.send(token, request, getBody());
-      const text = await readUnlessStream(response);
-      const { status, headers } = response;
-      const label = `${caller}: ${status} ${text.slice(0, 400)}`;
-      if (allowed.includes(caller)) t.true(servedStatuses.includes(status), label);
-      else if (unauthenticatedCallers.includes(caller)) {
-        t.is(status, 401, label);
-        t.regex(headers.get('www-authenticate') ?? '', /^Bearer realm=/);
-      } else {
-        t.is(status, 403, label);
-        t.regex(JSON.parse(text).detail, /(keys|locks|journal|queues|services|cluster):\w+/);
+  test.serial(
+    `the route ${pattern} returns 401 or 403 to all callers except these: ${allowed.join(', ')}`,
+    async t => {
+      for (const [caller, token] of tokens) {
+        const response = await gateway.send(token, request, getBody());
+        const text = await readUnlessStream(response);
+        const { status, headers } = response;
+        const label = `${caller}: ${status} ${text.slice(0, 400)}`;
+        if (allowed.includes(caller)) t.true(servedStatuses.includes(status), label);
+        else if (unauthenticatedCallers.includes(caller)) {
+          t.is(status, 401, label);
+          t.regex(headers.get('www-authenticate') ?? '', /^Bearer realm=/);
+        } else {
+          t.is(status, 403, label);
+          t.regex(JSON.parse(text).detail, /(keys|locks|journal|queues|services|cluster):\w+/);
+        }
+        t.false(token !== '' && text.includes(token));
       }
-      t.false(token !== '' && text.includes(token));
-    }
-  });
+    },
+  );
 
   const { permission = '' } =
     routes.find(
       ({ method, path }) => `${method.toUpperCase()} ${path}` === pattern.split('?')[0],
     ) ?? {};
   if (!permission.includes(':')) continue;
-  test.serial(`the route ${pattern} accepts a user who has the permission it declares, ${permission}`, async t => {
-    const extraGrants = additionalGrants[pattern] ?? [];
-    const { token } = await gateway.addUserWithGrants(permission, ...extraGrants);
-    const status = await gateway.status(token, request, getBody());
-    t.true(servedStatuses.includes(status), `status ${status}`);
-  });
+  test.serial(
+    `the route ${pattern} accepts a user who has the permission it declares, ${permission}`,
+    async t => {
+      const extraGrants = additionalGrants[pattern] ?? [];
+      const { token } = await gateway.addUserWithGrants(permission, ...extraGrants);
+      const status = await gateway.status(token, request, getBody());
+      t.true(servedStatuses.includes(status), `status ${status}`);
+    },
+  );
 }
 
 test('a user with write permission on a key prefix can only write keys under it, whether or not the request bypasses the Koa router', async t => {

@@ -164,7 +164,7 @@ test('invalid key-value requests get a descriptive error and change nothing', as
   );
 });
 
-test('a binary value round-trips with its content type, history and ETag', async t => {
+test('/v1/kv returns a binary value unchanged with its content type, honours ETag preconditions, and serves the old value by revision', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const bytes = Uint8Array.from({ length: 256 }, (_, byte) => byte);
   const path = '/v1/kv/a%20b/%C3%BC';
@@ -212,7 +212,7 @@ test('a paginated key listing is in byte order, and every page is read at the re
   t.deepEqual(listedKeys, names.toSorted(byBytes));
 });
 
-test('a key is deleted when its TTL expires', async t => {
+test('a key written with PUT ?ttl= reports its remaining lifetime and returns 404 once the TTL has elapsed', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   await cluster.send('PUT', '/v1/kv/brief?ttl=2', 'x');
   const { status, headers } = await cluster.send('GET', '/v1/kv/brief');
@@ -246,7 +246,7 @@ test('a write with the fencing token of an expired or released lock is rejected'
   t.is((await fencedPut(second.token)).status, 409);
 });
 
-test('a transaction on keys and journal entries runs either its "then" or its "else" branch, never both', async t => {
+test('POST /v1/txn runs only the "then" operations when its comparison holds, and only the "else" operations when it does not', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
   const transact = async (body: object) =>
     JSON.parse((await cluster.send('POST', '/v1/txn', JSON.stringify(body))).body);

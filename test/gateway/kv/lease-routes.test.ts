@@ -7,7 +7,7 @@ const { request } = sharedCluster(test);
 const grantLease = async (ttlMs: number): Promise<number> =>
   Number((await request('POST', '/v1/leases', { ttlMs })).body['lease']);
 
-test('revoking a lease deletes its attached keys and locks', async t => {
+test('DELETE /v1/leases/:id revokes the lease, deletes the keys attached to it and releases its locks', async t => {
   const lease = await grantLease(60_000);
   const put = await request('PUT', `/v1/kv/hung/a?lease=${lease}`, 'x');
   t.like(put.body, { lease, ttl_ms: null });
@@ -31,7 +31,7 @@ test('revoking a lease deletes its attached keys and locks', async t => {
   t.like(revokedLookup.body, { code: 'leaseNotFound' });
 });
 
-test('the keys attached to a lease are paginated', async t => {
+test('GET /v1/leases/:id lists the keys attached to the lease in pages, following the limit and cursor parameters', async t => {
   const lease = await grantLease(60_000);
   for (let i = 0; i < 5; i += 1) {
     await request('PUT', `/v1/kv/paged/${i}?lease=${lease}`, 'x');
@@ -49,29 +49,32 @@ test('the keys attached to a lease are paginated', async t => {
   );
 });
 
-test.serial('after the first keep-alive, renewing a lease or lock writes no log entry', async t => {
-  const lease = await grantLease(60_000);
-  const hold = { holder: 'me', ttl: 60 };
-  const { token } = (await request('POST', '/v1/locks/quiet/acquire', hold)).body;
-  const index = async () => (await request('GET', '/v1/kv/none')).headers.get('x-raft-index');
-  await request('POST', `/v1/leases/${lease}/keepalive`);
-  await request('POST', '/v1/locks/quiet/renew', { token, ttl: 60 });
-  const indexBefore = await index();
-  for (let count = 0; count < 10; count += 1) {
-    t.is((await request('POST', `/v1/leases/${lease}/keepalive`)).status, 200);
-    const renewed = await request('POST', '/v1/locks/quiet/renew', { token, ttl: 60 });
-    t.like(renewed.body, { lock: 'quiet', token, ttl_ms: 60_000 });
-  }
-  t.is(await index(), indexBefore);
-  const longerRenewal = await request('POST', '/v1/locks/quiet/renew', { token, ttl: 90 });
-  t.like(longerRenewal.body, { token, ttl_ms: 90_000 }, 'a renewal can change the TTL');
-  t.true(Number(await index()) > Number(indexBefore));
-  await request('POST', '/v1/locks/quiet/release', { token });
-  const lateRenewal = await request('POST', '/v1/locks/quiet/renew', { token, ttl: 90 });
-  t.like(lateRenewal.body, { code: 'staleToken' });
-});
+test.serial(
+  'after the first renewal of a lease or lock, further renewals write no Raft log entry unless they change the TTL',
+  async t => {
+    const lease = await grantLease(60_000);
+    const hold = { holder: 'me', ttl: 60 };
+    const { token } = (await request('POST', '/v1/locks/quiet/acquire', hold)).body;
+    const index = async () => (await request('GET', '/v1/kv/none')).headers.get('x-raft-index');
+    await request('POST', `/v1/leases/${lease}/keepalive`);
+    await request('POST', '/v1/locks/quiet/renew', { token, ttl: 60 });
+    const indexBefore = await index();
+    for (let count = 0; count < 10; count += 1) {
+      t.is((await request('POST', `/v1/leases/${lease}/keepalive`)).status, 200);
+      const renewed = await request('POST', '/v1/locks/quiet/renew', { token, ttl: 60 });
+      t.like(renewed.body, { lock: 'quiet', token, ttl_ms: 60_000 });
+    }
+    t.is(await index(), indexBefore);
+    const longerRenewal = await request('POST', '/v1/locks/quiet/renew', { token, ttl: 90 });
+    t.like(longerRenewal.body, { token, ttl_ms: 90_000 }, 'a renewal can change the TTL');
+    t.true(Number(await index()) > Number(indexBefore));
+    await request('POST', '/v1/locks/quiet/release', { token });
+    const lateRenewal = await request('POST', '/v1/locks/quiet/renew', { token, ttl: 90 });
+    t.like(lateRenewal.body, { code: 'staleToken' });
+  },
+);
 
-test('one keep-alive request renews several leases', async t => {
+test('POST /v1/leases/keepalive renews every lease it lists and reports an unknown lease ID as not alive', async t => {
   const renewedLease = await grantLease(1000);
   const abandonedLease = await grantLease(1000);
   const otherLease = await grantLease(60_000);
@@ -95,7 +98,7 @@ test('one keep-alive request renews several leases', async t => {
   t.is((await request('POST', `/v1/leases/${abandonedLease}/keepalive`)).status, 404);
 });
 
-test('writing a key with a TTL creates a private lease that can be renewed without rewriting the key', async t => {
+test('writing a key with a TTL creates a lease for that key alone, and renewing the lease keeps the key without rewriting it', async t => {
   const put = await request('PUT', '/v1/kv/brief?ttl=1.5', 'x');
   const lease = Number(put.body['lease']);
   const { body } = await request('GET', `/v1/leases/${lease}`);
@@ -121,7 +124,7 @@ test('leases are listed in ID order, beginning at the ID in the "start" paramete
   t.true(Number(body['next']) > first && Number(body['next']) <= second);
 });
 
-test('a transaction can grant a lease, revoke it and check that it is alive', async t => {
+test('POST /v1/txn can grant and revoke a lease, and can make a write conditional on the lease still existing', async t => {
   const transact = async (body: object) => (await request('POST', '/v1/txn', body)).body;
   // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   const grant = await transact({ then: [{ op: 'grant', ttlMs: 60_000 }] });

@@ -19,7 +19,7 @@ const listWaiters = async (lock: string): Promise<string[]> => {
 const waitUntilQueued = (lock: string, holder: string) =>
   until(`${holder} waits`, async () => (await listWaiters(lock)).includes(holder));
 
-test('waiters acquire the lock in FIFO order with increasing fencing tokens', async t => {
+test('clients waiting for a lock acquire it in arrival order, each with a higher fencing token than the previous holder', async t => {
   const first = await acquire('line', { holder: 'a' });
   const order: string[] = [];
   const tokens: number[] = [first.token];
@@ -45,7 +45,7 @@ test('waiters acquire the lock in FIFO order with increasing fencing tokens', as
   t.is(new Set(tokens).size, tokens.length);
 });
 
-test('a lock waiter that times out gets 409 and leaves the queue', async t => {
+test('a lock acquire request returns 409 and leaves the wait queue when the lock is still held after waitMs', async t => {
   const heldLock = await acquire('late', { holder: 'a' });
   const timedOutResponse = await ask('POST', '/v1/locks/late/acquire', {
     holder: 'b',
@@ -60,7 +60,7 @@ test('a lock waiter that times out gets 409 and leaves the queue', async t => {
   t.like((await ask('GET', '/v1/locks/late')).body, { held: false });
 });
 
-test('a lock waiter stays in the queue for longer than its TTL', async t => {
+test('a client waiting for a lock stays in the wait queue even when the wait lasts longer than the lock TTL it requested', async t => {
   const heldLock = await acquire('patient', { holder: 'a' });
   const pendingAcquire = acquire('patient', { holder: 'b', ttl: 0.5, waitMs: 30_000 });
   await waitUntilQueued('patient', 'b');
@@ -73,7 +73,7 @@ test('a lock waiter stays in the queue for longer than its TTL', async t => {
   t.true((await pendingAcquire).token > heldLock.token);
 });
 
-test('a lock waiter that disconnects leaves the queue', async t => {
+test('a client that disconnects while waiting for a lock is removed from the wait queue, so the next client gets the lock', async t => {
   const heldLock = await acquire('hung-up', { holder: 'a' });
   const controller = new AbortController();
   const pendingRequest = fetch(`${getCluster().url}/v1/locks/hung-up/acquire`, {
@@ -92,14 +92,14 @@ test('a lock waiter that disconnects leaves the queue', async t => {
   t.true((await next).token > heldLock.token);
 });
 
-test('an expired lock passes to the next waiter', async t => {
+test("when a lock's TTL expires, the next waiting client acquires the lock with a higher fencing token", async t => {
   const expiringLock = await acquire('silent', { holder: 'a', ttl: 1 });
   const next = await acquire('silent', { holder: 'b', waitMs: 30_000 });
   t.true(next.token > expiringLock.token);
   t.like((await ask('GET', '/v1/locks/silent')).body, { holder: 'b', waiting: 0, waiters: [] });
 });
 
-test('held locks are listed in name order', async t => {
+test('GET /v1/locks lists held locks sorted by name, paginated with the start and limit parameters', async t => {
   for (const name of ['list-b', 'list-a', 'list-c']) await acquire(name, { holder: 'me' });
   const { body } = await ask('GET', '/v1/locks?start=list-a&limit=2');
   t.like(body, {
@@ -111,7 +111,7 @@ test('held locks are listed in name order', async t => {
   });
 });
 
-test('two lock requests from one holder share a queue position, which is kept if one of them times out', async t => {
+test('two lock acquire requests with the same holder name share one wait queue entry, which remains when one of them times out', async t => {
   const heldLock = await acquire('twice', { holder: 'a' });
   const first = acquire('twice', { holder: 'b', waitMs: 30_000 });
   await waitUntilQueued('twice', 'b');
@@ -122,7 +122,7 @@ test('two lock requests from one holder share a queue position, which is kept if
   t.true((await first).token > heldLock.token);
 });
 
-test('a lock waiter rejoins the queue when its private lease is revoked', async t => {
+test('a waiting lock acquire request rejoins the wait queue when the lease created automatically for it is revoked', async t => {
   const heldLock = await acquire('again', { holder: 'a' });
   const pendingAcquire = acquire('again', { holder: 'b', ttl: 1, waitMs: 30_000 });
   await waitUntilQueued('again', 'b');
@@ -137,7 +137,7 @@ test('a lock waiter rejoins the queue when its private lease is revoked', async 
   t.true((await pendingAcquire).token > heldLock.token);
 });
 
-test('retrying a timed-out acquire with its Idempotency-Key fails and suggests a new key', async t => {
+test('retrying a timed-out lock acquire request with the same Idempotency-Key returns 409 and advises using a new Idempotency-Key', async t => {
   const heldLock = await acquire('keyed', { holder: 'a' });
   const request = { holder: 'b', ttl: 1, waitMs: 300 };
   const attempt = () =>
@@ -151,7 +151,7 @@ test('retrying a timed-out acquire with its Idempotency-Key fails and suggests a
   await release('keyed', heldLock);
 });
 
-test('a lock waiter gets leaseNotFound when its lease expires', async t => {
+test('a waiting lock acquire request fails with 404 leaseNotFound when the lease that the client supplied expires', async t => {
   const heldLock = await acquire('ended', { holder: 'a' });
   const { lease } = (await ask('POST', '/v1/leases', { ttlMs: 1000 })).body;
   const request = { holder: 'b', lease, waitMs: 30_000 };

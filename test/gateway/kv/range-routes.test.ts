@@ -17,7 +17,7 @@ const joinKeys = ({ keys }: KeyPage): string => keys.map(({ key }) => key).join(
 const put = async (key: string, value: string): Promise<number> =>
   Number((await request('PUT', `/v1/kv/${key}`, value)).body['revision']);
 
-test('listing a key range supports counting, sorting and revision filters', async t => {
+test('GET /v1/kv can count the keys under a prefix, sort them by key, value, version or revision, and filter them by revision', async t => {
   const revisions: number[] = [];
   for (const [key, value] of ['c1', 'a3', 'd2', 'b4'].map(text => text.split(''))) {
     revisions.push(await put(`s/${key}`, value ?? ''));
@@ -49,7 +49,7 @@ test('deleting a key range returns the number of deleted keys and their previous
   t.is((await request('GET', '/v1/kv/s')).status, 200);
 });
 
-test('prev=true returns the value that a write replaced', async t => {
+test('PUT and DELETE on a key with prev=true return the previous value, or null if the key did not exist', async t => {
   t.is((await request('PUT', '/v1/kv/prev?prev=true', 'x')).body['prev'], null);
   t.like((await request('PUT', '/v1/kv/prev?prev=true', 'y')).body, {
     prev: { value: 'x', version: 1 },
@@ -60,26 +60,29 @@ test('prev=true returns the value that a write replaced', async t => {
   t.is((await request('DELETE', '/v1/kv/prev?prev=true')).body['prev'], null);
 });
 
-test.serial('reading a compacted revision returns 410 with the oldest available one', async t => {
-  const oldRevision = await put('past', '1');
-  await put('past/2', '1');
-  const { cursor } = await list('prefix=past&limit=1');
-  const retainedRevision = await put('past', '2');
-  const { body } = await request('POST', '/v1/kv/compact', { revision: retainedRevision });
-  t.like(body, { oldest_revision: retainedRevision });
-  t.is((await request('GET', `/v1/kv/past?revision=${retainedRevision}`)).body['text'], '2');
-  const compacted = await request('GET', `/v1/kv/past?revision=${oldRevision}`);
-  t.is(compacted.status, 410);
-  t.regex(String(compacted.body['detail']), new RegExp(`the oldest is ${retainedRevision}$`));
-  t.is(compacted.body['oldest_revision'], retainedRevision);
-  for (const query of [`revision=${oldRevision}`, `prefix=past&cursor=${cursor}`]) {
-    const listed = await request('GET', `/v1/kv?${query}`);
-    t.like(listed.body, { status: 410, code: 'forgotten', oldest_revision: retainedRevision });
-  }
-  t.is((await list('')).oldest_revision, retainedRevision);
-  const futureCompaction = await request('POST', '/v1/kv/compact', { revision: 999_999 });
-  t.like(futureCompaction.body, { status: 400, code: 'futureRevision' });
-});
+test.serial(
+  'reading keys at a revision removed by history compaction returns 410 and states the oldest revision still available',
+  async t => {
+    const oldRevision = await put('past', '1');
+    await put('past/2', '1');
+    const { cursor } = await list('prefix=past&limit=1');
+    const retainedRevision = await put('past', '2');
+    const { body } = await request('POST', '/v1/kv/compact', { revision: retainedRevision });
+    t.like(body, { oldest_revision: retainedRevision });
+    t.is((await request('GET', `/v1/kv/past?revision=${retainedRevision}`)).body['text'], '2');
+    const compacted = await request('GET', `/v1/kv/past?revision=${oldRevision}`);
+    t.is(compacted.status, 410);
+    t.regex(String(compacted.body['detail']), new RegExp(`the oldest is ${retainedRevision}$`));
+    t.is(compacted.body['oldest_revision'], retainedRevision);
+    for (const query of [`revision=${oldRevision}`, `prefix=past&cursor=${cursor}`]) {
+      const listed = await request('GET', `/v1/kv?${query}`);
+      t.like(listed.body, { status: 410, code: 'forgotten', oldest_revision: retainedRevision });
+    }
+    t.is((await list('')).oldest_revision, retainedRevision);
+    const futureCompaction = await request('POST', '/v1/kv/compact', { revision: 999_999 });
+    t.like(futureCompaction.body, { status: 400, code: 'futureRevision' });
+  },
+);
 
 test('the keys written by a transaction share one revision, distinct from the log index', async t => {
   // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
@@ -98,21 +101,24 @@ test('the keys written by a transaction share one revision, distinct from the lo
 });
 
 // Serial, because this test reads all new journal entries and other tests append some too.
-test.serial('journal entries in a transaction keep their exact bytes', async t => {
-  const entryJson = '{"big":12345678901234567890, "x" : 1e400 , "a":1,"a":2,"ü":"\\u00fc"}';
-  const body =
-    '{"else":[{"op":"put_all","entries":[{"not":1}]}],' +
-    `"th\\u0065n" : [ {"op":"get","key":"a]}"}, {"entries":[{}],"op":"put_all","entries":[ ${entryJson} ,{"b":2}] } ,` +
-    '{"op":"put_all","entries":[{"c":3}]}]}';
-  const before = (await getCluster().entries()).length;
-  const response = await getCluster().send('POST', '/v1/txn', body);
-  t.is(response.status, 200, response.body);
-  const text = await (await fetch(`${getCluster().url}/v1/entries?from=${before + 1}`)).text();
-  const written = [...text.matchAll(/"data":(\{.*?\})\}/g)].map(([, data]) => data);
-  t.deepEqual(written, [entryJson, '{"b":2}', '{"c":3}']);
-});
+test.serial(
+  'POST /v1/txn stores the JSON objects of a put_all operation byte for byte, including whitespace and duplicate keys',
+  async t => {
+    const entryJson = '{"big":12345678901234567890, "x" : 1e400 , "a":1,"a":2,"ü":"\\u00fc"}';
+    const body =
+      '{"else":[{"op":"put_all","entries":[{"not":1}]}],' +
+      `"th\\u0065n" : [ {"op":"get","key":"a]}"}, {"entries":[{}],"op":"put_all","entries":[ ${entryJson} ,{"b":2}] } ,` +
+      '{"op":"put_all","entries":[{"c":3}]}]}';
+    const before = (await getCluster().entries()).length;
+    const response = await getCluster().send('POST', '/v1/txn', body);
+    t.is(response.status, 200, response.body);
+    const text = await (await fetch(`${getCluster().url}/v1/entries?from=${before + 1}`)).text();
+    const written = [...text.matchAll(/"data":(\{.*?\})\}/g)].map(([, data]) => data);
+    t.deepEqual(written, [entryJson, '{"b":2}', '{"c":3}']);
+  },
+);
 
-test('a transaction can compare, read and delete key ranges', async t => {
+test('POST /v1/txn accepts a key prefix or range in place of a single key in comparisons, reads and deletes', async t => {
   const transact = async (body: object) => (await request('POST', '/v1/txn', body)).body;
   const prefixRange = { prefix: 't/' };
   const rangeIsEmpty = { ...prefixRange, exists: false };
@@ -138,7 +144,7 @@ test('a transaction can compare, read and delete key ranges', async t => {
   });
 });
 
-test('a transaction can acquire, renew and release a lock', async t => {
+test("POST /v1/txn can acquire, renew and release a lock, and rejects the lock's fencing token after the release", async t => {
   const transact = async (body: object) => (await request('POST', '/v1/txn', body)).body;
   const [lock, holder] = ['of-txn', 'me'];
   // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
@@ -161,7 +167,7 @@ test('a transaction can acquire, renew and release a lock', async t => {
   t.regex(String(stale['detail']), /^operation 1 /);
 });
 
-test('a local read with minIndex sees the write at that index', async t => {
+test('a key read with consistency=local returns the value just written when minIndex is set to the log index of that write', async t => {
   for (let count = 0; count < 20; count += 1) {
     const put = await request('PUT', '/v1/kv/seen', String(count));
     const index = put.headers.get('x-raft-index');
@@ -171,7 +177,7 @@ test('a local read with minIndex sees the write at that index', async t => {
   }
 });
 
-test('a read with an unreachable minIndex returns tooStale with the applied index', async t => {
+test("a key read returns 503 tooStale at every consistency level when minIndex is far beyond the server's applied log index", async t => {
   const put = await request('PUT', '/v1/kv/ahead', 'x');
   const index = Number(put.headers.get('x-raft-index'));
   const levels = ['lease', 'quorum', 'local', 'local&server=n0', 'bounded&maxStalenessMs=60000'];

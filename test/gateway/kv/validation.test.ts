@@ -9,7 +9,7 @@ const encodeCursor = (value: unknown): string =>
   Buffer.from(JSON.stringify(value)).toString('base64url');
 const transact = (body: object) => request('POST', '/v1/txn', body);
 
-test('listing keys with a forged pagination cursor is rejected', async t => {
+test('GET /v1/kv and GET /v1/leases/:id return 400 for a pagination cursor that is malformed, too long or names a reserved key', async t => {
   await request('PUT', '/v1/kv/cursor', 'x');
   await request('POST', '/v1/locks/cursor/acquire', { holder: 'me', ttl: 60 });
   const { body } = await request('POST', '/v1/leases', { ttlMs: 60_000 });
@@ -24,7 +24,7 @@ test('listing keys with a forged pagination cursor is rejected', async t => {
   }
 });
 
-test('a content type that is invalid in an HTTP header is rejected', async t => {
+test("a key write is rejected when the value's content type is empty, too long or has characters not allowed in an HTTP header", async t => {
   for (const type of ['a\r\nX-Evil: 1', '語', 'x'.repeat(257), '']) {
     const put = { op: 'put', key: 'typed', value: 'x', type };
     // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
@@ -37,7 +37,7 @@ test('a content type that is invalid in an HTTP header is rejected', async t => 
   t.like((await request('PUT', '/v1/kv/typed', 'x', long)).body, { status: 415 });
 });
 
-test('a value with an unpaired surrogate is rejected', async t => {
+test('POST /v1/txn returns 422 when a value to write or compare contains an unpaired UTF-16 surrogate', async t => {
   const malformed = { key: 'half', value: '\ud800' };
   // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
   const put = await transact({ then: [{ op: 'put', ...malformed }] });
@@ -46,7 +46,7 @@ test('a value with an unpaired surrogate is rejected', async t => {
   t.is((await transact({ compare: [malformed] })).status, 422);
 });
 
-test('a transaction rejects a range whose end is before its start', async t => {
+test('POST /v1/txn returns 422 when the end key of a key range sorts before its start key', async t => {
   const range = { start: 'b', end: 'a' };
   const bodies = [
     { compare: [{ ...range, exists: true }] },
@@ -62,20 +62,20 @@ test('a transaction rejects a range whose end is before its start', async t => {
   }
 });
 
-test('a keep-alive request accepts 1,000 lease IDs of maximum length', async t => {
+test('POST /v1/leases/keepalive accepts 1,000 lease IDs of 16 digits each without exceeding its body size limit', async t => {
   const leases = Array.from({ length: 1000 }, (_, index) => Number.MAX_SAFE_INTEGER - index);
   const { status, body } = await request('POST', '/v1/leases/keepalive', { leases });
   t.is(status, 200);
   t.is((body['leases'] as unknown[]).length, 1000);
 });
 
-test('a 413 from a route with a fixed body limit does not suggest raising bodyMaxBytes', async t => {
+test('the 413 error for an oversized POST /v1/leases body does not suggest raising bodyMaxBytes, which does not apply to that route', async t => {
   const { body } = await request('POST', '/v1/leases', { ttlMs: 1, more: 'x'.repeat(20_000) });
   t.like(body, { status: 413, code: 'tooLarge' });
   t.notRegex(String(body['hint']), /bodyMaxBytes/);
 });
 
-test('HEAD on an event stream returns the headers and ends', async t => {
+test('a HEAD request to a key or lock watch route returns the text/event-stream headers and ends instead of streaming', async t => {
   for (const path of ['/v1/watch?from=1', '/v1/locks/any/watch']) {
     const response = await request('HEAD', path);
     t.is(response.status, 200);
@@ -83,7 +83,7 @@ test('HEAD on an event stream returns the headers and ends', async t => {
   }
 });
 
-test('a TTL over 100 years is rejected with an error that states the maximum', async t => {
+test('writing a key with a TTL over 100 years returns 400 with an error that states the maximum TTL', async t => {
   const { body } = await request('PUT', '/v1/kv/long?ttl=99999999999', 'x');
   t.like(body, { status: 400, code: 'badParameter' });
   t.regex(String(body['detail']), /at most 3153600000/);

@@ -42,7 +42,7 @@ test('a watch can start at a past revision set by the "after" or "from" paramete
   }
 });
 
-test('a watch filters by event type, key, prefix or range', async t => {
+test('GET /v1/watch sends only the changes that match the requested event type, key, key prefix or key range', async t => {
   const [first = 0] = await makeChanges('one/');
   const after = `after=${first - 1}`;
   const cases: readonly (readonly [string, string])[] = [
@@ -59,7 +59,7 @@ test('a watch filters by event type, key, prefix or range', async t => {
   }
 });
 
-test('a watch with prev=true includes the previous values', async t => {
+test("GET /v1/watch with prev=true includes the key's previous value in each put and delete event", async t => {
   const [first = 0] = await makeChanges('before/');
   const reader = watch(t, `prefix=before/&prev=true&after=${first - 1}`);
   await until('all events arrive', () => reader.ofType('delete').length > 0);
@@ -69,7 +69,7 @@ test('a watch with prev=true includes the previous values', async t => {
   t.deepEqual(previousValues, [null, '1', '3']);
 });
 
-test('an idle watch with progress=true sends periodic progress events', async t => {
+test('GET /v1/watch with progress=true periodically reports the current revision while no watched key changes', async t => {
   await makeChanges('quiet/');
   const [first = 0] = await makeChanges('else/');
   const reader = watch(t, `prefix=quiet/&progress=true&after=${first - 1}`);
@@ -95,7 +95,7 @@ test.serial(
   },
 );
 
-test('a lock watch reports the current holder and each later one', async t => {
+test('GET /v1/locks/:name/watch sends the current state of the lock, then an event for each new holder', async t => {
   const url = `${getCluster().url}/v1/locks/office/watch`;
   const reader = new EventReader(url);
   t.teardown(() => reader.close());

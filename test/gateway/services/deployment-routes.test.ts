@@ -51,7 +51,7 @@ function reportAllHealthy({ log }: InMemoryGateway): void {
 const json = { 'content-type': 'application/json' };
 const yaml = { 'content-type': 'application/yaml' };
 
-test('a deployment is placed on the least loaded nodes, and deploying the same file again changes nothing', async t => {
+test('POST /v1/deployments places service instances on the least loaded nodes, and posting the same file again changes nothing', async t => {
   const app = appWithNodes();
   const desired = shopFile({ deploy: { replicas: 2 }, expose: [8080] });
   const planned = await app.post('/v1/deployments?plan=true', desired);
@@ -85,7 +85,7 @@ test('a deployment is placed on the least loaded nodes, and deploying the same f
   );
 });
 
-test('the API scales, migrates, restarts and removes services, and drains nodes', async t => {
+test('the HTTP API can migrate a healthy service instance, drain a node, and scale, restart, roll back and delete a deployment', async t => {
   const app = appWithNodes();
   const [placed = { instance: '', node: '' }] = getInstances(
     await app.post('/v1/deployments', shopFile()),
@@ -119,7 +119,7 @@ test('the API scales, migrates, restarts and removes services, and drains nodes'
   t.is((await app.post('/v1/deployments/shop/restart')).status, 404);
 });
 
-test('a deployment plan covers the whole rollout and lists the instances to stop', async t => {
+test('a dry run with POST /v1/deployments?plan=true lists every service instance that the update would replace or stop', async t => {
   const app = appWithNodes();
   const composeFile = (service: string, command: readonly string[], replicas: number) => ({
     ...shopFile(),
@@ -150,7 +150,7 @@ test('a deployment plan covers the whole rollout and lists the instances to stop
 });
 const order = 'stop-first';
 
-test('a deployment is rejected with an explanation when no server has the runtime driver it needs', async t => {
+test('POST /v1/deployments rejects a Docker service with 409 and the reason when no server has a working container engine', async t => {
   const app = new InMemoryGateway();
   const driverNotes = [{ driver: 'docker', note: 'no container engine answers' }];
   const reports = nodes.map(node => ({ ...node, standing: { ...node.standing, driverNotes } }));
@@ -164,7 +164,7 @@ test('a deployment is rejected with an explanation when no server has the runtim
   t.deepEqual(drivers, { docker: { usable: false, note: 'no container engine answers' } });
 });
 
-test('an invalid Compose file gets a descriptive error and changes nothing', async t => {
+test('POST /v1/deployments rejects an invalid Compose file with a descriptive error and creates no deployment', async t => {
   const app = appWithNodes();
   for (const [body, problem] of badDocuments) {
     const response = await app.post('/v1/deployments', body, yaml);
@@ -183,7 +183,7 @@ test('an invalid Compose file gets a descriptive error and changes nothing', asy
   t.deepEqual(app.errors, []);
 });
 
-test('PATCH changes only the given placement settings', async t => {
+test('PATCH /v1/placement changes only the service scheduler settings in the body and rejects invalid ones', async t => {
   const app = appWithNodes();
   const { body: before } = await app.get('/v1/placement');
   t.like(before, { fenceMs: 5000, graceMs: 8000, weights: { same: 25 } });
@@ -223,7 +223,7 @@ test('only one deployment can publish a given port, and the API lists the nodes 
   ]);
 });
 
-test('a deployment takes its name from the YAML file, or else from the name parameter', async t => {
+test('POST /v1/deployments takes the deployment name from the Compose file, and from the "name" query parameter if the file has none', async t => {
   const app = appWithNodes();
   const text = 'ServiceType: Process\n\nversion: 3\nservices:\n  web:\n    command: node web.js\n';
   const namedByQuery = await app.post('/v1/deployments?name=mine', text, yaml);

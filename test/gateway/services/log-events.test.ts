@@ -20,7 +20,7 @@ test('an idle service log stream sends SSE keep-alive comments until the reader 
   await until('the source is closed', () => source.destroyed);
 });
 
-test('a service log stream finishes with an "end" event when the caller loses access', async t => {
+test('a service log stream finishes with an "end" event with the code "unauthenticated" when the client\'s token is revoked', async t => {
   const text = new PassThrough();
   const events = toLogEvents(text);
   text.destroy(new ClusterError('unauthenticated', 'revoked'));

@@ -50,7 +50,7 @@ async function openListener(t: ExecutionContext, receiveTimeoutMs = 10_000, toke
   return { door: listener, dial, send, received };
 }
 
-test('a Compose file sent over TCP ends at a half-close, a "..." line or an idle timeout', async t => {
+test('the TCP deployment listener treats a Compose file as complete when the client half-closes, sends a "..." line or goes idle', async t => {
   const { dial, send, received } = await openListener(t);
   t.is(await send(validFile), 'accepted shop\n');
   const withMarker = await dial();
@@ -89,7 +89,7 @@ test('a TCP listener that requires a token rejects Compose files that do not sta
   t.is(received.length, 2);
 });
 
-test('clients that disconnect or never read do not block other clients', async t => {
+test('the TCP deployment listener still accepts Compose files after other clients reset their connection, stay idle or stop reading', async t => {
   const { door: listener, dial, send } = await openListener(t);
   const disconnected = await dial();
   disconnected.write('services:');

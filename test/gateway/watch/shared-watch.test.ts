@@ -158,7 +158,7 @@ const createSharedWatch = (
   onClose = (): void => undefined,
 ): SharedWatch<'keys'> => new SharedWatch({ open: cluster.open, subject, after, onClose });
 
-test('every reader of a shared watch gets each change after its start revision exactly once, in order', async t => {
+test("SharedWatch delivers each key change after a subscriber's start revision exactly once and in order, whenever it subscribes", async t => {
   const cluster = new FakeCluster();
   cluster.advance(20);
   const watch = createSharedWatch(cluster, 20);
@@ -185,7 +185,7 @@ test('every reader of a shared watch gets each change after its start revision e
   t.is(watch.upstreamCount, 1);
 });
 
-test("a watch event's SSE ID is the last revision whose changes were all delivered", async t => {
+test('SharedWatch sets the ID of each server-sent event to the latest revision whose key changes have all been sent', async t => {
   const cluster = new FakeCluster();
   const watch = createSharedWatch(cluster, 0);
   const reader = new Reader(0);
@@ -202,7 +202,7 @@ test('resuming a watch partway through a batch of changes delivers exactly the r
   t.is(checkWatchEvents(), undefined);
 });
 
-test('a shared watch closes its upstream watch on the cluster when the last reader leaves', async t => {
+test('SharedWatch closes its watch on the cluster when its last subscriber leaves', async t => {
   const cluster = new FakeCluster();
   let isClosed = false;
   const watch = createSharedWatch(cluster, 0, () => {
@@ -218,7 +218,7 @@ test('a shared watch closes its upstream watch on the cluster when the last read
   t.is(cluster.watchCount, 0);
 });
 
-test('readers of a shared watch reuse the same encoded events, and its replay buffer is bounded', async t => {
+test('SharedWatch encodes each event once for all subscribers and opens an extra cluster watch only for changes it no longer buffers', async t => {
   const cluster = new FakeCluster(100_000);
   const watch = createSharedWatch(cluster, 0);
   const readers = Array.from({ length: 200 }, () => new Reader(0));
@@ -244,7 +244,7 @@ test('readers of a shared watch reuse the same encoded events, and its replay bu
   await until('the reader catches up', () => laggingReader.seen === 120);
 });
 
-test('a stalled reader of a shared watch is disconnected without delaying other readers', async t => {
+test('SharedWatch disconnects a subscriber that stops reading, while another subscriber keeps receiving changes', async t => {
   const cluster = new FakeCluster(200_000);
   const watch = createSharedWatch(cluster, 0);
   const stalledReader = new Reader(0);
@@ -262,7 +262,7 @@ test('a stalled reader of a shared watch is disconnected without delaying other 
   t.true(stalledReader.backlogBytes < 8 * 1024 * 1024, `${stalledReader.backlogBytes} bytes`);
 });
 
-test('a slow watch reader applies backpressure to the stream that replays past changes to it', async t => {
+test('SharedWatch pauses the replay of past changes for a slow subscriber, so its unsent data stays bounded and no change is lost', async t => {
   const cluster = new FakeCluster(200_000);
   cluster.advance(300);
   const watch = createSharedWatch(cluster, 300);
@@ -279,7 +279,7 @@ test('a slow watch reader applies backpressure to the stream that replays past c
   t.deepEqual(slowReader.revisions, expectedRevisions(0, 300));
 });
 
-test('a watch reader is not disconnected as too slow when it receives a burst of buffered events after catching up', async t => {
+test('SharedWatch does not disconnect a subscriber as too slow when catching up from an old revision ends in a burst of buffered events', async t => {
   const cluster = new FakeCluster(200_000);
   cluster.advance(300);
   const watch = createSharedWatch(cluster, 250);
@@ -298,7 +298,7 @@ test('a watch reader is not disconnected as too slow when it receives a burst of
   t.deepEqual(resumedReader.revisions, expectedRevisions(0, 300));
 });
 
-test('an error in the upstream watch ends the event stream of every reader', async t => {
+test("SharedWatch ends every subscriber's event stream with the error code when its watch on the cluster fails", async t => {
   let end: ((error: ClusterError) => void) | undefined;
   const noop = (): void => undefined;
   let isClosed = false;

@@ -20,7 +20,7 @@ const leaseMs = 3000;
 
 for (const transport of ['http', 'grpc']) {
   test.serial(
-    `jobs run over ${transport} with a token for one queue, until it is revoked`,
+    `over ${transport}, an access token for one queue lets the SDK add and run jobs on that queue only, until the token is revoked`,
     async t => {
       const { folder, url, security } = gateway.cluster;
       const cluster = transport === 'http' ? url : connect({ config: join(folder, 'client.json') });
@@ -60,7 +60,7 @@ for (const transport of ['http', 'grpc']) {
   );
 }
 
-test('wrong credentials for a gateway fail with their cause and never quote the token', async t => {
+test('Queue.add() explains a missing or malformed token, an untrusted CA or a plaintext URL in its error without revealing the token', async t => {
   const { url, security } = gateway.cluster;
   const { adminToken: token, ca } = security;
   const plainUrl = url.replace('https', 'http');

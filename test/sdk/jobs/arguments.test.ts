@@ -12,7 +12,7 @@ function testRejected(
   code: string,
   list: (url: string, queue: Queue) => InvalidCalls,
 ): void {
-  test(`${title} are rejected with ${code} before any request`, t =>
+  test(`the jobs SDK rejects ${title} with the error code ${code} before sending any request`, t =>
     withMockGateway(
       (_, response) => response.writeHead(400).end('unexpected request'),
       async url => {
@@ -41,16 +41,20 @@ testRejected('invalid constructor arguments', 'invalidArgument', url => [
   [() => new JobEnded(untyped('timeout')), /timedOut/],
 ]);
 
-testRejected('invalid job IDs and waits', 'invalidArgument', (_, queue) => [
-  ...(['get', 'finished', 'cancel', 'retry', 'promote'] as const).flatMap(method =>
-    [undefined, '', '.', '..', { id: 'a' }].map(
-      id => [() => queue[method](untyped(id)), /job ID/] as const,
+testRejected(
+  'invalid job IDs and invalid timeout options of Queue.finished()',
+  'invalidArgument',
+  (_, queue) => [
+    ...(['get', 'finished', 'cancel', 'retry', 'promote'] as const).flatMap(method =>
+      [undefined, '', '.', '..', { id: 'a' }].map(
+        id => [() => queue[method](untyped(id)), /job ID/] as const,
+      ),
     ),
-  ),
-  [() => queue.finished('a', untyped(1000)), /waitMs/],
-  [() => queue.finished('a', untyped({ timeout: 1 })), /waitMs/],
-  [() => queue.finished('a', { waitMs: Number.NaN }), /milliseconds/],
-]);
+    [() => queue.finished('a', untyped(1000)), /waitMs/],
+    [() => queue.finished('a', untyped({ timeout: 1 })), /waitMs/],
+    [() => queue.finished('a', { waitMs: Number.NaN }), /milliseconds/],
+  ],
+);
 
 testRejected('invalid job options and queue settings', 'wrongShape', (url, queue) => [
   [() => new Worker(url, untyped(undefined), handler), /"queues"/],

@@ -8,7 +8,7 @@ import { type LeaseLoss, LeaseRenewer } from '../../../src/sdk/jobs/lease-renewe
 
 /* Worker behaviour when the cluster is partly or completely unreachable. */
 
-test('a partitioned worker reports its job as lost after 80% of the lease', async t => {
+test("a worker that cannot reach the cluster to renew a job's lease treats the job as lost after 80% of the lease duration", async t => {
   const never = new Promise<never>(() => undefined);
   const backend = { settle: () => never, standings: () => never } as unknown as JobBackend;
   const leaseMs = 2500;
@@ -22,7 +22,7 @@ test('a partitioned worker reports its job as lost after 80% of the lease', asyn
   t.true(performance.now() - beganAt >= 0.8 * leaseMs - 1);
 });
 
-test('reporting a job’s outcome is retried after a proxy error or a connection limit error', async t => {
+test('HttpBackend retries the request that completes a job after a 502 from a proxy or a 503 tooManyConnections from the gateway', async t => {
   const settled = { jobs: [{ accepted: true, cancelled: false }] };
   const problem = { code: 'tooManyConnections', detail: 'too many' };
   const responses = [

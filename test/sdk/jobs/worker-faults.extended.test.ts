@@ -48,7 +48,7 @@ function testBackends(
 }
 
 testBackends(
-  'a job with maxAttempts 1 runs only once when closing the worker interrupts it',
+  'a job with maxAttempts 1 fails permanently and is not run by another worker when Worker.close() interrupts its handler',
   async (t, { queue, work }) => {
     let runs = 0;
     const handler = () => (++runs === 1 ? hang() : 'again');
@@ -66,7 +66,7 @@ testBackends(
 );
 
 testBackends(
-  'a job completes or fails whatever value its handler returns or throws',
+  'a worker records a job as completed or failed even when the handler returns or throws an odd value, such as a circular object',
   async (t, { queue, work }) => {
     const circular: { self?: unknown } = {};
     circular.self = circular;
@@ -109,7 +109,7 @@ testBackends(
 );
 
 testBackends(
-  'a hung job handler is reported, and its concurrency slot is freed',
+  'a worker emits "stuck" and moves on to the next job when a handler keeps running after its job timed out or was cancelled',
   async (t, { queue, work }) => {
     const worker = work(async ({ id, type }) => {
       if (type === 'cancelled') await queue.cancel(id);
@@ -126,7 +126,7 @@ testBackends(
 );
 
 test.serial(
-  'a worker keeps a long-running job when its lease renewal thread dies and is replaced',
+  'when the thread that renews job leases dies, the worker starts a new one and the running job still completes',
   async t => {
     const threads: Thread[] = [];
     const record = (thread: Thread): number => threads.push(thread);
@@ -151,7 +151,7 @@ test.serial(
 );
 
 test.serial(
-  'finished(), get() and close() respect their timeouts while the server is suspended',
+  'Queue.finished(), Queue.get() and Worker.close() time out instead of hanging while the server process is paused with SIGSTOP',
   async t => {
     let runningCount = 0;
     const backends = await Promise.all(
@@ -207,7 +207,7 @@ test('worker --exec survives huge output and a hung command, and runs a job at m
     t.like(await queue.get(id), { state: 'dead', attempt: 1 });
 });
 
-test('a missing, empty or misspelled selector never selects all jobs', async t => {
+test('job routes and CLI commands reject a missing, empty or misspelled queue filter or job ID instead of acting on all jobs', async t => {
   const queue = new Queue(getCluster().url, 'kept');
   const { id } = await queue.add('a', 1);
   for (const selector of [{}, { queue: '' }, { queue: null }, { queue: 'kept', typ: 'b' }]) {
@@ -233,14 +233,14 @@ test('a missing, empty or misspelled selector never selects all jobs', async t =
   t.like(await queue.get(id), { state: 'ready', attempt: 0 });
 });
 
-test('the bench command fails when the gateway never responds', t =>
+test('the bench command exits with code 1 and reports "no response" when the gateway never responds', t =>
   withMockGateway(hang, async url => {
     const { code, text } = await run('bench', '--url', url);
     t.is(code, 1);
     t.regex(text, /no response/);
   }));
 
-test('a service log stream ends with a notice when the node agent stops responding', t =>
+test('readLogs ends a service\'s log output with an "incomplete" notice when the node sending the logs stops responding', t =>
   withMockGateway(
     (_, response) => response.write('{"instance":"a","line":"first"}\n'),
     async url => {

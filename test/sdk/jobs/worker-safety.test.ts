@@ -9,7 +9,7 @@ for (const { title, run } of workerSafetyCases)
   test(title, t => t.notThrowsAsync(async () => run()));
 
 for (const stall of ['headers', 'body']) {
-  test(`every Queue call times out when the gateway stalls in the ${stall}`, t =>
+  test(`Queue reads and writes time out when the gateway never finishes sending the response ${stall}`, t =>
     withMockGateway(
       (_, response) => stall === 'body' && response.write('{'),
       async url => {
@@ -25,7 +25,7 @@ for (const stall of ['headers', 'body']) {
     ));
 }
 
-test('an event stream that goes silent is reported and resumed after its last event', async t => {
+test('HttpEvents reports an error and reconnects with Last-Event-ID when the job event stream sends nothing for idleTimeoutMs', async t => {
   let resumedAfter: unknown;
   await withMockGateway(
     (request, response) => {

@@ -44,7 +44,10 @@ class QueueFixture {
   }
 }
 
-/** Runs a test against both backends, each with its own queue. */
+/**
+ * Runs a test against both backends, each with its own queue. The title is part of the queue name,
+ * so it must be at most 98 bytes long and contain no slash.
+ */
 function testBackends(
   title: string,
   run: (t: ExecutionContext, fixture: QueueFixture) => Promise<void>,
@@ -59,20 +62,23 @@ function testBackends(
   );
 }
 
-testBackends('the return value of a handler is the job result', async (t, fixture) => {
-  const { queue } = fixture;
-  fixture.work(async (job, { progress }) => {
-    await progress({ half: job.attempt });
-    return `sent to ${(job.data as { to: string }).to}`;
-  });
-  const { id } = await queue.add('welcome', { to: 'ada' });
-  const done = await queue.finished(id);
-  t.like(done, { state: 'done', result: 'sent to ada', progress: { half: 1 }, type: 'welcome' });
-  t.like(await queue.describe(), { queue: queue.name, jobs: { done: 1 } });
-});
+testBackends(
+  'Queue.finished() returns the job with the result and progress that its handler produced',
+  async (t, fixture) => {
+    const { queue } = fixture;
+    fixture.work(async (job, { progress }) => {
+      await progress({ half: job.attempt });
+      return `sent to ${(job.data as { to: string }).to}`;
+    });
+    const { id } = await queue.add('welcome', { to: 'ada' });
+    const done = await queue.finished(id);
+    t.like(done, { state: 'done', result: 'sent to ada', progress: { half: 1 }, type: 'welcome' });
+    t.like(await queue.describe(), { queue: queue.name, jobs: { done: 1 } });
+  },
+);
 
 testBackends(
-  'the error that a job handler throws determines whether and when the job is retried',
+  'a job is retried if its handler throws RetryError, but not if it throws UnrecoverableError',
   async (t, fixture) => {
     const { queue } = fixture;
     fixture.work(job => {
@@ -94,24 +100,27 @@ testBackends(
   },
 );
 
-testBackends('cancelling a job aborts the signal of its handler', async (t, fixture) => {
-  const { queue } = fixture;
-  const worker = fixture.work(async (_, { signal }) => {
-    await wait(60_000, undefined, { signal });
-  });
-  const { id } = await queue.add('long', 1);
-  // Poll, because the event stream may have connected after the job was claimed.
-  while ((await queue.get(id))?.state !== 'claimed') await wait(20);
-  const cancelled = once(fixture.events, 'cancelled');
-  const ended = once(worker, 'ended');
-  await queue.cancel(id);
-  const [, reason] = (await ended) as [unknown, JobEnded];
-  t.is(reason.reason, 'cancelled');
-  t.like(((await cancelled) as object[])[0], { id, type: 'long' });
-});
+testBackends(
+  'Queue.cancel() on a running job aborts the AbortSignal passed to the job handler',
+  async (t, fixture) => {
+    const { queue } = fixture;
+    const worker = fixture.work(async (_, { signal }) => {
+      await wait(60_000, undefined, { signal });
+    });
+    const { id } = await queue.add('long', 1);
+    // Poll, because the event stream may have connected after the job was claimed.
+    while ((await queue.get(id))?.state !== 'claimed') await wait(20);
+    const cancelled = once(fixture.events, 'cancelled');
+    const ended = once(worker, 'ended');
+    await queue.cancel(id);
+    const [, reason] = (await ended) as [unknown, JobEnded];
+    t.is(reason.reason, 'cancelled');
+    t.like(((await cancelled) as object[])[0], { id, type: 'long' });
+  },
+);
 
 testBackends(
-  'a job keeps its lease while its handler blocks the event loop',
+  'a worker keeps renewing the lease on a job while the job handler blocks the event loop',
   async (t, fixture) => {
     const { queue } = fixture;
     const worker = fixture.work(() => {
@@ -125,41 +134,47 @@ testBackends(
   },
 );
 
-testBackends('closing a worker requeues its unfinished jobs', async (t, fixture) => {
-  const { queue } = fixture;
-  let onStart = (): void => undefined;
-  const running = new Promise<void>(resolve => {
-    onStart = resolve;
-  });
-  const first = fixture.work(async (_, { signal }) => {
-    onStart();
-    await once(signal, 'abort');
-  });
-  const { id } = await queue.add('long', 1, { maxAttempts: 2 });
-  await running;
-  await first.close({ graceMs: 10 });
-  t.like(await queue.get(id), { state: 'ready', attempt: 0 });
-  fixture.work(() => 'by another');
-  t.like(await queue.finished(id), { state: 'done', result: 'by another', attempt: 1 });
-});
-
-testBackends('RetryError accepts fractional, negative and NaN delays', async (t, fixture) => {
-  const delays = [Math.PI, -1, Number.NaN, 0];
-  const seen: number[] = [];
-  fixture.work(({ attempt }) => {
-    seen.push(attempt);
-    const delayMs = delays[attempt - 1];
-    if (delayMs !== undefined) throw new RetryError('not yet', { delayMs });
-    return 'at last';
-  });
-  const backoff = { kind: 'fixed', ms: 10 } as const;
-  const { id } = await fixture.queue.add('work', 1, { maxAttempts: 9, backoff });
-  t.like(await fixture.queue.finished(id), { state: 'done', result: 'at last' });
-  t.deepEqual(seen, [1, 2, 3, 4, 5]);
-});
+testBackends(
+  'Worker.close() returns a running job to the queue without counting the interrupted attempt',
+  async (t, fixture) => {
+    const { queue } = fixture;
+    let onStart = (): void => undefined;
+    const running = new Promise<void>(resolve => {
+      onStart = resolve;
+    });
+    const first = fixture.work(async (_, { signal }) => {
+      onStart();
+      await once(signal, 'abort');
+    });
+    const { id } = await queue.add('long', 1, { maxAttempts: 2 });
+    await running;
+    await first.close({ graceMs: 10 });
+    t.like(await queue.get(id), { state: 'ready', attempt: 0 });
+    fixture.work(() => 'by another');
+    t.like(await queue.finished(id), { state: 'done', result: 'by another', attempt: 1 });
+  },
+);
 
 testBackends(
-  'finished() resolves for 2000 jobs that are removed as soon as they complete',
+  'a job is retried when its handler throws RetryError with a fractional, negative or NaN delay',
+  async (t, fixture) => {
+    const delays = [Math.PI, -1, Number.NaN, 0];
+    const seen: number[] = [];
+    fixture.work(({ attempt }) => {
+      seen.push(attempt);
+      const delayMs = delays[attempt - 1];
+      if (delayMs !== undefined) throw new RetryError('not yet', { delayMs });
+      return 'at last';
+    });
+    const backoff = { kind: 'fixed', ms: 10 } as const;
+    const { id } = await fixture.queue.add('work', 1, { maxAttempts: 9, backoff });
+    t.like(await fixture.queue.finished(id), { state: 'done', result: 'at last' });
+    t.deepEqual(seen, [1, 2, 3, 4, 5]);
+  },
+);
+
+testBackends(
+  'Queue.finished() resolves for each of 2000 jobs even if the queue deletes jobs on completion',
   async (t, fixture) => {
     await fixture.queue.configure({ keep: { done: 0 } });
     const jobs = await fixture.queue.addBulk(

@@ -19,34 +19,37 @@ const waitForMetrics = (stats: Readonly<Record<string, number>>): Promise<unknow
     });
   });
 
-test.serial('GET /metrics reports the current number of keys, leases, locks, lock waiters and journal entries after writes and deletes', async t => {
-  await request('PUT', '/v1/kv/a', '1');
-  await request('PUT', '/v1/kv/b', '1');
-  const second = Number((await request('PUT', '/v1/kv/b', '2')).body['revision']);
-  await request('POST', '/put_all', [{ a: 1 }, { b: 2 }]);
-  const lease = (await request('POST', '/v1/leases', { ttlMs: 60_000 })).body['lease'];
-  const holder = { holder: 'me', lease };
-  const token = (await request('POST', '/v1/locks/door/acquire', holder)).body['token'];
-  const waiter = { holder: 'you', ttl: 60, waitMs: 60_000 };
-  const waiting = request('POST', '/v1/locks/door/acquire', waiter);
-  const held = { 'keys.locks': 1, 'journal.entries': 2, 'keys.keys': 2 };
-  await waitForMetrics({
-    ...held,
-    'leases.leases': 2,
-    'keys.waiters': 1,
-    'keys.oldest_revision': 0,
-  });
-  await until('the metric counts the waiter', async () =>
-    /^gossip_raft_lock_waiters 1$/m.test(await metrics()),
-  );
-  await request('POST', '/v1/kv/compact', { revision: second });
-  await request('POST', '/v1/locks/door/release', { token });
-  t.is((await waiting).status, 200);
-  await waitForMetrics({ ...held, 'keys.waiters': 0, 'keys.oldest_revision': second });
-  await request('DELETE', `/v1/leases/${lease}`);
-  await request('DELETE', '/v1/kv/a');
-  await waitForMetrics({ 'keys.keys': 1, 'leases.leases': 1 });
-});
+test.serial(
+  'GET /metrics reports the current number of keys, leases, locks, lock waiters and journal entries after writes and deletes',
+  async t => {
+    await request('PUT', '/v1/kv/a', '1');
+    await request('PUT', '/v1/kv/b', '1');
+    const second = Number((await request('PUT', '/v1/kv/b', '2')).body['revision']);
+    await request('POST', '/put_all', [{ a: 1 }, { b: 2 }]);
+    const lease = (await request('POST', '/v1/leases', { ttlMs: 60_000 })).body['lease'];
+    const holder = { holder: 'me', lease };
+    const token = (await request('POST', '/v1/locks/door/acquire', holder)).body['token'];
+    const waiter = { holder: 'you', ttl: 60, waitMs: 60_000 };
+    const waiting = request('POST', '/v1/locks/door/acquire', waiter);
+    const held = { 'keys.locks': 1, 'journal.entries': 2, 'keys.keys': 2 };
+    await waitForMetrics({
+      ...held,
+      'leases.leases': 2,
+      'keys.waiters': 1,
+      'keys.oldest_revision': 0,
+    });
+    await until('the metric counts the waiter', async () =>
+      /^gossip_raft_lock_waiters 1$/m.test(await metrics()),
+    );
+    await request('POST', '/v1/kv/compact', { revision: second });
+    await request('POST', '/v1/locks/door/release', { token });
+    t.is((await waiting).status, 200);
+    await waitForMetrics({ ...held, 'keys.waiters': 0, 'keys.oldest_revision': second });
+    await request('DELETE', `/v1/leases/${lease}`);
+    await request('DELETE', '/v1/kv/a');
+    await waitForMetrics({ 'keys.keys': 1, 'leases.leases': 1 });
+  },
+);
 
 test('docs/reference/metrics.md lists every gossip_raft_ metric that GET /metrics exports', async t => {
   const page = readFileSync('docs/reference/metrics.md', 'utf8');

@@ -205,23 +205,26 @@ const parameters: readonly InvalidCase[] = [
   ['GET', '/v1/watch', /Last-Event-ID is "last", expected/, { 'last-event-id': 'last' }],
 ];
 
-test.serial('the gateway rejects unknown, repeated, malformed or conflicting request parameters with a specific error and changes nothing', async t => {
-  for (const [method, path, detail, headers = {}] of parameters) {
-    const body = method === 'PUT' ? 'x' : undefined;
-    const response = await cluster.send(method, path, body, headers);
-    const problem = JSON.parse(response.body);
-    const label = `${method} ${path} ${JSON.stringify(headers)}: ${response.body}`;
-    t.true([400, 404].includes(response.status), label);
-    t.regex(problem.detail, detail, label);
-    t.is(problem.outcome, 'rejected', label);
-    t.true(problem.hint.length > 10, label);
-    // Zod's default messages must not reach the client.
-    t.notRegex(response.body, /Invalid input|Unrecognized|received|undefined|NaN,/, label);
-  }
-  t.true(parameters.length >= 60, `${parameters.length} cases`);
-  t.deepEqual(JSON.parse((await cluster.send('GET', '/v1/kv')).body).keys, []);
-  t.like(await cluster.view(), { members: [{ id: 'n0', leaving: false }] });
-});
+test.serial(
+  'the gateway rejects unknown, repeated, malformed or conflicting request parameters with a specific error and changes nothing',
+  async t => {
+    for (const [method, path, detail, headers = {}] of parameters) {
+      const body = method === 'PUT' ? 'x' : undefined;
+      const response = await cluster.send(method, path, body, headers);
+      const problem = JSON.parse(response.body);
+      const label = `${method} ${path} ${JSON.stringify(headers)}: ${response.body}`;
+      t.true([400, 404].includes(response.status), label);
+      t.regex(problem.detail, detail, label);
+      t.is(problem.outcome, 'rejected', label);
+      t.true(problem.hint.length > 10, label);
+      // Zod's default messages must not reach the client.
+      t.notRegex(response.body, /Invalid input|Unrecognized|received|undefined|NaN,/, label);
+    }
+    t.true(parameters.length >= 60, `${parameters.length} cases`);
+    t.deepEqual(JSON.parse((await cluster.send('GET', '/v1/kv')).body).keys, []);
+    t.like(await cluster.view(), { members: [{ id: 'n0', leaving: false }] });
+  },
+);
 
 type Body = readonly [method: string, path: string, body: unknown, detail: RegExp];
 
