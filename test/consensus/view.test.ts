@@ -42,7 +42,7 @@ test('describe() returns the server’s current state even before that state is 
   t.is(own?.fact.durable.index, 1 as never);
 });
 
-test('the server of a single-server cluster keeps publishing its gossip fact', t => {
+test('the only server in a cluster keeps updating its gossiped state although it has no peers', t => {
   const members = threeServers.members.slice(0, 1);
   const server = replica({ terms: [1], config: { ...threeServers, members } });
   const publishNote = (nowMs: number) => {
@@ -56,7 +56,7 @@ test('the server of a single-server cluster keeps publishing its gossip fact', t
   t.true((second?.sequence ?? 0) > (first?.sequence ?? 0));
 });
 
-test('a new cluster assumes that voters support a feature level until they report otherwise, but does not assume it of learners', t => {
+test('membersBelow lists members whose feature level is unknown, except for the voters of a newly created cluster', t => {
   const [own, voter] = threeServers.members;
   const joiner = { ...voter, id: nodeId('n3'), isVoter: false, directoryId: undefined };
   const members = [own, voter, joiner] as typeof threeServers.members;

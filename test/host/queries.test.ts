@@ -56,7 +56,7 @@ async function keepAlive({
   return 'refused' in reply ? reply.refused.reason : reply.answer;
 }
 
-test('a keep-alive reports a lease as expired only after the expiry is applied', async t => {
+test('leases.keepAlive reports a lease as expired only after the log entry that ends the lease is applied, and returns notLeader before', async t => {
   const state = withLease();
   // The expiry is not proposed yet, or this server has just lost leadership.
   t.is(await keepAlive({ state, endsAt: undefined }), 'notLeader');

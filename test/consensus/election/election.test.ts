@@ -119,7 +119,7 @@ test('a server denies pre-votes while it has recently heard from the leader', t 
   t.is(server.election.preVote, nodeId('n1'), 'the pre-vote is granted after an election timeout');
 });
 
-test('the election timer is reset only by a leader heartbeat round that the server has not seen before', t => {
+test('a follower resets its election timer on a new leader heartbeat, but not on a repeated or relayed copy of one it has seen', t => {
   const server = replica({ term: 1 });
   const leader = (sequence: number, round: number) =>
     fact('n2', {
@@ -148,7 +148,7 @@ test('the election timer is reset only by a leader heartbeat round that the serv
   t.is(server.evidence.seenAt, monotonicMs(900));
 });
 
-test('a follower subtracts the age of a relayed leader heartbeat when it records the last leader contact', t => {
+test('a follower that learns of a 250 ms old leader heartbeat from a peer records its last leader contact as 250 ms ago', t => {
   const server = replica({ term: 1 });
   const relayedFact = fact('n1', {
     term: 1,
@@ -179,7 +179,7 @@ test('a leader steps down when it learns of a higher term through gossip', t => 
   t.is(ofType(effects, 'deposed').length, 1);
 });
 
-test('check-quorum deposes an isolated leader, but counts relayed acknowledgements', t => {
+test('an isolated leader steps down (check-quorum), but a leader whose heartbeat acknowledgements are relayed by a peer does not', t => {
   const isolatedLeader = replica({ terms: [1] });
   makeLeader(isolatedLeader, 1000);
   for (let nowMs = 1100; nowMs <= 3200; nowMs += 100)
@@ -210,7 +210,7 @@ test('check-quorum deposes an isolated leader, but counts relayed acknowledgemen
   t.is(connectedLeader.role, 'leader');
 });
 
-test('a leader whose disk stalls starts no new heartbeat rounds', t => {
+test('a leader whose log write stalls stops starting heartbeat rounds and emits diskStalled', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   stepAt(server, 1010, {
@@ -232,7 +232,7 @@ test('a leader whose disk stalls starts no new heartbeat rounds', t => {
   );
 });
 
-test('a server postpones its election deadline after a process pause', t => {
+test('a follower whose election timeout passed during a process pause restarts the timer instead of starting an election', t => {
   const server = replica({ term: 1 });
   server.election.deadline = monotonicMs(1200);
   stepAt(server, 100, { type: 'tick' });
@@ -241,7 +241,7 @@ test('a server postpones its election deadline after a process pause', t => {
   t.true(server.election.deadline > 9000);
 });
 
-test('a server halts when a peer remembers a later boot of that server than its own disk does', t => {
+test('a server halts when a peer reports a higher boot count for it than its own disk holds, which indicates a rolled-back disk', t => {
   const server = replica({ term: 1 });
   const effects = receiveFacts(
     server,
@@ -252,7 +252,7 @@ test('a server halts when a peer remembers a later boot of that server than its 
   t.is(ofType(effects, 'halt').length, 1);
 });
 
-test('a pre-vote from a wiped server with a new data directory is ignored', t => {
+test('a pre-candidate does not count a pre-vote from a voter whose data directory was wiped and recreated', t => {
   const server = replica({ term: 3 });
   fireElectionTimer(server, 1500);
   const wipedServerFact = {
@@ -263,7 +263,7 @@ test('a pre-vote from a wiped server with a new data directory is ignored', t =>
   t.is(server.role, 'preCandidate');
 });
 
-test('a candidate with an older configuration gets neither a vote nor a pre-vote', t => {
+test('a server denies votes and pre-votes to a candidate whose membership configuration is older than its own', t => {
   const config = { ...threeServers, id: { term: term(2), version: 5 } };
   const server = replica({ term: 3, config });
   const olderConfigFields = { configId: { term: term(2), version: 4 }, last: at(3, 9) };
@@ -287,7 +287,7 @@ test('a candidate with an older configuration gets neither a vote nor a pre-vote
   t.is(server.vote, nodeId('n2'));
 });
 
-test('a candidate doubles its timeout after each lost election, up to a limit', t => {
+test('a candidate doubles its election timeout after each lost election, up to a limit, and resets it once a leader is known', t => {
   const server = replica({ term: 3 });
   const waits: number[] = [];
   let nowMs = 3000;

@@ -38,7 +38,7 @@ function mergeBatches(...batches: Fact[][]): Record<string, Fact> {
   return Object.fromEntries(factsByOwner.toSorted(([a], [b]) => a.localeCompare(b)));
 }
 
-test('merging gossip facts is commutative, associative and idempotent', t => {
+test('merging gossiped server states is commutative, associative and idempotent', t => {
   fc.assert(
     fc.property(fc.array(anyFact), fc.array(anyFact), fc.array(anyFact), (a, b, c) => {
       t.deepEqual(mergeBatches(a, b), mergeBatches(b, a));
@@ -49,7 +49,7 @@ test('merging gossip facts is commutative, associative and idempotent', t => {
   );
 });
 
-test('gossiped state is resent only when a peer’s digest shows that the peer never received it', t => {
+test('a server gossips a third server’s state to a peer once, and again only if the peer reports holding an older version', t => {
   const server = replica({ remembered: { knownBoots: [] } });
   receiveFacts(server, 1, fact('n2', { sequence: 5 }));
   const peer = server.peers.get('n1' as never);
@@ -84,7 +84,7 @@ function mutateValue(value: unknown): unknown {
   return { ...value, [name]: mutateValue(part) };
 }
 
-test('gossip facts are compared on every field except the sequence number and time-dependent fields', t => {
+test('hasSameContent compares two gossiped server states on every field except the sequence number and time-dependent fields', t => {
   const value = fact('n0', { term: 2 });
   const ignoredFields = ['sequence', 'seenAgeMs', 'olderLeaseMs'];
   for (const [field, original] of Object.entries(value)) {
@@ -93,7 +93,7 @@ test('gossip facts are compared on every field except the sequence number and ti
   }
 });
 
-test('a server publishes no new gossip fact while its state is unchanged', t => {
+test('a server does not increment the sequence number of its gossiped state while that state is unchanged', t => {
   const server = replica({ term: 1 });
   const sequences = [10, 20, 30].map(nowMs => {
     receiveFacts(server, nowMs, fact('n1', { term: 1, sequence: nowMs }));
@@ -102,7 +102,7 @@ test('a server publishes no new gossip fact while its state is unchanged', t => 
   t.deepEqual(sequences, [1, 1, 1]);
 });
 
-test('a server that grants a pre-vote again gossips its state again, so that peers relay the pre-vote', t => {
+test('a server that grants the same pre-vote twice increments the sequence number of its gossiped state, so that peers relay it again', t => {
   const server = replica({ term: 1 });
   const requestPreVote = (nowMs: number): Fact | undefined => {
     receiveFacts(server, nowMs, fact('n1', { term: 1, sequence: nowMs, role: 'preCandidate' }));

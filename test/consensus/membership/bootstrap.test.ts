@@ -56,7 +56,7 @@ const freshFact = (id: string, fields: Partial<Fact> = {}): Fact =>
     ...fields,
   } as never);
 
-test('the first server bootstraps the cluster once all listed servers are ready', t => {
+test('the first server in the initial server list bootstraps the cluster only once all listed servers are ready, not just a majority', t => {
   const server = freshServer();
   receiveFacts(server, 1, freshFact('n1'));
   stepAt(server, 100, { type: 'tick' });
@@ -93,12 +93,12 @@ function receiveBootstrapConfig(from: string, sponsor: string | undefined): stri
   return server.role;
 }
 
-test('a new server refuses to join a bootstrap server whose data directory ID has changed', t => {
+test('a new server rejects the initial configuration if the bootstrapping server’s data directory ID has changed since first contact', t => {
   t.is(receiveBootstrapConfig('n0', 'another founder'), 'fresh');
   t.is(receiveBootstrapConfig('n0', directoryIdFor('n0')), 'follower');
 });
 
-test('a fresh server accepts the bootstrap configuration from another member, or after a restart', t => {
+test('a new server accepts the initial configuration if a joined member relays it, or if it has not yet met a bootstrapping server', t => {
   t.is(receiveBootstrapConfig('n2', 'another founder'), 'follower', 'n2 has already joined');
   t.is(
     receiveBootstrapConfig('n0', undefined),
@@ -107,7 +107,7 @@ test('a fresh server accepts the bootstrap configuration from another member, or
   );
 });
 
-test('a wiped server reports the directory mismatch and does not join', t => {
+test('a wiped server emits foreignDirectory and does not join when the configuration still lists its old data directory ID', t => {
   const server = freshServer();
   const heartbeatMessage = makeMessage({ type: 'heartbeat', probeMs: 0 }, [
     fact('n1', { term: 7, role: 'leader' }),
@@ -127,7 +127,7 @@ test('a wiped server reports the directory mismatch and does not join', t => {
   t.is(server.term, 0 as never);
 });
 
-test('messages from another cluster or for another server are ignored', t => {
+test('a new server ignores messages that carry another cluster name or are addressed to another server', t => {
   const server = freshServer();
   const message = makeMessage({ type: 'heartbeat', probeMs: 0 }, [freshFact('n1')]);
   for (const change of [{ clusterName: 'other' }, { to: nodeId('n2') }]) {

@@ -69,7 +69,7 @@ const freshFact = (id: string): Partial<Fact> => ({
   directoryId: directoryIdFor(id),
 });
 
-test('a new leader writes its term into the configuration before it changes the membership', t => {
+test('a newly elected leader sets the term of the membership configuration to its own term', t => {
   const server = establishedLeader();
   t.deepEqual(server.config?.id, { term: server.term, version: 1 });
 });
@@ -100,7 +100,7 @@ test('an added server becomes a learner, then a voter once it has caught up', t 
   t.deepEqual(voterIds(server), ['n0', 'n1', 'n2', 'n3']);
 });
 
-test('an added server cannot join until it supports the cluster’s feature level', t => {
+test('the leader neither admits an added server nor promotes it to voter until the server supports the cluster’s feature level', t => {
   const server = establishedLeader();
   applyAll(server, 1050, 2);
   change(server, 1100, put('n3'));
@@ -116,7 +116,7 @@ test('an added server cannot join until it supports the cluster’s feature leve
   t.deepEqual(voterIds(server), ['n0', 'n1', 'n2', 'n3']);
 });
 
-test('each configuration change waits until a majority has the previous one', t => {
+test('the leader removes two voters one at a time, waiting until a majority has each configuration before creating the next', t => {
   const server = establishedLeader();
   change(server, 1100, remove('n1'), remove('n2'));
   t.deepEqual(voterIds(server), ['n0', 'n1', 'n2']);
@@ -144,7 +144,7 @@ test('a membership change waits until an entry of the leader’s term commits', 
   t.is(server.config?.members.length, 4);
 });
 
-test('a membership change that would lose the majority is refused with a reason', t => {
+test('the leader refuses a membership change that would leave no reachable majority, remove all voters or reuse a member’s address', t => {
   const server = establishedLeader();
   // n2 is silent from now on.
   acknowledge(server, 2500, 'n1');
@@ -195,7 +195,7 @@ test('a membership change invalidates the leader lease until a majority confirms
   );
 });
 
-test('a replaced server stops being a voter and cannot rejoin automatically with its old data directory', t => {
+test('replacing a follower removes it from the voters, and the leader then admits it from a new data directory but not the old one', t => {
   const server = establishedLeader();
   const directoryId = directoryIdFor('n2');
   change(server, 1100, { type: 'replace', id: nodeId('n2'), directoryId });

@@ -71,7 +71,7 @@ test('a removed server stops once a majority has both the new configuration and 
   t.false(isRemoved(fireHeartbeatTimer(server, 90)), 'once');
 });
 
-test('a removed server keeps running until a majority has its last entry', t => {
+test('a removed server keeps running until a majority of the remaining voters has persisted its last log entry', t => {
   const server = replica({ terms: [1, 3, 3, 3, 3] });
   receiveConfig(server, 10, configWithoutN0);
   receiveFacts(server, 20, ackFact('n1'));
@@ -96,7 +96,7 @@ test('a server is a voter again when a newer configuration undoes its removal', 
   t.false(emittedTypes(fireHeartbeatTimer(server, 50)).includes('namedAgain'), 'once');
 });
 
-test('a server restarted during its removal keeps waiting, and neither votes nor campaigns', t => {
+test('a server restarted before its removal is confirmed stays a follower, and neither votes nor starts an election', t => {
   const server = replica({ terms: [1], term: 3, config: configWithoutN0 });
   t.is(server.role, 'follower');
   t.deepEqual([...server.peers.keys()], ['n1', 'n2']);
@@ -167,7 +167,7 @@ test('a removed server rejoins with its log when it is added again', t => {
   t.true(kinds.indexOf('remember') < kinds.indexOf('persistConfig'));
 });
 
-test('a removed server neither adopts an old configuration nor bootstraps a new cluster', t => {
+test('a server restarted after its removal neither adopts an older configuration that lists it nor bootstraps a new cluster', t => {
   const server = restartRemoved(configWithoutN0);
   receiveConfig(server, 10, { ...threeServers, id: { term: 3 as Term, version: 8 } });
   t.is(server.role, 'fresh');
@@ -212,7 +212,7 @@ test('a replaced server does not count itself toward the quorum that confirms it
   t.true(isRemoved(fireHeartbeatTimer(server, 60)));
 });
 
-test('every reply to a non-member includes all gossip facts and the configuration', t => {
+test('a server replies to a non-member with the configuration and all gossiped server states, so a removed server can confirm its removal', t => {
   const server = replica({ config: configWithoutN0 });
   const other = replica();
   receiveFacts(other, 10, ackFact('n1', { configId: threeServers.id }));

@@ -129,7 +129,7 @@ test('a new leader defers commits until a timer signals that the previous leader
   t.is(Number(server.commit.index), 1);
 });
 
-test('a restarted voter assumes that a leader holds a full lease, unless the voter is still in term 0', t => {
+test('a restarted server’s vote reports a leader lease as if one began at the restart, unless the server was still in term 0', t => {
   const candidate = fact('n1', { term: 2, role: 'candidate', last: at(9, 9) });
   const restartedVoter = replica({ term: 1 });
   receiveFacts(restartedVoter, 100, candidate);
@@ -149,7 +149,7 @@ function followerWithLease(leaseMs: number, options: Parameters<typeof replica>[
   return server;
 }
 
-test('a voter reports the leader’s lease duration, whether longer or shorter than its own', t => {
+test('a vote reports the time left on the old leader’s lease based on that leader’s lease duration, not the voter’s own setting', t => {
   for (const leaseMs of [5000, 10]) {
     const server = followerWithLease(leaseMs);
     receiveFacts(server, 200, fact('n2', { term: 2, role: 'candidate', last: at(9, 9) }));
@@ -158,7 +158,7 @@ test('a voter reports the leader’s lease duration, whether longer or shorter t
   }
 });
 
-test('followers relay the leader’s lease duration together with its heartbeat round', t => {
+test('a follower that learns the leader’s lease duration from another follower gossips it on and reports the time left when voting', t => {
   const server = replica({ term: 1, remembered: { leaseOwedMs: 0 } });
   const seen = { term: term(1), round: 1 };
   receiveFacts(server, 100, fact('n2', { term: 1, leader: nodeId('n1'), seen, seenLeaseMs: 5000 }));
@@ -187,7 +187,7 @@ test('a follower persists an increased leader lease duration before it acknowled
   );
 });
 
-test('a restarted voter honours the longest persisted lease until it expires', t => {
+test('a restarted voter keeps honouring a persisted 5 s leader lease until it expires, although the current leader’s lease is shorter', t => {
   const server = followerWithLease(900, { remembered: { leaseOwedMs: 5000 } });
   receiveFacts(server, 200, fact('n2', { term: 2, role: 'candidate', last: at(9, 9) }));
   t.is(server.facts.get(nodeId('n0'))?.fact.olderLeaseMs, 4800);
@@ -208,7 +208,7 @@ test('a leader persists its own lease duration when it starts its first heartbea
   t.is(server.leases.persistedMs, timings.leaseMs);
 });
 
-test('a peer with different timing settings is reported once', t => {
+test('a server emits timingDiffers only once for a peer configured with a different leader lease duration', t => {
   const server = replica({ term: 1 });
   const timing = { ...timings, leaseMs: 5000 };
   const timingEvents = (sequence: number): unknown[] =>
@@ -300,7 +300,7 @@ test('a leadership transfer target campaigns immediately, and voters report no r
   t.is(voter.facts.get(nodeId('n0'))?.fact.olderLeaseMs, 0);
 });
 
-test('a follower’s staleness is the time since it sent a heartbeat plus the staleness reported in the reply', t => {
+test('a follower computes read staleness as the time since it sent a heartbeat plus the staleness in the reply, allowing for clock drift', t => {
   const server = replica({ terms: [1] });
   const leader = fact('n1', { term: 1, role: 'leader', leader: nodeId('n1'), sequence: 2 });
   receiveFacts(server, 900, leader);

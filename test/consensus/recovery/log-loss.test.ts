@@ -97,7 +97,7 @@ test('a server recovering from log loss does not report a durable log position',
   t.true(ownFact(server)?.isRecovering);
 });
 
-test('a recovering server acknowledges entries again once it reaches the leader’s commit position', t => {
+test('a server recovering from log loss acknowledges entries again once it has persisted the log up to the leader’s commit index', t => {
   const server = recoveringReplica();
   receiveReply(server, at(1, 4));
   t.deepEqual(server.recovery.target, at(1, 4));
@@ -114,7 +114,7 @@ test('a recovering server acknowledges entries again once it reaches the leader�
   t.deepEqual(ownFact(server)?.durable, at(1, 4));
 });
 
-test('a server starts in recovery if its log ends before the saved commit position', t => {
+test('a server starts in log-loss recovery if its log ends before the commit index saved on its disk', t => {
   const shortLogServer = replica({ terms: [1, 1], remembered: { committed: at(1, 3) } });
   t.true(shortLogServer.recovery.isRecovering);
   const intact = replica({ terms: [1, 1, 1], remembered: { committed: at(1, 2) } });
@@ -122,7 +122,7 @@ test('a server starts in recovery if its log ends before the saved commit positi
   t.deepEqual(intact.commit, at(1, 2), 'the commit position is restored');
 });
 
-test('the commit position is saved periodically when it has advanced', t => {
+test('a server periodically saves its commit index to disk, and skips the write if the index is unchanged', t => {
   const server = replica({ terms: [1, 1, 1] });
   receiveFacts(server, 10, fact('n1', { term: 1, commit: at(1, 2) }));
   const beat = (nowMs: number): unknown[] => {
@@ -153,7 +153,7 @@ test('a server enters log-loss recovery when a peer remembers it having a longer
   t.true(server.recovery.isRecovering);
 });
 
-test('a server does not mistake its own truncation for log loss', t => {
+test('a server does not enter log-loss recovery when a peer remembers it holding entries that it deliberately truncated', t => {
   const server = replica({ terms: [1, 1], remembered: { removedFrom: at(1, 3) } });
   receiveFacts(server, 10, fact('n1', { term: 1 }), earlierBootFact({ durable: at(1, 4) }));
   t.false(server.recovery.isRecovering);
@@ -166,7 +166,7 @@ test('a server does not mistake its own truncation for log loss', t => {
   t.true(server.recovery.isRecovering, 'entries written after the truncation count as lost');
 });
 
-test('a server still remembers an earlier log truncation after it truncates entries of an older term', t => {
+test('recordTruncation keeps the higher term and the lower index when a second log truncation removes entries of an older term', t => {
   const truncateAfter = (removedFrom: ReturnType<typeof at>) => {
     const server = replica({ terms: [1, 2, 2], remembered: { removedFrom } });
     recordTruncation(server, { now: server.bootedAt, effects: [], outbox: [] }, at(2, 3).index);
@@ -177,7 +177,7 @@ test('a server still remembers an earlier log truncation after it truncates entr
   t.deepEqual(truncateAfter(at(1, 2)), at(2, 3), 'the record must not cover later writes');
 });
 
-test('log truncation records are merged if the earlier truncation removed a later term than the log now ends in', t => {
+test('recordTruncation keeps the first truncation’s start index if that truncation removed a later term than the log now ends in', t => {
   const server = replica({ terms: [1, 2, 2, 4], remembered: { removedFrom: at(3, 2) } });
   recordTruncation(server, { now: server.bootedAt, effects: [], outbox: [] }, at(4, 4).index);
   t.deepEqual(server.recovery.removedFrom, at(4, 2));
@@ -214,7 +214,7 @@ test('a server persists a record of a log truncation before it removes the entri
   t.true(kinds.indexOf('remember') < kinds.indexOf('truncate'));
 });
 
-test('a server with a rolled-back data directory halts before it votes', t => {
+test('a server halts without voting when gossip reveals that its data directory was restored from an older copy', t => {
   const candidate = fact('n1', { term: 2, role: 'candidate', last: at(9, 9) });
   for (const newer of [
     { incarnation: 2, sequence: 1 },
@@ -236,7 +236,7 @@ test('a server with a rolled-back data directory halts before it votes', t => {
   );
 });
 
-test('a server sends a peer’s last known state back to that peer until the peer reports state at least as new', t => {
+test('a server echoes a reconnecting peer’s last gossiped state to it, for rollback detection, until the peer reports state at least as new', t => {
   const server = replica({ term: 1 });
   const echoesN1Fact = (effects: readonly Effect[]): boolean[] =>
     ofType(effects, 'send')

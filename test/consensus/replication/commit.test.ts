@@ -28,7 +28,7 @@ test('a leader commits an entry once a majority holds it on disk, its own disk i
   );
 });
 
-test('the leader counts itself toward a commit only once the entry is durable', t => {
+test('the leader counts itself toward the commit quorum only once the entry is on its own disk', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   stepAt(server, 1001, {
@@ -46,7 +46,7 @@ test('the leader counts itself toward a commit only once the entry is durable', 
   t.deepEqual(getCommitPositions(persistAll(server, 1003)), [at(2, 3)]);
 });
 
-test('a leader ignores an acknowledgement from another term', t => {
+test('a leader does not count a follower’s acknowledgement toward a commit if the follower sent it in an older term', t => {
   const server = replica({ terms: [1, 1] });
   makeLeader(server, 1000);
   const effects = receiveFacts(server, 1001, fact('n2', { term: 1, durable: at(2, 3) }));
@@ -164,7 +164,7 @@ test('a deposed leader refuses its pending reads', t => {
   ]);
 });
 
-test('a leader refuses proposals as overloaded above the uncommitted byte limit', t => {
+test('a leader refuses proposals with “overloaded” when its uncommitted entries exceed the byte limit', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 1000);
   const propose = (id: number) =>

@@ -59,7 +59,7 @@ const isTooOld = (body: MessageBody): boolean =>
 const completeFetch = (server: Replica, nowMs: number, position: Position | undefined): Effect[] =>
   stepAt(server, nowMs, { type: 'snapshotFetched', position });
 
-test('a follower that needs compacted entries fetches a snapshot and pauses pulling', t => {
+test('a follower fetches a snapshot and stops requesting log entries when the leader has compacted the entries it needs', t => {
   const server = replica({ terms: [1, 1, 1] });
   const effects = refusedBy(server, 'tooOld');
   t.deepEqual(ofType(effects, 'fetchSnapshot'), [{ type: 'fetchSnapshot', source: nodeId('n1') }]);
@@ -68,7 +68,7 @@ test('a follower that needs compacted entries fetches a snapshot and pauses pull
   t.is(server.pulling.stream, undefined);
 });
 
-test('installing a snapshot beyond the end of the log resets the log and increments its generation', t => {
+test('a follower that installs a snapshot beyond the end of its log discards the log and resumes replication after the snapshot', t => {
   const server = replica({ terms: [1, 1, 1] });
   refusedBy(server, 'tooOld');
   const effects = completeFetch(server, 100, at(4, 800));
@@ -96,7 +96,7 @@ test('installing a snapshot keeps the log if the snapshot’s last entry is alre
   t.deepEqual(server.commit, at(1, 2));
 });
 
-test('a sync source is temporarily avoided after a failed snapshot fetch', t => {
+test('a follower temporarily stops replicating from a server after failing to fetch that server’s snapshot', t => {
   const server = replica({ terms: [1] });
   refusedBy(server, 'tooOld');
   completeFetch(server, 100, undefined);
@@ -104,7 +104,7 @@ test('a sync source is temporarily avoided after a failed snapshot fetch', t => 
   t.true(server.pulling.deniedSources.has(nodeId('n1')));
 });
 
-test('a sync source refuses pulls for compacted entries, on new and open streams', t => {
+test('a leader answers “tooOld” to a follower that needs compacted entries, on both new and already open replication streams', t => {
   const server = replica();
   makeLeader(server, 1000);
   const proposals = Array.from({ length: 9 }, (_, id) => ({ id, payload: new Uint8Array(900) }));

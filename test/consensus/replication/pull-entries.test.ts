@@ -89,7 +89,7 @@ const refuse = (server: Replica, body: Partial<PullRefused>): Effect[] =>
 
 const logTerms = (server: Replica): number[] => server.log.tail.map(entry => entry.term);
 
-test('a follower appends a matching batch and acknowledges it once it is durable', t => {
+test('a follower appends entries that continue its log and acknowledges them only once they are on disk', t => {
   const server = createFollower([1, 1], 2);
   const effects = deliver(server, {
     prev: at(1, 2),
@@ -111,7 +111,7 @@ test('a follower appends a matching batch and acknowledges it once it is durable
   t.deepEqual(sentMessages(persistEffects), [{ type: 'updatePosition', isOneWay: true, to: 'n1' }]);
 });
 
-test('a follower keeps only one UpdatePosition in flight on a high-latency link', t => {
+test('on a high-latency link, a follower waits for the reply to one log acknowledgement (UpdatePosition) before sending the next', t => {
   const server = createFollower([1, 1], 2);
   const leader = server.peers.get(nodeId('n1'));
   if (leader !== undefined) leader.roundTripMs = 90;
@@ -127,7 +127,7 @@ test('a follower keeps only one UpdatePosition in flight on a high-latency link'
   t.deepEqual(sentMessages(effects), [report]);
 });
 
-test('a sync source sends the new commit index in an empty batch when it has no entries to send', t => {
+test('a server sends a new commit index in an empty batch to a follower that replicates from it, if it has no entries to send', t => {
   const source = createFollower([1, 1], 1);
   const puller = fact('n2', { term: 1, durable: at(1, 2), last: at(1, 2) });
   const flow = { logGeneration: 0, consumedBytes: 0, windowBytes: 4000 };
@@ -141,7 +141,7 @@ test('a sync source sends the new commit index in an empty batch when it has no 
   t.true(nextDeadline(source) > 35);
 });
 
-test('a follower ignores a duplicate batch', t => {
+test('a follower appends nothing when it receives the same batch of log entries twice', t => {
   const server = createFollower([1, 1], 2);
   const batch = { prev: at(1, 2), entries: makeEntries([2, 2], 3), sourceLast: at(2, 4) };
   deliver(server, batch);
@@ -149,7 +149,7 @@ test('a follower ignores a duplicate batch', t => {
   t.deepEqual(logTerms(server), [1, 1, 2, 2]);
 });
 
-test('a follower that misses a batch opens a new replication stream from the end of its log', t => {
+test('a follower that misses a batch of log entries opens a new replication stream from the end of its log', t => {
   const server = createFollower([1, 1], 2);
   const previousPullId = server.pulling.stream?.pullId ?? 0;
   const laterBatch = { prev: at(2, 5), entries: makeEntries([2], 6), sourceLast: at(2, 6) };
@@ -160,7 +160,7 @@ test('a follower that misses a batch opens a new replication stream from the end
   t.like(request, { type: 'pullEntries', prev: at(1, 2), pullId: previousPullId + 1 });
 });
 
-test('a follower drops a batch from a superseded replication stream', t => {
+test('a follower ignores log entries that arrive on an earlier replication stream than its current one', t => {
   const server = createFollower([1, 1], 2);
   deliver(server, {
     pullId: (server.pulling.stream?.pullId ?? 0) - 1,
@@ -170,7 +170,7 @@ test('a follower drops a batch from a superseded replication stream', t => {
   t.deepEqual(logTerms(server), [1, 1]);
 });
 
-test('a follower truncates only the conflicting suffix when the source has a later last term', t => {
+test('a follower truncates only its conflicting log entries when the sending server’s log ends in a later term', t => {
   const server = createFollower([1, 2, 2], 3);
   const effects = deliver(server, {
     prev: at(1, 1),
@@ -183,7 +183,7 @@ test('a follower truncates only the conflicting suffix when the source has a lat
   ]);
 });
 
-test('a follower truncates its log only if the sync source’s log ends in a later term', t => {
+test('a follower keeps its conflicting entries and stops replicating from a server whose log does not end in a later term', t => {
   const server = createFollower([1, 2, 2], 3);
   deliver(server, { prev: at(1, 1), entries: makeEntries([1], 2), sourceLast: at(2, 9) });
   t.deepEqual(logTerms(server), [1, 2, 2]);
@@ -224,7 +224,7 @@ test('a follower advances its current term before appending entries from a later
   );
 });
 
-test('a follower rejects a batch with an index gap or decreasing terms', t => {
+test('a follower rejects a batch of log entries with an index gap or decreasing terms', t => {
   for (const entries of [
     makeEntries([2, 1], 3),
     makeEntries([2], 4),
@@ -236,20 +236,20 @@ test('a follower rejects a batch with an index gap or decreasing terms', t => {
   }
 });
 
-test('a diverged follower looks for the common entry before it removes anything', t => {
+test('a follower whose log has diverged requests entries from an earlier index without truncating its log yet', t => {
   const server = createFollower([1, 1, 2, 2], 3);
   const effects = refuse(server, { hint: at(1, 3) });
   t.deepEqual(logTerms(server), [1, 1, 2, 2]);
   t.like(sentMessages(effects)[0], { type: 'pullEntries', prev: at(1, 2) });
 });
 
-test('a follower leaves a sync source that is behind it, instead of searching for a common entry', t => {
+test('a follower stops replicating from a server whose log is behind its own, instead of searching for a common entry', t => {
   const server = createFollower([1, 1, 2, 2], 3);
   refuse(server, { sourceLast: at(2, 3) });
   t.not(server.pulling.stream?.source, nodeId('n1'));
 });
 
-test('a follower does not backtrack on a refused pull if its log has changed since the request', t => {
+test('a follower ignores a log-mismatch reply and requests entries from its last index if its log has grown since the request', t => {
   const server = createFollower([1, 1], 2);
   const request = { prev: at(1, 2), logGeneration: 0 };
   deliver(server, { prev: at(1, 2), entries: makeEntries([2, 2], 3), sourceLast: at(2, 4) });
@@ -262,7 +262,7 @@ test('a follower does not backtrack on a refused pull if its log has changed sin
   );
 });
 
-test('a follower drops a sync source that would form a cycle', t => {
+test('a follower stops replicating from a server that itself replicates, indirectly, from that follower', t => {
   const server = createFollower([1, 1], 2);
   deliver(server, {
     prev: at(1, 2),
@@ -272,7 +272,7 @@ test('a follower drops a sync source that would form a cycle', t => {
   t.not(server.pulling.stream?.source, nodeId('n1'));
 });
 
-test('a sync source sends entries from the requested position, up to the flow-control window', t => {
+test('a server streams log entries to a follower from the requested index and pauses when the flow-control window is full', t => {
   const server = replica({ terms: Array<number>(60).fill(1) });
   const pull = (body: object, nowMs = 10) =>
     sentMessages(
@@ -301,7 +301,7 @@ test('a sync source sends entries from the requested position, up to the flow-co
   t.deepEqual(pull({ consumedBytes: 1000 }).length, 0, 'a duplicate window update has no effect');
 });
 
-test('a sync source refuses a pull from a diverged follower and suggests a position where their logs may match', t => {
+test('a server refuses to send entries to a follower whose log has diverged, and returns a term and index where their logs may match', t => {
   const server = replica({ terms: [1, 1, 3] });
   const [body] = sentMessages(
     receive(

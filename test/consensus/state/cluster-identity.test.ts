@@ -60,7 +60,7 @@ test('a message with another cluster ID is dropped and reported once per minute'
   );
 });
 
-test('cluster names are compared only if one side has no cluster ID', t => {
+test('a server accepts a message with a different cluster name if the cluster ID matches, and drops it if it has no cluster ID', t => {
   const server = replica();
   t.true(
     sentMessages(receiveEnvelope(server, 10, { clusterName: 'renamed' }, fact('n1'))).length > 0,

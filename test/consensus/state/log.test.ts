@@ -18,7 +18,7 @@ const compactedLog = () =>
     tail: makeEntries([2, 2, 2, 5, 5], 8),
   });
 
-test('a compacted log knows only the compaction point and the entries after it', t => {
+test('a compacted log returns the terms of the last compacted entry and later entries, but not of earlier ones', t => {
   const log = compactedLog();
   t.deepEqual(
     [7, 8, 9, 11, 12, 13].map(index => termAt(log, index)),
@@ -32,7 +32,7 @@ test('a compacted log knows only the compaction point and the entries after it',
   );
 });
 
-test('the backtracking hint for a diverged follower never points outside a compacted log', t => {
+test('findMatchHint, which suggests where two diverged logs may match, never returns an index before the compaction point or past the end', t => {
   const log = compactedLog();
   for (let term = 0; term <= 6; term += 1) {
     for (let index = 0; index <= 20; index += 1) {

@@ -30,7 +30,7 @@ const createLog = (count: number): MemoryStore => {
   return log;
 };
 
-test('the apply loop yields to the event loop between time slices', async t => {
+test('the apply loop yields to the event loop after each log entry that takes longer to apply than its time budget', async t => {
   const order: string[] = [];
   const listener = {
     applied: ({ index }: { index: number }) => {
@@ -47,7 +47,7 @@ test('the apply loop yields to the event loop between time slices', async t => {
   t.deepEqual(order, ['1', 'turn', '2', 'turn', '3', 'turn', '4', 'turn']);
 });
 
-test('the apply loop skips entries covered by a snapshot installed between two slices', async t => {
+test('the apply loop skips log entries covered by a snapshot that was installed while it yielded to the event loop', async t => {
   const appliedIndexes: number[] = [];
   const loop: ApplyLoop = new ApplyLoop(createReplicatedState(), createLog(6), systemTimers, {
     failed: rethrow,
@@ -65,7 +65,7 @@ test('the apply loop skips entries covered by a snapshot installed between two s
   t.deepEqual(appliedIndexes, [1, 2, 5, 6]);
 });
 
-test('the apply loop applies no entries after stop', async t => {
+test('the apply loop applies no further log entries after stop() is called', async t => {
   const appliedIndexes: number[] = [];
   let stopPromise: Promise<void> | undefined;
   const loop: ApplyLoop = new ApplyLoop(createReplicatedState(), createLog(6), systemTimers, {
@@ -97,7 +97,7 @@ test('an entry committed just as the apply loop exits is still applied', async t
   t.is(loop.state.appliedIndex, 2);
 });
 
-test('the apply loop retries a log read that returned nothing', async t => {
+test('the apply loop reads the log again when a read of committed entries returns none', async t => {
   const log = createLog(3);
   let emptyReadsLeft = 2;
   const originalRead = log.read.bind(log);

@@ -24,7 +24,7 @@ function createTestHost(server = replica({ terms: [1] })) {
   return { host, times, timers };
 }
 
-test('the host queues events until it is started', t => {
+test('Host queues events dispatched before start() and passes them to the Raft core once it is started', t => {
   const server = replica({ terms: [1] });
   makeLeader(server, 900);
   const { host } = createTestHost(server);
@@ -38,7 +38,7 @@ test('the host queues events until it is started', t => {
   t.true(kinds.includes('append'));
 });
 
-test('the replica host stops when a consensus step throws, and rethrows the error asynchronously', t => {
+test('Host stops handling events when the Raft core throws, and rethrows the error from a timer', t => {
   const { host, timers } = createTestHost();
   let steps = 0;
   host.start(() => {

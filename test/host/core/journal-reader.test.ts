@@ -7,7 +7,7 @@ test('journal reads never skip or renumber entries under random compaction, rest
   t.is(await checkJournalReading(60), undefined);
 });
 
-test('a journal read continues in the archive when the log is compacted during it', async t => {
+test('a journal read returns every entry even if log compaction moves the entries into archive files during the read', async t => {
   const server = await JournalFixture.create();
   for (let count = 0; count < 200; count += 1) server.post(2);
   const entriesBefore = [...server.posted];
@@ -21,7 +21,7 @@ test('a journal read continues in the archive when the log is compacted during i
   t.true(server.log.firstIndex > 200);
 });
 
-test('a server that lost its archive fails reads of old entries and does not reuse their numbers', async t => {
+test('a server that lost its journal archive files fails reads of the archived entries and does not reuse their sequence numbers', async t => {
   const server = await JournalFixture.create();
   for (let round = 0; round < 3; round += 1) {
     for (let count = 0; count < 100; count += 1) server.post(1);
@@ -39,7 +39,7 @@ test('a server that lost its archive fails reads of old entries and does not reu
   t.deepEqual([last?.seq, Buffer.from(last?.data ?? '').toString()], [301, '{"a":301}']);
 });
 
-test('a missing archive file affects only its own entries, and the error names the first missing entry', async t => {
+test('a missing journal archive file fails only reads of the entries it held, with an error that names the first missing entry', async t => {
   const server = await JournalFixture.create();
   for (let round = 0; round < 4; round += 1) {
     for (let count = 0; count < 10; count += 1) server.post(1);
@@ -55,7 +55,7 @@ test('a missing archive file affects only its own entries, and the error names t
   t.is(error?.seq, 11);
 });
 
-test('retention drops no archive files while a read is in progress', async t => {
+test('the retention limit deletes no journal archive files while a journal read is in progress', async t => {
   const server = await JournalFixture.create();
   for (let round = 0; round < 3; round += 1) {
     for (let count = 0; count < 10; count += 1) server.post(1);
@@ -72,7 +72,7 @@ test('retention drops no archive files while a read is in progress', async t => 
   t.is(server.archive.firstSeq, 21);
 });
 
-test('lost journal entries are recorded as missing and do not block log compaction', async t => {
+test('journal entries lost before they were archived are recorded as missing and do not block Raft log compaction', async t => {
   const server = await JournalFixture.create();
   for (let count = 0; count < 10; count += 1) server.post(1);
   await server.loseUnarchived();
@@ -86,6 +86,6 @@ test('lost journal entries are recorded as missing and do not block log compacti
   t.is((await server.page(11, 20)).length, 20);
 });
 
-test('findJournalGap returns the exact range missing between the archive and the log', t => {
+test('findJournalGap returns the exact range of journal entries that are in neither the archive files nor the Raft log', t => {
   t.is(checkGap(), undefined);
 });

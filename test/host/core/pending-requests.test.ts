@@ -2,7 +2,7 @@ import test from 'ava';
 import type { Entry } from '../../../src/consensus/state/types.ts';
 import { PendingRequests } from '../../../src/host/core/pending-requests.ts';
 
-test('unsubscribing twice does not remove a later subscriber of the same session', t => {
+test('PendingRequests still notifies a client session’s new subscriber when the previous subscriber unsubscribes a second time', t => {
   const requests = new PendingRequests({} as never, { after: () => () => undefined });
   const notified: string[] = [];
   const subscribe = (name: string) =>

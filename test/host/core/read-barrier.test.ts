@@ -82,7 +82,7 @@ test('a bounded-staleness read waits at most ten seconds, and a NaN bound is rej
   t.like(results[1], { reason: 'tooStale' });
 });
 
-test('at most 10,000 reads wait for an entry to be applied', t => {
+test('ReadBarrier queues up to 10,000 reads that wait for a log entry to be applied, and rejects the next one', t => {
   const { read, requests, timers } = stuckFollower();
   let servedCount = 0;
   let rejectedCount = 0;

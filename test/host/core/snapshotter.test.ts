@@ -35,7 +35,7 @@ async function collectSnapshotIndexes(lastSizeBytes: number, sizeBytes: number):
   return saved;
 }
 
-test('the log grows by at least the last snapshot’s size between snapshots, even across a restart', async t => {
+test('Snapshotter takes the next snapshot only after the log has grown by the size of the previous snapshot, even across a restart', async t => {
   t.deepEqual(
     await collectSnapshotIndexes(0, 100),
     [5, 10, 15, 20, 25, 30, 35, 40, 45, 50, 55, 60],

@@ -16,7 +16,7 @@ const add = (count: number): Operation => ({
 });
 const claimRequest = { id: 'c1', worker: 'w', queues: ['mail'], max: 2, leaseMs: undefined };
 
-test('JobMeter records counts, rates and latencies, and ignores replayed events', t => {
+test('JobMeter records job counts, rates and wait times per queue, and ignores old job events replayed after a restart', t => {
   const log = new LogHarness();
   log.open();
   log.run({ type: 'raiseLevel', level: log.state.limits.supportedLevel });

@@ -15,14 +15,14 @@ function withLeases(thousands: number): FakeLeader {
   return leader;
 }
 
-test('200,000 leases need one small checkpoint per minute', t => {
+test('the leader records the remaining time of 200,000 idle leases with only one small log entry per minute', t => {
   const { leases, traffic } = withLeases(200).wait(600_000);
   t.is(leases.granted.size, 200_000);
   t.is(traffic.entries, 11);
   t.true(traffic.bytes < 100);
 });
 
-test('the first keep-alives of many leases are batched into checkpoints of at most 1,000 leases', async t => {
+test('the leader batches the first keep-alives of 2,000 leases into log entries of at most 1,000 leases each', async t => {
   const leader = withLeases(2);
   const { entries } = leader.traffic;
   const outcomes = await Promise.all(

@@ -40,11 +40,11 @@ function checkerAfterRemoval(): InvariantChecker {
   return checker;
 }
 
-test('the invariant checker accepts a leader that lists a removed voter if its term precedes the removal (I13)', t => {
+test('the invariant checker accepts a leader whose configuration includes a removed voter if the leader’s term precedes the removal (I13)', t => {
   t.notThrows(() => checkerAfterRemoval().checkStep(observe('n0', createLeader(5))));
 });
 
-test('the invariant checker rejects a leader that lists a removed voter in or after the term of the removal (I13)', t => {
+test('the invariant checker rejects a leader whose configuration includes a voter removed in the leader’s term or earlier (I13)', t => {
   for (const term of [7, 8]) {
     t.throws(() => checkerAfterRemoval().checkStep(observe('n0', createLeader(term))), {
       message: `I13: n0 leads term ${term} with removed server n2 as a voter`,

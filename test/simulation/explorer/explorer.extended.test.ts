@@ -10,7 +10,7 @@ const electionSteps = [
   'n0 sends a heartbeat to n2',
 ];
 
-test('invariants hold in every interleaving of two elections among three servers', t => {
+test('Raft safety invariants hold in every interleaving of two elections among three servers', t => {
   const bounds = { ...none, timeouts: 2, inFlightMax: 2, statesMax: 100_000 };
   const { states, depth, isComplete, violation } = explore(bounds);
   t.log(`${states} states, up to ${depth} actions`);
@@ -18,7 +18,7 @@ test('invariants hold in every interleaving of two elections among three servers
   t.true(states > 3000);
 });
 
-test('invariants hold in every interleaving of an election, a crash and a heartbeat', t => {
+test('Raft safety invariants hold in every interleaving of an election, a crash and a heartbeat', t => {
   const bounds = { ...none, timeouts: 1, crashes: 1, gossips: 1, inFlightMax: 2 };
   const { states, depth, isComplete, violation } = explore({ ...bounds, statesMax: 100_000 });
   t.log(`${states} states, up to ${depth} actions`);
@@ -26,7 +26,7 @@ test('invariants hold in every interleaving of an election, a crash and a heartb
   t.true(states > 20_000);
 });
 
-test('invariants hold in every message order for a proposal to a new leader', t => {
+test('Raft safety invariants hold in every message delivery order when a new leader replicates one write', t => {
   const bounds = { ...none, proposals: 1, inFlightMax: 3, statesMax: 100_000 };
   const { states, depth, isComplete, violation } = explore(bounds, electionSteps);
   t.log(`${states} states, up to ${depth} actions`);
@@ -34,7 +34,7 @@ test('invariants hold in every message order for a proposal to a new leader', t 
   t.true(states > 5000);
 });
 
-test('invariants hold in the first 30,000 states of an election concurrent with a write', t => {
+test('Raft safety invariants hold in the first 30,000 model-checked states of an election concurrent with a write', t => {
   const bounds = { ...none, timeouts: 1, proposals: 1, gossips: 1, inFlightMax: 2 };
   const { states, depth, violation } = explore({ ...bounds, statesMax: 30_000 }, electionSteps);
   t.log(`${states} states, up to ${depth} actions`);
