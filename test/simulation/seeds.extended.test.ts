@@ -173,7 +173,10 @@ test.serial('safety and liveness hold for 2,000 simulation seeds with injected f
 });
 
 for (const seed of regressionSeeds) {
-  test.serial(`regression seed ${seed} passes`, async t => {
-    t.is((await runSeed(seed)).type, 'passed');
-  });
+  test.serial(
+    `the cluster simulation violates no invariant with seed ${seed}, which once exposed a bug`,
+    async t => {
+      t.is((await runSeed(seed)).type, 'passed');
+    },
+  );
 }

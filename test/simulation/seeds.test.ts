@@ -2,21 +2,24 @@ import test from 'ava';
 import { runSeed } from '../../src/simulation/run-seed.ts';
 import { seedRange } from '../../src/simulation/run-seeds.ts';
 
-test.serial('the first 40 simulation seeds violate no invariant', async t => {
+test.serial('the cluster simulation violates no invariant with random seeds 1 to 40', async t => {
   for (const seed of seedRange({ from: 1, count: 40 })) {
     t.is((await runSeed(seed)).type, 'passed', `replay: npm run simulate -- --seed ${seed}`);
   }
 });
 
-test.serial('running the same seed twice produces the same trace', async t => {
-  const trace = async (seed: number): Promise<string[]> => {
-    const lines: string[] = [];
-    await runSeed(seed, undefined, line => lines.push(line));
-    return lines;
-  };
-  for (const seed of [3, 17, 99]) {
-    const once = await trace(seed);
-    t.true(once.length > 20);
-    t.deepEqual(await trace(seed), once);
-  }
-});
+test.serial(
+  'running the cluster simulation twice with the same seed produces the same event trace',
+  async t => {
+    const trace = async (seed: number): Promise<string[]> => {
+      const lines: string[] = [];
+      await runSeed(seed, undefined, line => lines.push(line));
+      return lines;
+    };
+    for (const seed of [3, 17, 99]) {
+      const once = await trace(seed);
+      t.true(once.length > 20);
+      t.deepEqual(await trace(seed), once);
+    }
+  },
+);

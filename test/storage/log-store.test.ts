@@ -156,7 +156,7 @@ for (const [name, createFixture] of fixtures) {
     t.deepEqual(toComparable(await readAll(store)), expected);
   });
 
-  test(`${name}: reset restarts the log after a snapshot`, async t => {
+  test(`${name}: reset() discards all entries, and appends continue after the given snapshot index`, async t => {
     const { store, acks, settle } = await createFixture(t);
     store.append(entriesFrom(1, 40), 0);
     store.reset({ term: 3 as Term, index: 100 as LogIndex }, 1);
@@ -172,7 +172,7 @@ for (const [name, createFixture] of fixtures) {
     t.is((await readFrom(store, 101)).length, 11);
   });
 
-  test(`${name}: an append that would leave a gap fails an assertion`, async t => {
+  test(`${name}: append() throws if the new entries would leave a gap in the log indexes`, async t => {
     const { store } = await createFixture(t);
     t.throws(() => store.append(entriesFrom(2, 1), 0), { message: /no gap/ });
   });

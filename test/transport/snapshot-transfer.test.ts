@@ -71,7 +71,7 @@ function stateWith(keys: number): ReplicatedState {
   return state;
 }
 
-test('an interrupted snapshot transfer resumes at its offset and then copies the journal', async t => {
+test('an interrupted snapshot download resumes after the bytes already received and also copies the archived journal entries', async t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-transfer-'));
   t.teardown(() => rmSync(root, { recursive: true, force: true }));
   const [source, target] = [join(root, 'source'), join(root, 'target')];
@@ -253,7 +253,7 @@ test('a snapshot transfer rejects replies with an unrequested offset or invalid 
   t.throws(() => read({ count: 0 }), { message: /must be at least 1/ });
 });
 
-test('a large journal batch is chunked if the receiver supports chunks', t => {
+test('a snapshot transfer splits a large batch of journal entries into chunks only if the receiver supports chunking', t => {
   const data = Buffer.alloc(2.5 * chunkMaxBytes, 'x');
   const batch = { index: 5, term: 1, wallMs: 7, firstSeq: 3, count: 2, data };
   const chunks = [...writeTransferredBatch(batch, { takesParts: true })];
@@ -268,7 +268,7 @@ test('a large journal batch is chunked if the receiver supports chunks', t => {
   t.deepEqual(read, [undefined, undefined, batch]);
 });
 
-test('a snapshot request with invalid numbers is rejected', t => {
+test('readTransferRequest rejects a snapshot request whose offset or sequence numbers are negative, fractional, NaN or too large', t => {
   const numbers = { offset: 40, afterSeq: 3, throughSeq: 0 };
   const request = { envelope: null, position, ...numbers, takesParts: true };
   t.deepEqual(readTransferRequest(request), {

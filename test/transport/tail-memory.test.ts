@@ -28,7 +28,7 @@ function retainedBytes({ log }: Replica): number {
   return [...buffers].reduce((sum, { byteLength }) => sum + byteLength, 0);
 }
 
-test('client commands in the leader’s log do not retain oversized network buffers', async t => {
+test('client commands received over gRPC and cached in the leader’s log retain at most 25% more memory than their counted size', async t => {
   const server = replica({ term: 1 });
   const PutEntries: ClientToServerHandlers['PutEntries'] = call => {
     call.on('data', ({ commands, requestId }: { commands: Buffer[]; requestId: number }) => {
@@ -65,7 +65,7 @@ test('client commands in the leader’s log do not retain oversized network buff
   t.true(retainedBytes(server) <= 1.25 * server.log.tailBytes);
 });
 
-test('pulled entries in a follower’s log do not retain oversized network buffers', async t => {
+test('entries replicated over gRPC and cached in a follower’s log retain at most 25% more memory than their counted size', async t => {
   const server = replica({ term: 1 });
   const PullEntries: ServerToServerHandlers['PullEntries'] = call => {
     for (let index = 1; index <= messageCount; index += 1) {

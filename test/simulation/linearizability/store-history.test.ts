@@ -106,7 +106,7 @@ const validHistories: Readonly<Record<string, History>> = {
     during(100, 106, rangeRead(2, [])),
     during(110, 115, expired(1)),
   ],
-  'a lease expires late': [
+  'a lease expires later than its TTL': [
     ...sequential(grant(1)),
     during(500, 505, keptAlive(1)),
     during(590, 610, expired(1)),
@@ -130,7 +130,7 @@ const validHistories: Readonly<Record<string, History>> = {
     during(300, 305, rangeRead(3, [row('b', '2', 2, 2)])),
     during(310, 315, rangeRead(4, [])),
   ],
-  'an expiry and a write in the same entry get consecutive revisions': [
+  'a lease expiry and a write in the same log entry get consecutive revisions': [
     ...sequential(grant(1), committedTxn(1, put('a', '1', 1))),
     during(100, 120, committedTxn(3, put('b', '1'))),
     during(130, 135, historicalRead(2, [])),
@@ -173,7 +173,7 @@ const invalidHistories: Readonly<Record<string, History>> = {
     putBothAgain,
     rangeRead(2, [a1, b1]),
   ),
-  'a count that omits a key': sequential(putBoth, {
+  'a range read whose key count omits an existing key': sequential(putBoth, {
     ...rangeRead(1, []),
     count: 1,
     rows: undefined,
@@ -216,7 +216,7 @@ const invalidHistories: Readonly<Record<string, History>> = {
     during(200, 210, revokeTxn(1, 0)),
     during(220, 230, rangeRead(1, [row('a', '1', 1, 1)])),
   ],
-  'an expiry that deletes only some keys of the lease': [
+  'a lease expiry that deletes only some of the keys attached to the lease': [
     ...sequential(grant(1), committedTxn(1, put('a', '1', 1), put('b', '1', 1))),
     during(200, 210, rangeRead(2, [row('b', '1', 1, 1)])),
   ],
@@ -225,12 +225,12 @@ const invalidHistories: Readonly<Record<string, History>> = {
     during(200, 210, committedTxn(3, put('b', '1'))),
     during(220, 230, historicalRead(3, [row('a', '1', 1, 1), row('b', '1', 3)])),
   ],
-  'an expiry and a write that share a revision': [
+  'a lease expiry and a write that share a revision': [
     ...sequential(grant(1), committedTxn(1, put('a', '1', 1))),
     during(200, 210, committedTxn(2, put('b', '1'))),
     during(220, 230, rangeRead(2, [row('b', '1', 2)])),
   ],
-  'a historical read with the wrong contents': [
+  'a read at a past revision that omits a key': [
     ...sequential(putBoth, putBothAgain, rangeRead(2, [a2, b2])),
     during(50, 60, historicalRead(1, [a1])),
   ],
@@ -252,7 +252,7 @@ for (const [name, history] of Object.entries(invalidHistories)) {
   });
 }
 
-test('a lease may expire early only by as much as the clock drift allows', t => {
+test('the linearizability checker accepts a lease that expires early only if the allowed clock drift explains the difference', t => {
   const history = [...sequential(grant(1)), during(80, 92, expired(1))];
   t.is(check(history, 0.1).type, 'linearizable');
   t.is(check(history, 0.01).type, 'violated');
@@ -265,14 +265,14 @@ const anomalies: Readonly<Record<string, (history: History) => History>> = {
     const newestRevision = Math.max(...history.map(({ operation }) => getRevision(operation)));
     return [...history, during(end, end + 1, rangeRead(newestRevision - 3, []))];
   },
-  'a row that was never written': history =>
+  'a read of a key that was never written': history =>
     history.map(timed => {
       const { operation } = timed;
       if (operation.type !== 'range' || operation.rows === undefined) return timed;
       const rows = [...operation.rows, row('e', 'phantom', 1)];
       return { ...timed, operation: { ...operation, rows, count: rows.length } };
     }),
-  'a resurrected lease': history => {
+  'a successful keep-alive of an expired lease': history => {
     const seen = history.find(
       ({ operation }) => operation.type === 'keepAlive' && operation.aliveMs === undefined,
     );

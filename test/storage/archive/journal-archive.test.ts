@@ -25,7 +25,7 @@ async function readFrom(archive: JournalArchive, seq: number): Promise<ArchivedB
 }
 const noRetentionLimits = { maxBytes: undefined, maxAgeMs: undefined };
 
-test('archived journal batches can be read from any sequence number, across files and restarts', async t => {
+test('JournalArchive reads entries from any sequence number, across file boundaries and after being reopened', async t => {
   const disk = new SimulatedDisk();
   const archive = await JournalArchive.open(disk, directory);
   t.is(archive.firstSeq, undefined);
@@ -59,7 +59,7 @@ test('the journal archive starts a new file at the size limit, and retention del
   t.is(archive.firstSeq, 9, 'the newest file is always kept');
 });
 
-test('a power loss while appending to the archive keeps existing batches and adds either all new batches or none', async t => {
+test('a power loss during JournalArchive.add keeps the existing entries and adds either all new entries or none', async t => {
   const baseline = new SimulatedDisk();
   const first = await JournalArchive.open(baseline, directory);
   await first.add(toAsync(batches(1, 4)), 20);
@@ -84,7 +84,7 @@ test('a power loss while appending to the archive keeps existing batches and add
   t.deepEqual(seen, new Set([8, 16]));
 });
 
-test('a bit flip in any byte of an archive file is detected', async t => {
+test('reading a journal archive file throws CorruptFileError after a bit flip in any byte', async t => {
   const disk = new SimulatedDisk();
   const archive = await JournalArchive.open(disk, directory);
   await archive.add(toAsync(batches(1, 2)), 20);
@@ -100,7 +100,7 @@ test('a bit flip in any byte of an archive file is detected', async t => {
   }
 });
 
-test('the archive keeps its first sequence number when its oldest file is lost', async t => {
+test('JournalArchive reports the same first sequence number after its oldest file, or every file, is lost', async t => {
   const disk = new SimulatedDisk();
   const archive = await openArchive(disk);
   for (const [index, first] of [1, 21, 41].entries()) {
@@ -117,7 +117,7 @@ test('the archive keeps its first sequence number when its oldest file is lost',
   t.is((await openArchive(disk)).firstSeq, 21);
 });
 
-test('a power loss during retention leaves no gap in the archive', async t => {
+test('a power loss while old journal archive files are being deleted leaves no gap in the remaining entries', async t => {
   const retention = { maxBytes: 1, maxAgeMs: undefined };
   const createFilled = async (): Promise<{ disk: SimulatedDisk; archive: JournalArchive }> => {
     const disk = new SimulatedDisk();
@@ -145,15 +145,15 @@ test('a power loss during retention leaves no gap in the archive', async t => {
   }
 });
 
-test('a corrupt archive file never yields wrong entries and can be repaired', async t => {
+test('a corrupt journal archive file never returns wrong entries and can be repaired', async t => {
   t.deepEqual(await checkArchiveCorruption(), []);
 });
 
-test('a power loss while adding and dropping files loses no journal entries', async t => {
+test('a power loss while journal archive files are added or deleted loses no entry that should be retained', async t => {
   t.deepEqual(await checkArchiveCrashes(10), []);
 });
 
-test('archive retention measures age from the newest entry’s timestamp if that is behind the server clock', async t => {
+test('the journal archive’s age limit counts back from the newest entry’s timestamp when the server clock is far ahead of it', async t => {
   const disk = new SimulatedDisk();
   const archive = await filledArchive(disk);
   const newestMs = archive.files.at(-1)?.wallMs ?? 0;
@@ -163,7 +163,7 @@ test('archive retention measures age from the newest entry’s timestamp if that
   t.is(archive.firstSeq, 1);
 });
 
-test('a lost archive file is reported as a gap, but a file deleted by retention is not', async t => {
+test('JournalArchive reports the entries of a lost file as missing, but not those of a file deleted by the retention limit', async t => {
   const disk = new SimulatedDisk();
   const archive = await filledArchive(disk);
   t.deepEqual(archive.missing, []);
@@ -183,7 +183,7 @@ test('a lost archive file is reported as a gap, but a file deleted by retention 
   t.deepEqual(await readFrom(reopened, 9), batches(9, 12));
 });
 
-test('sequence numbers continue after all archive files are lost', async t => {
+test('JournalArchive continues from its last sequence number after all its entry files are lost', async t => {
   const disk = new SimulatedDisk();
   const archive = await filledArchive(disk);
   for (const { path } of archive.files) disk.remove(path);
@@ -198,15 +198,15 @@ test('extending the journal archive with a range of entries is atomic and idempo
   t.is(await checkExtending(), undefined);
 });
 
-test('an interrupted transfer of archived journal entries leaks no file and can be retried', async t => {
+test('an interrupted copy of archived journal entries from another server leaks no file and can be retried', async t => {
   t.is(await checkInterruptedTransfer(), undefined);
 });
 
-test('reading a file dropped by retention does not report corruption', async t => {
+test('JournalArchive does not report corruption when a read reaches a file that the retention limit has deleted', async t => {
   t.is(await checkDropped(), undefined);
 });
 
-test('a retention hold protects only the archive files at or after its sequence number', async t => {
+test('JournalArchive.hold(n) prevents deletion of the files with entry n or later until released, but not of older files', async t => {
   const disk = new SimulatedDisk();
   const archive = await JournalArchive.open(disk, directory);
   for (let first = 1; first <= 31; first += 10)

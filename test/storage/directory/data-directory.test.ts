@@ -34,7 +34,7 @@ const sortNames = (names: readonly string[]): string[] =>
 const readProcessState = (pid: number): string =>
   readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ')[1]?.[0] ?? '';
 
-test('startup removes temporary files left by a crash, and nothing else', async t => {
+test('openDataDirectory deletes temporary files left by a crash and keeps unrelated files', async t => {
   const path = createTempDir(t);
   (await openDataDirectory(path, owner, nodeFileSystem)).lock.release();
   const temporary = ['snapshot.new', 'entries.new', 'metadata.json.new', 'snapshot.part'];
@@ -58,32 +58,35 @@ for (const { title, run } of dataDirectoryCases) {
 
 const testWithProc = testUnless(existsSync('/proc/self/stat') ? undefined : 'there is no /proc');
 
-testWithProc('a lock held by a zombie process is treated as stale', async t => {
-  const path = createTempDir(t);
-  // The shell execs `sleep`, which never reaps its child.
-  const parent = spawn('sh', ['-c', 'sleep 0.01 & echo $!; exec sleep 60']);
-  t.teardown(() => parent.kill('SIGKILL'));
-  const [line] = await once(parent.stdout, 'data');
-  const pid = Number(String(line).trim());
-  await until('the owner is a zombie', () => readProcessState(pid) === 'Z');
-  writeFileSync(join(path, 'lock'), JSON.stringify({ pid, startedAt: '' }));
-  await t.notThrowsAsync(async () =>
-    (await openDataDirectory(path, owner, nodeFileSystem)).lock.release(),
-  );
-  writeFileSync(join(path, 'lock'), JSON.stringify({ pid: process.ppid, startedAt: '' }));
-  await t.throwsAsync(openDataDirectory(path, owner, nodeFileSystem), {
-    message: /in use by process/,
-  });
-});
+testWithProc(
+  'openDataDirectory takes over the lock file of a zombie process, but not that of a running process',
+  async t => {
+    const path = createTempDir(t);
+    // The shell execs `sleep`, which never reaps its child.
+    const parent = spawn('sh', ['-c', 'sleep 0.01 & echo $!; exec sleep 60']);
+    t.teardown(() => parent.kill('SIGKILL'));
+    const [line] = await once(parent.stdout, 'data');
+    const pid = Number(String(line).trim());
+    await until('the owner is a zombie', () => readProcessState(pid) === 'Z');
+    writeFileSync(join(path, 'lock'), JSON.stringify({ pid, startedAt: '' }));
+    await t.notThrowsAsync(async () =>
+      (await openDataDirectory(path, owner, nodeFileSystem)).lock.release(),
+    );
+    writeFileSync(join(path, 'lock'), JSON.stringify({ pid: process.ppid, startedAt: '' }));
+    await t.throwsAsync(openDataDirectory(path, owner, nodeFileSystem), {
+      message: /in use by process/,
+    });
+  },
+);
 
-test('the data directory and its metadata are accessible only to their owner', async t => {
+test('openDataDirectory creates the directory with mode 0700 and metadata.json with mode 0600', async t => {
   const path = join(createTempDir(t), 'n0');
   (await openDataDirectory(path, owner, nodeFileSystem)).lock.release();
   t.is(statSync(path).mode & 0o777, 0o700);
   t.is(statSync(join(path, 'metadata.json')).mode & 0o777, 0o600);
 });
 
-test('startup rejects metadata whose term is older than the log', async t => {
+test('openServerStorage fails when the term in metadata.json is lower than the term of the last log entry', async t => {
   const path = join(createTempDir(t), 'n0');
   const open = () =>
     openServerStorage({

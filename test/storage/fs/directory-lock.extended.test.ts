@@ -86,7 +86,7 @@ test.serial(
 
 for (const kind of ['server', 'agent'] as const) {
   testUnless(missingNamespaces())(
-    `the ${kind} lock holds across PID and network namespaces`,
+    `the ${kind}’s directory lock excludes a process in another PID and network namespace until the holder exits`,
     async t => {
       const path = createDirectory(t);
       const first = await startContender(t, path, kind, unshareCommand);

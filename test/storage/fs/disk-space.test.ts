@@ -45,7 +45,7 @@ class SmallDisk extends SimulatedDisk {
   }
 }
 
-test('the disk is reported full before space runs out, and stays so until free space is well above the threshold', async t => {
+test('DiskSpace reports the disk as full before space runs out, and clears that state only once free space is well above the threshold', async t => {
   const disk = new SmallDisk();
   const space = new DiskSpace(disk, directory, reserveBytes);
   const events: unknown[] = [];
@@ -71,7 +71,7 @@ test('the disk is reported full before space runs out, and stays so until free s
   t.deepEqual(events, [85, true, false]);
 });
 
-test('a write on a full disk uses the reserved space, which is reserved again once space is free', async t => {
+test('a write on a full disk succeeds by deleting a preallocated reserve file, which is recreated once space is free', async t => {
   const disk = new SmallDisk();
   const space = new DiskSpace(disk, directory, reserveBytes);
   await space.start({ filling: () => undefined, full: () => undefined });
@@ -93,7 +93,7 @@ test('a write on a full disk uses the reserved space, which is reserved again on
   await until('the reserve is refilled', () => disk.paths().includes('/data/reserve'));
 });
 
-test('the log retries a write on a full disk, but never retries a failed sync', async t => {
+test('the write-ahead log retries a write that fails on a full disk, but never retries a failed fsync', async t => {
   const largeBytes = 100_000;
   const disk = new SimulatedDisk();
   const events: number[] = [];
@@ -118,7 +118,7 @@ test('the log retries a write on a full disk, but never retries a failed sync', 
   await log.close();
 });
 
-test('the journal archive does not use the disk reserve', async t => {
+test('a journal archive write on a full disk fails instead of freeing the disk space reserved for the Raft log', async t => {
   const path = mkdtempSync(join(tmpdir(), 'gossip-raft-reserve-'));
   t.teardown(() => rmSync(path, { recursive: true }));
   let isFull = false;
@@ -149,7 +149,7 @@ test('the journal archive does not use the disk reserve', async t => {
   t.true(existsSync(join(path, 'reserve')));
 });
 
-test('an exhausted disk quota counts as a full disk and leaves no partial reserve file', async t => {
+test('DiskSpace reports the disk as full and leaves no partial file when reserving emergency space exceeds the disk quota', async t => {
   const disk = new SmallDisk();
   disk.isQuotaUsedUp = true;
   const space = new DiskSpace(disk, directory, reserveBytes);

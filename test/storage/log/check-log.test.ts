@@ -3,11 +3,11 @@ import { nodeFileSystem } from '../../../src/storage/fs/file-system.ts';
 import { ReadThrottle, withReadThrottle } from '../../../src/storage/fs/read-throttle.ts';
 import { checkRunningLog } from './scrub-checks.ts';
 
-test('scrubbing an open log finds bit flips, but ignores truncation and trailing bytes', async t => {
+test('the integrity check of an open write-ahead log reports bit flips, but not a Raft log truncation or bytes after the last record', async t => {
   t.is(await checkRunningLog(), undefined);
 });
 
-test('throttled reads do not exceed the rate limit', async t => {
+test('withReadThrottle delays file reads so that they stay within the configured bytes per second', async t => {
   let waitedMs = 0;
   const throttle = new ReadThrottle(100_000, ms => {
     waitedMs += ms;

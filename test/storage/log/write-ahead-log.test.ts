@@ -21,7 +21,7 @@ import { checkBitFlips, filledDisk } from './bit-flips.ts';
  */
 const getFirstIndex = (path: string): number => parseSegmentName(basename(path)) ?? 0;
 
-test('an entry appended just as the log goes idle is written without delay', async t => {
+test('the write-ahead log immediately writes an entry that is appended just as its previous write finishes', async t => {
   const disk = new SimulatedDisk();
   const durable: number[] = [];
   const count = 8;
@@ -44,7 +44,7 @@ test('an entry appended just as the log goes idle is written without delay', asy
   t.true(endOffset < 96 + count * 56, 'no idle mark was written between the entries');
 });
 
-test('concurrent log appends share one fsync', async t => {
+test('the write-ahead log batches 50 back-to-back appends into fewer than five fsyncs', async t => {
   const disk = new SimulatedDisk();
   const { log } = await openLog(disk);
   for (let index = 1; index <= 50; index += 1) log.append([entry(index, 1, 1)], 0);
@@ -52,11 +52,11 @@ test('concurrent log appends share one fsync', async t => {
   t.true(log.syncCount < 5, `${log.syncCount} syncs for 50 appends`);
 });
 
-test('recovery of a corrupt log returns every entry or reports the loss', async t => {
+test('opening a write-ahead log with a flipped bit either recovers every entry or reports that entries were lost', async t => {
   t.deepEqual(await checkBitFlips(), []);
 });
 
-test('log recovery reports a missing segment, keeps the segments before it and quarantines those after it', async t => {
+test('opening a write-ahead log with a missing segment file reports the loss, keeps earlier segments and quarantines later ones', async t => {
   const disk = await filledDisk(24);
   const [, second = '', third = ''] = disk.paths().filter(path => path.endsWith('.wal'));
   const [from, next] = [getFirstIndex(second), getFirstIndex(third)];
@@ -71,7 +71,7 @@ test('log recovery reports a missing segment, keeps the segments before it and q
   t.true(openMetadata(disk).isRecovering);
 });
 
-test('log recovery tolerates a partially written sync marker at the end of a full segment', async t => {
+test('the write-ahead log recovers all entries when the marker record that follows a full segment’s last entry is only partly written', async t => {
   const disk = new SimulatedDisk();
   const { log } = await openLog(disk);
   log.append(entriesFrom(1, 8), 0);
@@ -92,7 +92,7 @@ test('log recovery tolerates a partially written sync marker at the end of a ful
   await reopened.close();
 });
 
-test('losing every segment is reported instead of yielding a new, empty log', async t => {
+test('opening a write-ahead log whose segment files were all deleted reports the lost entries instead of treating the log as new', async t => {
   const disk = await filledDisk(24);
   for (const path of disk.paths().filter(name => name.endsWith('.wal'))) disk.remove(path);
   const { recovered, shortfall, log } = await openLog(disk);
@@ -102,7 +102,7 @@ test('losing every segment is reported instead of yielding a new, empty log', as
   t.is(shortfall?.formerLastIndex, 24);
 });
 
-test('a corrupt log that peers cannot rebuild fails startup and is left untouched', async t => {
+test('WriteAheadLog.open fails and leaves the files in place if the log is corrupt and peers cannot supply the lost entries', async t => {
   const disk = await filledDisk(24);
   const [first = ''] = disk.paths().filter(path => path.endsWith('.wal'));
   // Truncate just after the first entry, whether or not a durability mark follows that entry.
@@ -143,7 +143,7 @@ test('log corruption causes no data loss if the snapshot covers the corrupt entr
   );
 });
 
-test('a log that lost entries after the snapshot restarts from the snapshot and reports the loss', async t => {
+test('a write-ahead log that loses entries newer than the snapshot to corruption reopens at the snapshot index and reports the loss', async t => {
   const disk = await filledDisk(40);
   const snapshot = '/data/snapshot-0000000000000030.snap';
   await disk.openLogFile(snapshot);
@@ -171,7 +171,7 @@ test('a log that lost entries after the snapshot restarts from the snapshot and 
   t.is(none, undefined);
 });
 
-test('a disk failure is reported once, and nothing is acknowledged after it', async t => {
+test('the write-ahead log reports an I/O error once and reports no later entries as persisted', async t => {
   const disk = new SimulatedDisk();
   const errors: string[] = [];
   const acks: number[] = [];
@@ -223,7 +223,7 @@ test('compaction removes the segments that a snapshot covers, and the log then s
   await reopened.close();
 });
 
-test('a fetched snapshot resets the log unless the log contains the snapshot’s last entry', async t => {
+test('opening the write-ahead log with a snapshot from a peer discards the log unless it contains the snapshot’s last entry', async t => {
   const disk = await filledDisk(40);
   const { recovered: retained, log } = await openLog(disk, undefined, 200, snapshotAt(1, 30, true));
   t.is(retained.base.index, 0 as LogIndex);
@@ -243,7 +243,7 @@ test('a fetched snapshot resets the log unless the log contains the snapshot’s
   t.is(later.lastIndex, 33 as LogIndex);
 });
 
-test('a log file of another data directory is refused', async t => {
+test('WriteAheadLog.open rejects a segment file written under another data directory ID', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-log-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const open = (directoryId: string) =>
@@ -268,7 +268,7 @@ test('a log file of another data directory is refused', async t => {
   t.is(recovered.lastIndex, 0 as LogIndex, 'a segment with an incomplete header is discarded');
 });
 
-test('reads and compaction right after a log reset do not see entries from before the reset', async t => {
+test('right after WriteAheadLog.reset(), read() returns none of the discarded entries and compact() does nothing', async t => {
   const disk = new SimulatedDisk();
   const failed = (error: Error): void => t.fail(error.message);
   let durable = 0;
@@ -290,7 +290,7 @@ test('reads and compaction right after a log reset do not see entries from befor
   await log.close();
 });
 
-test('entries left in the page cache by a failed sync are durable after a restart', async t => {
+test('reopening the write-ahead log persists entries that a failed fsync left in the page cache, so they survive a power loss', async t => {
   const disk = new SimulatedDisk();
   const first = await openLog(disk);
   first.log.append(entriesFrom(1, 1), 0);

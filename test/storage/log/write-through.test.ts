@@ -31,7 +31,7 @@ const readDsyncFlags = (path: string): boolean[] =>
     return [(Number.parseInt(flags, 8) & constants.O_DSYNC) !== 0];
   });
 
-test('writeThrough works after a rename, and close releases both descriptors', async t => {
+test('LogFile.writeThrough writes to a file renamed after opening, and close() releases both the normal and the O_DSYNC descriptor', async t => {
   const folder = realpathSync(mkdtempSync(join(tmpdir(), 'gossip-raft-through-')));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const [first, moved] = [join(folder, 'first'), join(folder, 'moved')];

@@ -26,7 +26,7 @@ const version1 = {
   },
 };
 
-test('metadata in format version 1 is readable and gains a checksum on the first write', t => {
+test('a metadata.json in format version 1 is readable, and the first write upgrades it to version 2 with a checksum', t => {
   const disk = diskWith(version1);
   const metadata = open(disk);
   t.is(metadata.term, 4 as Term);
@@ -41,7 +41,7 @@ test('metadata in format version 1 is readable and gains a checksum on the first
   t.is(open(disk).vote, 'n2' as NodeId);
 });
 
-test('edited metadata and metadata without its checksum are rejected', t => {
+test('loading metadata.json fails as corrupt if a field was edited or the checksum was removed', t => {
   const disk = diskWith(version1);
   open(disk).beginIncarnation(0);
   const valid = readDocument(disk);
@@ -60,7 +60,7 @@ test('edited metadata and metadata without its checksum are rejected', t => {
   }
 });
 
-test('the metadata corruption check does not depend on the order in which fields were set', t => {
+test('metadata.json is not reported as corrupt after saving a configuration whose properties are in a different order', t => {
   const metadata = open(diskWith(version1));
   const member = { hasMoved: false, isVoter: true, isLeaving: false, address: 'here:1' };
   metadata.persistConfig({
@@ -71,7 +71,7 @@ test('the metadata corruption check does not depend on the order in which fields
   t.is(metadata.corruption, undefined);
 });
 
-test('update rejects an out-of-range term and leaves the metadata unchanged', t => {
+test('Metadata.update rejects an out-of-range term and leaves the term unchanged in memory and on disk', t => {
   const disk = diskWith(version1);
   const metadata = open(disk);
   metadata.beginIncarnation(0);
@@ -82,7 +82,7 @@ test('update rejects an out-of-range term and leaves the metadata unchanged', t 
   t.is(open(disk).term, 4 as Term);
 });
 
-test('a failed write leaves the in-memory metadata unchanged', t => {
+test('Metadata.persistVote leaves the in-memory vote unchanged when the disk write fails', t => {
   const disk = diskWith(version1);
   const metadata = open(disk);
   disk.errorAt = disk.operationCount + 1;

@@ -34,7 +34,7 @@ async function readItems(disk: SimulatedDisk): Promise<BackupItem[]> {
 const toStrings = (items: readonly BackupItem[]): string[] =>
   items.map(item => Buffer.from(item.type === 'record' ? item.bytes : item.batch.data).toString());
 
-test('a backup round-trips, in frames of at most 256 KiB', async t => {
+test('writeBackup splits a 42 MiB record into chunks of at most 256 KiB, and readBackup returns it unchanged', async t => {
   // This value is 42 MiB as JSON, too large for one message.
   const value = '\u0001'.repeat(7 * 1024 * 1024);
   const row = ['key', value, 'text/plain', 1, 2, 2, null];
@@ -74,7 +74,7 @@ test('the error for an invalid backup names the file and the cause', async t => 
   }
 });
 
-test('writeBackup rejects items that do not match the header and leaves no file', async t => {
+test('writeBackup fails and leaves no file if the keys or journal entries do not match the counts in the backup header', async t => {
   const rest = sampleItems.slice(1);
   const batches = sampleItems.filter(({ type }) => type === 'batch');
   const records = sampleItems.filter(({ type }) => type === 'record');

@@ -18,7 +18,7 @@ test('a written snapshot reads back unchanged, and older snapshots are deleted',
   t.is(await verifyNewest(disk), 20);
 });
 
-test('power loss at every write, sync and rename leaves the old snapshot or the new one', async t => {
+test('a power loss at any write, fsync or rename while saving a snapshot leaves either the old snapshot or the new one', async t => {
   t.deepEqual(await checkSnapshotCrashes(20), []);
 });
 

@@ -27,7 +27,7 @@ const listenOn = (port: number) => (): Promise<NodeJS.ErrnoException | undefined
     server.listen(port, '127.0.0.1', () => server.close(() => resolve(undefined)));
   });
 
-test('listening waits for a port that an outgoing connection is using', async t => {
+test('listenWithRetry waits while an outgoing connection occupies the port, and listens once that connection closes', async t => {
   const { port, end } = await outgoingConnection();
   const messages: string[] = [];
   await listenWithRetry({ host: 'localhost', port }, listenOn(port), {
@@ -42,7 +42,7 @@ test('listening waits for a port that an outgoing connection is using', async t 
   ]);
 });
 
-test('listening times out and suggests a lower port if an outgoing connection keeps the port', async t => {
+test('listenWithRetry times out and suggests a lower port number if an outgoing connection keeps occupying the port', async t => {
   const { port, end } = await outgoingConnection();
   t.teardown(end);
   await t.throwsAsync(
@@ -58,7 +58,7 @@ test('listening times out and suggests a lower port if an outgoing connection ke
   );
 });
 
-test('listening fails immediately if another server has the port and retryMs is 0', async t => {
+test('listenWithRetry fails immediately if another server is listening on the port and retryMs is 0', async t => {
   const blocker = createServer().listen(0, '127.0.0.1');
   await once(blocker, 'listening');
   t.teardown(() => blocker.close());

@@ -89,7 +89,7 @@ test('listen throws a StartupError while the port is in use and succeeds once it
   await socketTo(t, port);
 });
 
-test('connections above the limit are rejected without affecting existing ones', async t => {
+test('the gRPC server closes new connections above connectionsMax and keeps serving existing ones', async t => {
   const { port, open: openCalls, refusals } = await countingServer(t, { connectionsMax: 3 });
   const openStream = connectClient(t, port);
   openStream();
@@ -104,7 +104,7 @@ test('connections above the limit are rejected without affecting existing ones',
   for (const socket of admittedSockets) socket.destroy();
 });
 
-test('silent and non-HTTP/2 connections are rejected with a reason', async t => {
+test('the gRPC server closes connections that send no complete HTTP/2 preface, HTTP/1.1 or unexpected TLS, and reports each reason', async t => {
   const { port, refusals } = await countingServer(t, { prefaceTimeoutMs: 1000 });
   const silent = await socketTo(t, port);
   const slowSocket = await socketTo(t, port);
@@ -136,7 +136,7 @@ test('gRPC streams above the per-connection limit wait until other streams end',
   t.is(openCalls.size, streamsMax);
 });
 
-test('closing one endpoint ends its connections and refuses new ones', async t => {
+test('stopListening closes one port’s connections and refuses new ones, while the gRPC server’s other port keeps its streams', async t => {
   const { server, port, open: openCalls } = await countingServer(t);
   const [secondPort = 0] = await freePorts(1);
   await server.listen({ host, port: secondPort });
@@ -153,7 +153,7 @@ test('closing one endpoint ends its connections and refuses new ones', async t =
   survivingStream.cancel();
 });
 
-test('closing the server ends all connections', async t => {
+test('closing the gRPC server ends its open streams, and the client receives an error', async t => {
   const { server, port, open: openCalls } = await countingServer(t);
   const streamError = once(connectClient(t, port)(), 'error');
   await until('the stream is open', () => openCalls.size === 1);
@@ -163,7 +163,7 @@ test('closing the server ends all connections', async t => {
   t.is(openCalls.size, 0);
 });
 
-test('an oversized request is rejected with RESOURCE_EXHAUSTED', async t => {
+test('the gRPC server rejects a 5 MiB request with RESOURCE_EXHAUSTED', async t => {
   const { port } = await countingServer(t);
   const stream = connectClient(t, port)();
   const failure = new Promise<ServiceError>(resolve => stream.on('error', resolve));

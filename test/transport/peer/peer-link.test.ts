@@ -57,7 +57,7 @@ function linkTo(
   return { link, connections: () => connections };
 }
 
-test('after a peer’s address changes, reconnection tries the new address first', async t => {
+test('PeerLink reconnects to a peer’s new address first after that address has changed', async t => {
   const [oldServer, newServer] = [await silentServer(t), await silentServer(t)];
   // With this long timeout, the link would hang if it tried the old address first.
   const { link, connections } = linkTo(t, oldServer.address, 3_600_000);
@@ -68,7 +68,7 @@ test('after a peer’s address changes, reconnection tries the new address first
   t.true(newServer.open.size > 0);
 });
 
-test('peer links ignore http_proxy', async t => {
+test('PeerLink connects directly to its peer even when the http_proxy environment variable is set', async t => {
   const { address } = await silentServer(t);
   process.env['http_proxy'] = 'http://127.0.0.1:9';
   t.teardown(() => {

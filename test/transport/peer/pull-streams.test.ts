@@ -1,10 +1,10 @@
 import test from 'ava';
 import { checkPullStreams, checkTailBytes } from './pull-streams.ts';
 
-test('pulled entries arrive intact and in order despite loss, duplication and stream restarts', t => {
+test('replicated log entries reach the follower intact and in order despite message loss, duplication and stream restarts', t => {
   t.is(checkPullStreams(300), undefined);
 });
 
-test('cached log entries do not retain larger shared buffers', t => {
+test('log entries cached in memory do not keep larger shared buffers from being garbage-collected', t => {
   t.is(checkTailBytes(), undefined);
 });

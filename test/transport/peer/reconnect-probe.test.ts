@@ -29,12 +29,12 @@ async function healedAfter(
   return healedAt;
 }
 
-test('a connection to a partitioned peer is reopened as soon as a TCP probe succeeds', async t => {
+test('ReconnectProbe triggers a reconnect when a TCP probe succeeds after earlier probes timed out or found the peer unreachable', async t => {
   t.is(await healedAfter(t, ['silent', 'silent', 'open', 'open']), 3);
   t.is(await healedAfter(t, ['unreachable', 'open']), 2);
 });
 
-test('TCP probes do not trigger a reconnect when the peer is slow or has crashed', async t => {
+test('ReconnectProbe triggers no reconnect if TCP probes always succeeded (slow peer) or were refused (crashed peer)', async t => {
   t.is(await healedAfter(t, ['open', 'open', 'open']), undefined);
   t.is(await healedAfter(t, ['refused', 'open', 'open']), undefined);
 });

@@ -18,7 +18,7 @@ if (first === undefined || second === undefined || third === undefined) {
   throw new Error('expected the payload to split into three chunks');
 }
 
-test('the last chunk completes the payload and releases its memory budget', t => {
+test('ChunkAssembler returns the whole payload on the last chunk and stops counting its bytes against the memory limit', t => {
   const budget = createBudget();
   const assembler = new ChunkAssembler(budget);
   t.is(assembler.add('a', first.bytes, first.piece), undefined);
@@ -28,7 +28,7 @@ test('the last chunk completes the payload and releases its memory budget', t =>
   t.is(budget.usedBytes, 0);
 });
 
-test('reassembly allocates memory for received bytes, not for the announced size', t => {
+test('ChunkAssembler allocates memory for the bytes received, not for the total size that the sender announces', t => {
   const budget = createBudget();
   const bytesBefore = process.memoryUsage().arrayBuffers;
   const chunkHeader = { offset: 0, totalBytes: reassembledMaxBytes };
@@ -38,7 +38,7 @@ test('reassembly allocates memory for received bytes, not for the announced size
   t.true(process.memoryUsage().arrayBuffers - bytesBefore < reassembledMaxBytes);
 });
 
-test('a chunk must start a new payload or continue the current one', t => {
+test('ChunkAssembler rejects a chunk that neither starts a new payload nor directly follows the previous chunk', t => {
   const assembler = new ChunkAssembler(createBudget());
   const expectedError = { name: 'MalformedMessage', message: /does not follow the previous chunk/ };
   t.throws(() => assembler.add('a', second.bytes, second.piece), expectedError);
@@ -55,7 +55,7 @@ test('a chunk must start a new payload or continue the current one', t => {
   t.throws(() => assembler.add('c', second.bytes, second.piece), expectedError);
 });
 
-test('chunks with an invalid size, offset or total are rejected', t => {
+test('ChunkAssembler rejects a chunk with an invalid length, offset or total payload size', t => {
   const assembler = new ChunkAssembler(createBudget());
   const addChunk = (length: number, offset: number, totalBytes: number) => () =>
     assembler.add('a', Buffer.alloc(length), { offset, totalBytes });
@@ -72,7 +72,7 @@ test('chunks with an invalid size, offset or total are rejected', t => {
   t.throws(addChunk(20_000, 0, 2 ** 60), { message: /piece.totalBytes/ });
 });
 
-test('all senders share one memory limit for chunk reassembly, and dropping a payload frees its memory', t => {
+test('ChunkAssemblers that share a memory limit reject a chunk above it, and accept the chunk after one drops its partial payload', t => {
   const budget = createBudget(3 * chunkMaxBytes);
   const assemblers = Array.from({ length: 4 }, () => new ChunkAssembler(budget));
   const [firstAssembler, , , last] = assemblers;

@@ -180,7 +180,7 @@ const plain = (value: unknown): unknown =>
     ),
   );
 
-test('message envelopes round-trip through protobuf without losing precision in 64-bit numbers', t => {
+test('the envelope (common header) of peer messages round-trips through protobuf without losing precision in 64-bit fields', t => {
   fc.assert(
     fc.property(anyEnvelope, envelope => {
       const wire = overWire('Heartbeat', 'request', { envelope: writeEnvelope(envelope) });
@@ -190,7 +190,7 @@ test('message envelopes round-trip through protobuf without losing precision in 
   );
 });
 
-test('the gossip fact codec is compatible with the protobuf library in both directions', t => {
+test('readFact and writeFact decode and encode gossiped server state compatibly with the protobuf library', t => {
   fc.assert(
     fc.property(anyFact, fact => {
       const bytes = libraryCodec.write(toLibraryFact(fact));
@@ -201,7 +201,7 @@ test('the gossip fact codec is compatible with the protobuf library in both dire
   );
 });
 
-test('a relayed gossip fact keeps unknown fields from newer versions', t => {
+test('decoding and re-encoding a gossiped server state preserves unknown protobuf fields from newer versions', t => {
   const unknownFields = Buffer.of(0xc2, 0x3e, 2, 1, 2, 0xc8, 0x3e, 0xff, 1, 0xcd, 0x3e, 0, 0, 0, 0);
   const bytes = Buffer.concat([writeFact(fact('n1')), unknownFields]);
   t.deepEqual(readFact(bytes), fact('n1'));
@@ -233,7 +233,7 @@ test('PullEntries replies are unchanged after encoding and decoding', t => {
   );
 });
 
-test('entries of any size are split into bounded messages and reassembled in order', t => {
+test('writePullReply splits log entries of any size into messages with at most 256 KiB of payload, and readPullReply reassembles them', t => {
   const sizes = fc.array(fc.oneof(fc.nat(2000), fc.nat(4 * chunkMaxBytes)), { maxLength: 8 });
   fc.assert(
     fc.property(sizes, fc.nat(255), (payloadSizes, fill) => {
@@ -272,7 +272,7 @@ test('entries of any size are split into bounded messages and reassembled in ord
   );
 });
 
-test('decoding rejects unsafe integers, unknown roles and missing fields', t => {
+test('peer message decoders reject out-of-range numbers, unknown Raft roles and missing fields', t => {
   const readWith = (fields: object) => () =>
     readFact(libraryCodec.write({ ...toLibraryFact(fact('n1')), ...fields }));
   t.throws(readWith({ term: 2 ** 53 - 1 }), { message: /fact\.term is 9007199254740991/ });
@@ -292,7 +292,7 @@ test('decoding rejects unsafe integers, unknown roles and missing fields', t => 
   });
 });
 
-test('decoding rejects NaN, negative and oversized values in every numeric field', t => {
+test('heartbeat and replication message decoders reject NaN, negative and oversized values in every numeric field', t => {
   const envelope = writeEnvelope(fullEnvelope());
   const readers: (readonly [string, unknown, (wire: never) => unknown])[] = [
     ['envelope', overWire('Heartbeat', 'request', { envelope }).envelope, readEnvelope],
@@ -321,7 +321,7 @@ test('decoding rejects NaN, negative and oversized values in every numeric field
   }
 });
 
-test('decoding rejects unknown enum values', t => {
+test('message decoders reject an unknown log entry kind, replication refusal reason or membership change type', t => {
   const entry = { index: 1, term: 1, wallMs: 1, payload: new Uint8Array() };
   const position = { term: 1, index: 1 };
   const place = { pullId: 1, prev: position, sourceLast: position };

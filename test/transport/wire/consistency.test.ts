@@ -2,7 +2,7 @@ import test from 'ava';
 import { Consistency } from '../../../src/transport/generated/gossipraft/Consistency.ts';
 import { readConsistency, writeConsistency } from '../../../src/transport/wire/consistency.ts';
 
-test('every protobuf consistency level round-trips', t => {
+test('readConsistency and writeConsistency convert every protobuf read consistency level to its internal name and back', t => {
   for (const wireName of Object.values(Consistency)) {
     const consistency = readConsistency(wireName);
     t.truthy(consistency, wireName);
@@ -10,7 +10,7 @@ test('every protobuf consistency level round-trips', t => {
   }
 });
 
-test('an unknown consistency level decodes to undefined', t => {
+test('readConsistency returns undefined for an unknown read consistency level', t => {
   for (const wireName of ['', '4', 'CONSISTENCY_STRONGEST', 'constructor']) {
     t.is(readConsistency(wireName), undefined, wireName);
   }
