@@ -184,7 +184,7 @@ test.serial(
   },
 );
 
-test('worker --exec survives huge output and a hung command, and runs a job at most once', async t => {
+test('the worker --exec command fails a job without rerunning it when its script prints too much, hangs or is interrupted by shutdown', async t => {
   const marker = join(getCluster().folder, 'charged');
   const script = `case $JOB_TYPE in
     huge) head -c 5000000 /dev/zero;;
