@@ -1,7 +1,7 @@
 import test from 'ava';
 import { correctCoordinatedOmission } from './http-load.ts';
 
-test('fixed-rate latency is measured from the scheduled send time', t => {
+test('correctCoordinatedOmission measures latency from the scheduled send time when a server stall delays requests', t => {
   // Two clients each send every 10 ms. The server stalls from 11 ms to 40 ms.
   const samples = [
     { beganAt: 0, took: 1000 },

@@ -60,7 +60,7 @@ test('kv LIST can filter keys by range and revision, sort them and count them', 
   );
 });
 
-test('kv DEL deletes a range only when it is fully specified', async t => {
+test('kv DEL deletes keys by --prefix or by --start and --end, and rejects a missing, incomplete or conflicting range', async t => {
   for (const key of ['a', 'b', 'c']) await run(`SET gone/${key} x`);
   for (const line of ['DEL', 'DEL --start gone/', 'DEL --prefix ""', 'DEL a --prefix b']) {
     await t.throwsAsync(run(line), { instanceOf: UsageError });

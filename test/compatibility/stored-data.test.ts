@@ -15,7 +15,7 @@ async function compareResponses(cluster: TestCluster, release: ReleaseFiles, sou
 }
 
 for (const release of listRecordedReleases()) {
-  test(`a server started on a data directory from release ${release.version} gives the same responses, metrics and raft.db as that release`, async t => {
+  test(`a server started on data from release ${release.version} gives the same HTTP responses, metric names and SQLite rows as that release`, async t => {
     const cluster = await TestCluster.create(t, { count: 1, hasDatabase: true });
     t.deepEqual(await compareResponses(cluster, release, 'data-directory'), []);
 
@@ -35,7 +35,7 @@ for (const release of listRecordedReleases()) {
   });
 }
 
-test('a recorded response pattern allows new fields, but no changed values, missing fields or extra items', t => {
+test('findMismatches accepts a response with added fields, but reports changed values, missing fields and extra array items', t => {
   const pattern = { id: 1, at: '<number>', items: ['a'] };
   t.deepEqual(findMismatches(pattern, { id: 1, at: 5, items: ['a'], extra: true }), []);
   t.is(findMismatches(pattern, { id: 2, items: ['a', 'b'] }).length, 3);

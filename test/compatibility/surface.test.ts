@@ -14,11 +14,11 @@ for (const release of listRecordedReleases()) {
     t.deepEqual(findTypeBreaks(release.readTypes(), extractPackageTypes()), []);
   });
 
-  test(`the routes, errors, commands, settings, RPCs and codes of release ${release.version} still exist`, t => {
+  test(`every HTTP route, error code, CLI command, setting and RPC of release ${release.version} still exists`, t => {
     t.deepEqual(findSurfaceBreaks(release.readLines('surface.txt'), surface), []);
   });
 
-  test(`operations, queries and snapshot records are encoded as in release ${release.version}`, t => {
+  test(`state machine operations, queries and snapshot records have the same binary encoding as in release ${release.version}`, t => {
     const codecs = listCodecs();
     for (const line of release.readLines('encodings.tsv')) {
       const [name = '', hex = '', json] = line.split('\t');
@@ -30,7 +30,7 @@ for (const release of listRecordedReleases()) {
   });
 }
 
-test('the public API comparison reports removed items and new requirements, but allows additions', t => {
+test('findSurfaceBreaks reports removed API items and newly required inputs of existing items, but allows new items', t => {
   const breaks = findSurfaceBreaks(
     ['a', 'a requires x', 'b'],
     ['a', 'a requires y', 'c', 'c requires z'],
@@ -38,7 +38,7 @@ test('the public API comparison reports removed items and new requirements, but 
   t.deepEqual(breaks, ['missing: b', 'new: a requires y']);
 });
 
-test('the type comparison reports breaking edits and accepts compatible ones', t => {
+test('findTypeBreaks reports changes to exported TypeScript types that break callers, and accepts backward-compatible ones', t => {
   const original = `
     type Options = { retry?: { delayMs?: number }; mode: 'a' | 'b' };
     type Result = { kind: 'ok'; next: Result[] } | { kind: 'no'; cause: string };

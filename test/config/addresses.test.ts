@@ -44,7 +44,7 @@ const parseXml = (id: number, listener: string, peers = '') =>
   );
 
 for (const { input, host, url } of hosts) {
-  test(`every host setting accepts ${input}`, t => {
+  test(`the host ${input} is accepted in the configuration file, --host, NET_IFACE and Compose port mappings`, t => {
     t.deepEqual(parseNode({ host: input, port }), { host, port });
     t.is(hostOption().parseArg?.<string>(input, ''), host);
     t.is(serverSettings('missing/config.json', { NET_IFACE: input }).ownHost, host);
@@ -52,7 +52,7 @@ for (const { input, host, url } of hosts) {
     t.is(toGrpcAddress({ host: input, port }), formatAddress({ host, port }));
   });
 
-  test(`every address setting accepts ${input} with a port and as a URL`, t => {
+  test(`the host ${input} is accepted as host:port and as a URL in configuration files, SDK addresses and membership changes`, t => {
     for (const address of [`${input}:${port}`, `http://${input}:${port}/`]) {
       t.deepEqual(parseNode(address), { host, port });
       t.like(parseXml(1, address).own, { host, port });
@@ -67,12 +67,12 @@ for (const { input, host, url } of hosts) {
   });
 }
 
-test('an address without a host means localhost', t => {
+test('parseAddress and parseGatewayUrl default to localhost when the address has only a port', t => {
   t.deepEqual(parseAddress(':7000'), { host: 'localhost', port });
   t.is(parseGatewayUrl(':7000'), 'http://localhost:7000');
 });
 
-test('malformed addresses and hosts are rejected', t => {
+test('server addresses and gateway URLs with an invalid port, host or scheme are rejected', t => {
   const ports = ['a', '::1', '[::1]', 'a:0', 'a:65536', 'a:1e3', 'a:0x50', 'a:1:2'];
   for (const text of [...ports, '', '[a]:1', '[::1:1', 'a b:1', 'ftp://a:1', 'http://u@a:1']) {
     t.truthy(findAddressError(text), text);
@@ -82,11 +82,11 @@ test('malformed addresses and hosts are rejected', t => {
   t.is(parseNode({ host: 'localhost:7000', port }), 'nodes.n0.host');
 });
 
-test('a gateway URL keeps its scheme and path prefix', t => {
+test('parseGatewayUrl keeps the scheme and path prefix and removes the trailing slash', t => {
   t.is(parseGatewayUrl('https://raft.test/api/'), 'https://raft.test/api');
 });
 
-test('different spellings of one address are recognised', t => {
+test('the duplicate address check and isLoopback treat 0:0::1 and ::1 as the same IPv6 address', t => {
   t.is(parseConfiguration({ nodes: { a: '[::1]:1', b: '[0:0::1]:1' } }).type, 'invalid');
   t.true(isLoopback('0:0::1'));
   t.false(isLoopback('::'));

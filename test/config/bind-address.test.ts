@@ -4,7 +4,7 @@ import { serverSettings } from '../../src/config/environment.ts';
 
 const parse = (text: string) => serverSettings('missing/c.json', { GOSSIP_RAFT_BIND: text }).bind;
 
-test('a bind address is a host with an optional port', t => {
+test('GOSSIP_RAFT_BIND accepts HOST or HOST:PORT and rejects a bare port, an out-of-range port or an invalid host', t => {
   t.deepEqual(parse('::'), { host: '::' });
   t.deepEqual(parse('[::1]:7000'), { host: '::1', port: 7000 });
   for (const text of ['7000', '0.0.0.0:70000', 'a b']) {
@@ -12,7 +12,7 @@ test('a bind address is a host with an optional port', t => {
   }
 });
 
-test('a server that binds to a wildcard keeps its port, and local clients use loopback', t => {
+test('a server bound to 0.0.0.0 listens on its advertised port, and clients on the same machine connect to 127.0.0.1', t => {
   const advertised = { host: 'raft.example.com', port: 7051 };
   const bind = { host: '0.0.0.0' };
   t.deepEqual(resolveListenAddress(advertised, bind), { host: '0.0.0.0', port: 7051 });

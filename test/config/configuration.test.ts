@@ -8,7 +8,7 @@ import { checkFlawedFile, flawedFiles } from './flawed-files.ts';
 
 const node = { host: 'localhost', port: 50_051 };
 
-test('the bundled configuration is valid, and only `nodes` is required', t => {
+test('the bundled cluster-configuration.json loads without warnings, and a configuration with only "nodes" gets default settings', t => {
   const bundledConfig = loadConfiguration('cluster-configuration.json');
   t.deepEqual(Object.keys(bundledConfig.nodes), ['n0', 'n1', 'n2']);
   t.deepEqual(bundledConfig.warnings, []);
@@ -47,13 +47,13 @@ const invalidCases: readonly (readonly [string, unknown, string, RegExp])[] = [
     /"fast", "default"/,
   ],
   [
-    'a lease shorter than two heartbeats',
+    'a leader lease shorter than two heartbeat intervals',
     { nodes: { n0: node }, timing: { profile: 'classroom', leaseMs: 1500 } },
     'timing.leaseMs',
     /at least 2 heartbeats of 1000 ms/,
   ],
   [
-    'a lease longer than two election timeouts',
+    'a leader lease longer than two election timeouts',
     { nodes: { n0: node }, timing: { leaseMs: 2001 } },
     'timing.leaseMs',
     /at most twice the election timeout of 1000 ms/,
@@ -76,7 +76,7 @@ for (const [title, value, field, problem] of invalidCases) {
   });
 }
 
-test('loadConfiguration warns about a wrong num_nodes and rejects a malformed or missing file', t => {
+test('loadConfiguration warns when num_nodes differs from the number of listed servers, and rejects a malformed or missing file', t => {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-config-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const path = join(folder, 'c.json');

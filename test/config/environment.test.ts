@@ -55,7 +55,7 @@ test('server settings are read from .env, with paths relative to the configurati
   t.true(ownHost === '127.0.0.1' || ownHost === undefined, 'an interface resolves to its address');
 });
 
-test('the error for an invalid variable names its source and the expected value', t => {
+test('the error for an invalid environment variable gives the expected value and says whether it came from .env or the process', t => {
   const path = writeConfig(t, 'RPC_PORT=70000\nTIME=yes\n');
   t.throws(() => loadConfiguration(path, {}), {
     name: 'StartupError',
@@ -100,7 +100,7 @@ test('the error for an unparsable .env file names the invalid line or the wrong 
   }
 });
 
-test('.env settings that would be ignored or used without expansion produce a warning', t => {
+test('loadConfiguration warns about a misspelled variable, an invalid DEBUG value or an unexpanded $HOME in .env', t => {
   const warnings = (content: string) =>
     loadConfiguration(writeConfig(t, content), {}).warnings.join();
   t.regex(warnings('RPC_PROT=1'), /did you mean RPC_PORT/);

@@ -1,7 +1,7 @@
 import test from 'ava';
 import { readJsonDocument } from '../../src/config/json-document.ts';
 
-test('readJsonDocument names the fix for common syntax mistakes', t => {
+test('readJsonDocument gives specific advice for an empty file, a trailing comma, a comment, a Markdown fence or curly quotes', t => {
   for (const [text, advice] of [
     [' \n', /empty/],
     ['{"a": 1,\n}', /trailing comma/],

@@ -14,12 +14,12 @@ for (const [timing, electionMs, leaseMs] of [
   [{ profile: 'fast', heartbeatMs: 200, electionMs: 600 }, 600, 500],
   [{ profile: 'wan', electionMs: 2000 }, 2000, 2000],
 ] as const) {
-  test(`omitted timing settings are derived from the given ones: ${JSON.stringify(timing)}`, t => {
+  test(`parseConfiguration derives an omitted election timeout or leader lease duration from ${JSON.stringify(timing)}`, t => {
     t.like(parse(timing), { configuration: { timing: { electionMs, leaseMs } } });
   });
 }
 
-test('an error about timing settings names only a field that the configuration file sets', t => {
+test('parseConfiguration reports inconsistent timing settings on a field that the user set, never on a defaulted field', t => {
   const values = [undefined, 1, 50, 133, 251, 334, 1000, 5001, 60_000];
   const pairs = values.flatMap(heartbeatMs =>
     values.map(electionMs => ({ heartbeatMs, electionMs })),

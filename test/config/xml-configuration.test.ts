@@ -29,7 +29,7 @@ const readXml = (text: string, file = 'config1.xml') => readXmlConfiguration(fil
 const mergeXmlFiles = (...texts: readonly string[]) =>
   joinXmlConfigurations(texts.map((text, index) => readXml(text, `config${index + 1}.xml`)));
 
-test('one XML configuration file provides the full server list and the timing settings', t => {
+test("importing a single server's XML configuration file yields the addresses of all servers and the timing settings", t => {
   t.deepEqual(mergeXmlFiles(buildXml()), {
     nodes: {
       n1: { host: 'localhost', port: 8081 },
@@ -40,7 +40,7 @@ test('one XML configuration file provides the full server list and the timing se
   });
 });
 
-test('XML peers may be nested or repeated elements, and the list may be empty', t => {
+test('the XML importer accepts Peer elements inside Peers, repeated Peers elements or an empty peer list', t => {
   const each = `<Peers>${peer(2)}</Peers><Peers>${peer(3)}</Peers>`;
   t.deepEqual(mergeXmlFiles(buildXml({ Peers: each })), mergeXmlFiles(buildXml()));
   t.deepEqual(Object.keys(mergeXmlFiles(buildXml({ Peers: peersXml(peer(2)) })).nodes), [
@@ -87,7 +87,7 @@ test('errors in an XML configuration name the file and the element', t => {
     t.throws(() => readXml(text), { instanceOf: StartupError, message });
 });
 
-test('conflicting XML files are rejected', t => {
+test('the XML importer rejects a set of files with a duplicate server ID, a missing server, or differing timeouts or addresses', t => {
   const secondServer = (changes: Fields = {}): string =>
     buildXml({ MyID: '2', ListenerAddress: ':8082', Peers: peersXml(peer(1)), ...changes });
   const conflicts: readonly (readonly [first: Fields, second: Fields, message: RegExp])[] = [
@@ -125,7 +125,7 @@ test('an XML peer may use the PeerID and PeerAddress elements, inside or outside
   });
 });
 
-test('a misspelled peer list is refused instead of shrinking the cluster', t => {
+test('the XML importer rejects a misspelled Peers or Peer element instead of silently omitting those servers', t => {
   for (const Peers of [
     `<peers><Peer>${peer(2)}</Peer></peers>`,
     `<Peers><Peer>${peer(2)}</Peer><peer>${peer(3)}</peer></Peers>`,

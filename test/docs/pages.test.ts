@@ -16,7 +16,7 @@ const toAnchor = (heading: string): string =>
     .replaceAll(/[^\w -]/g, '')
     .replaceAll(' ', '-');
 
-test('protocol rules and invariants are numbered consecutively', t => {
+test('the rules and invariants in protocol.md are numbered consecutively from 1', t => {
   const rules = captureAll(protocol, /\*\*Rule (\d+)\./g);
   const invariants = captureAll(protocol, /^\| I(\d+) \|/gm);
   t.true(rules.length >= 11 && invariants.length >= 13);
@@ -24,7 +24,7 @@ test('protocol rules and invariants are numbered consecutively', t => {
   t.deepEqual(invariants, countTo(invariants.length));
 });
 
-test('every rule and invariant that the code cites exists in the protocol', t => {
+test('every rule number and invariant number cited in the source or tests exists in protocol.md', t => {
   for (const { path, text } of sourcesAndTests) {
     for (const number of captureAll(text, /\b[Rr]ule (\d+)\b/g)) {
       t.true(protocol.includes(`**Rule ${number}.`), `${path} cites rule ${number}`);
@@ -36,7 +36,7 @@ test('every rule and invariant that the code cites exists in the protocol', t =>
   }
 });
 
-test('every source path in a page exists, relative to the repository root', t => {
+test('every repository path mentioned in the documentation exists', t => {
   const roots = new Set([
     'src',
     'test',
@@ -53,7 +53,7 @@ test('every source path in a page exists, relative to the repository root', t =>
   t.deepEqual(missing, []);
 });
 
-test('every page that the code mentions exists', t => {
+test('every documentation file mentioned in the source or tests exists', t => {
   const missing = sourcesAndTests.flatMap(({ path, text }) =>
     captureAll(text, /\b(docs\/[\w/-]+\.md)/g)
       .filter(page => !existsSync(page))
@@ -62,7 +62,7 @@ test('every page that the code mentions exists', t => {
   t.deepEqual(missing, []);
 });
 
-test('every npm script that a page mentions exists', t => {
+test('every npm script mentioned in the documentation exists in package.json', t => {
   const { scripts } = JSON.parse(readPage('package.json')) as { scripts: object };
   const names = pages.flatMap(({ text }) => captureAll(text, /npm run (\w[\w:]*)/g));
   t.deepEqual(
@@ -91,7 +91,7 @@ test('every message quoted in the troubleshooting page occurs in the source', t 
   );
 });
 
-test('every relative link points to an existing file and heading', t => {
+test('every relative link in the documentation points to an existing file and heading', t => {
   for (const { path, text } of pages) {
     for (const link of captureAll(text, /\]\((?!https?:)([^)]+)\)/g)) {
       const [file = '', anchor] = link.split('#');

@@ -51,7 +51,7 @@ test('the HTTP reference lists every query parameter and request header', t => {
   }
 });
 
-test('every route and parameter mentioned in a page or in the source exists', t => {
+test('every HTTP route and query parameter mentioned in the documentation or source is defined by the gateway', t => {
   let count = 0;
   for (const { path, text } of [...pages, ...readSources('src')]) {
     for (const mention of findMentions(text)) {

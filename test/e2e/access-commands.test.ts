@@ -68,7 +68,7 @@ async function stopServer(): Promise<void> {
 
 anyTest.after.always(() => stopServer().finally(() => scope.end()));
 
-test('a service and its node agent keep running while the cluster switches security on', async t => {
+test('a deployed service keeps running without a restart while the cluster enables TLS and token authentication', async t => {
   process.env['GOSSIP_RAFT_TOKEN'] = createToken().token;
   cluster.startServer('n0');
   delete process.env['GOSSIP_RAFT_TOKEN'];
@@ -90,7 +90,7 @@ test('a service and its node agent keep running while the cluster switches secur
   cluster.startGateway();
 });
 
-test('users and roles limit what a token can do', async t => {
+test("an access token created with the CLI permits only the operations granted by its user's roles", async t => {
   await expectSuccess('role put app keys:write:app/ journal:read', ...as('admin'));
   await expectSuccess('role grant app services:read', ...as('admin'));
   await expectSuccess('role revoke app journal:read', ...as('admin'));
@@ -118,7 +118,7 @@ test('users and roles limit what a token can do', async t => {
   t.regex(await refuse('user grant ann admin', ...as('ann')), /cluster:admin/);
 });
 
-test('a failed token command leaves no file and prints no secret', async t => {
+test('a failed "token create" leaves no output file, and CLI errors redact a token that was passed as an argument', async t => {
   t.regex(await refuse('token create bob -o', file('bob.token'), ...as('admin')), /no user.*bob/);
   t.false(existsSync(file('bob.token')));
   t.regex(await refuse('token create ann -o', file('ann.token'), ...as('admin')), /already exists/);
@@ -181,7 +181,7 @@ test('the bench command sends its access token only over HTTPS', async t => {
   );
 });
 
-test('following service logs ends with an explanation when the token is revoked', async t => {
+test('the "service logs -f" command exits with a "revoked" error when the user who owns its access token is removed', async t => {
   await expectSuccess('backup', file('backup'), ...as('admin'));
   const follower = start('service', 'logs', 'shop', '-f', ...as('ann'));
   t.teardown(() => follower.child.kill());
@@ -194,7 +194,7 @@ test('following service logs ends with an explanation when the token is revoked'
   t.regex(await events.text(), /served \/two.*unauthenticated/s);
 });
 
-test("a lost admin token can be replaced using a server's TLS key, and the audit trail names each author", async t => {
+test('the "token recover" command issues a new admin token using a server\'s TLS key, and the audit log names that server', async t => {
   t.regex(await refuse('token recover n7'), /n7\.pem/);
   await expectSuccess('token recover n0 --out', file('new.token'));
   await expectSuccess('token revoke', readTokenId('admin'), ...as('new'));
@@ -206,7 +206,7 @@ test("a lost admin token can be replaced using a server's TLS key, and the audit
   t.notRegex(audit + cluster.output('n0') + cluster.output('client'), /grt_/);
 });
 
-test('recover and restore keep authentication on, and warn that revoked tokens may be valid again', async t => {
+test('the recover and restore commands keep authentication enabled, and warn that revoked tokens may be valid again', async t => {
   await stopServer();
   t.regex(
     await refuse('recover --yes', file('data/n0'), '-c', file('plain.json')),

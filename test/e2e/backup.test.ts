@@ -141,44 +141,47 @@ const putResultType = (cluster: TestCluster, session: number): Promise<string | 
     return found;
   });
 
-test.serial('restore accepts a format 1 backup and rejects an empty backup', async t => {
-  const newCluster = await TestCluster.create(t);
-  const restoreResult = await cli(newCluster, 'restore', 'test/fixtures/format-1.backup');
-  t.is(restoreResult.code, 0, restoreResult.output);
-  for (const id of newCluster.ids) newCluster.startServer(id);
-  newCluster.startGateway();
-  await newCluster.waitForHealth('GREEN');
-  const objects = [{ a: 1 }, { a: 2 }, { a: 3 }, { a: 4 }, { a: 5 }, { a: 'ä€😀' }];
-  for (const id of newCluster.ids) {
-    t.deepEqual(
-      (await newCluster.entries(id)).map(({ data }) => data),
-      objects,
-    );
-  }
-  const { body, headers } = await newCluster.send('GET', '/v1/kv/greeting');
-  t.deepEqual([body, headers.get('content-type')], ['hello again', 'text/x-mine']);
-  t.is((await newCluster.send('GET', '/v1/kv?keys_only=true')).body.match(/"key"/g)?.length, 4);
-  const retryResult = await newCluster.put([{ a: 1 }, { a: 2 }], { 'idempotency-key': 'one' });
-  t.deepEqual([retryResult.body['first'], retryResult.body['last']], [1, 2]);
+test.serial(
+  'the restore command accepts a backup in file format version 1 and rejects a backup that contains no data',
+  async t => {
+    const newCluster = await TestCluster.create(t);
+    const restoreResult = await cli(newCluster, 'restore', 'test/fixtures/format-1.backup');
+    t.is(restoreResult.code, 0, restoreResult.output);
+    for (const id of newCluster.ids) newCluster.startServer(id);
+    newCluster.startGateway();
+    await newCluster.waitForHealth('GREEN');
+    const objects = [{ a: 1 }, { a: 2 }, { a: 3 }, { a: 4 }, { a: 5 }, { a: 'ä€😀' }];
+    for (const id of newCluster.ids) {
+      t.deepEqual(
+        (await newCluster.entries(id)).map(({ data }) => data),
+        objects,
+      );
+    }
+    const { body, headers } = await newCluster.send('GET', '/v1/kv/greeting');
+    t.deepEqual([body, headers.get('content-type')], ['hello again', 'text/x-mine']);
+    t.is((await newCluster.send('GET', '/v1/kv?keys_only=true')).body.match(/"key"/g)?.length, 4);
+    const retryResult = await newCluster.put([{ a: 1 }, { a: 2 }], { 'idempotency-key': 'one' });
+    t.deepEqual([retryResult.body['first'], retryResult.body['last']], [1, 2]);
 
-  const emptyCluster = await TestCluster.start(t, { count: 1 });
-  const file = join(emptyCluster.folder, 'empty.backup');
-  t.is((await cli(emptyCluster, 'backup', file)).code, 0);
-  const target = await TestCluster.create(t);
-  const { code, output } = await cli(target, 'restore', file);
-  t.is(code, 1);
-  t.regex(output, /contains no keys, jobs or journal entries: there is nothing to restore/);
-  const job = JSON.stringify({ queue: 'mail', type: 'welcome', payload: 1 });
-  const added = await emptyCluster.send('POST', '/v1/jobs', job);
-  t.is(added.status, 201, added.body);
-  const withJob = join(emptyCluster.folder, 'job.backup');
-  t.is((await cli(emptyCluster, 'backup', withJob)).code, 0);
-  const restoredJob = await cli(target, 'restore', withJob);
-  t.is(restoredJob.code, 0, restoredJob.output);
-});
+    const emptyCluster = await TestCluster.start(t, { count: 1 });
+    const file = join(emptyCluster.folder, 'empty.backup');
+    t.is((await cli(emptyCluster, 'backup', file)).code, 0);
+    const target = await TestCluster.create(t);
+    const { code, output } = await cli(target, 'restore', file);
+    t.is(code, 1);
+    t.regex(output, /contains no keys, jobs or journal entries: there is nothing to restore/);
+    const job = JSON.stringify({ queue: 'mail', type: 'welcome', payload: 1 });
+    const added = await emptyCluster.send('POST', '/v1/jobs', job);
+    t.is(added.status, 201, added.body);
+    const withJob = join(emptyCluster.folder, 'job.backup');
+    t.is((await cli(emptyCluster, 'backup', withJob)).code, 0);
+    const restoredJob = await cli(target, 'restore', withJob);
+    t.is(restoredJob.code, 0, restoredJob.output);
+  },
+);
 
 test.serial(
-  'a backup under load is consistent despite compaction and a large value in the key history',
+  'a backup taken during writes and log compaction contains every acknowledged entry, even with a 7 MiB value in the key history',
   async t => {
     const limits = { snapshotIntervalBytes: 20_000, tailMaxBytes: 5000 };
     // On a busy machine, snapshotting this value takes longer than the fast election timeout.

@@ -20,7 +20,7 @@ const transferTo = (cluster: TestCluster, id: string): Promise<string> =>
   });
 
 test.serial(
-  'a leader whose clock is 25 hours ahead neither stalls TTLs nor expires idempotency keys',
+  'a leader whose clock is 25 hours ahead neither delays the expiry of keys and locks nor expires idempotency keys early',
   async t => {
     const cluster = await TestCluster.create(t);
     cluster.startServer('n0', [clockAheadFlag]);
@@ -56,7 +56,7 @@ test.serial(
 );
 
 test.serial(
-  'a full idempotency store rejects new keys with 429 and still deduplicates old ones',
+  'at idempotencyMaxBytes, writes with a new idempotency key get 429, while retries with a stored key are still deduplicated',
   async t => {
     const mebibyte = 1024 * 1024;
     // Each key takes 76 bytes including its stored result.

@@ -103,7 +103,7 @@ test.serial('a new member installs a snapshot when the log is compacted', async 
 });
 
 test.serial(
-  'retention drops the oldest journal entries, and reads report the oldest retained one as first_kept',
+  'the oldest journal entries are deleted beyond the retention size limit, and GET /v1/entries reports the oldest one left',
   async t => {
     const cluster = await TestCluster.start(t, { limits, retention: { entriesMaxBytes: 30_000 } });
     const writers = new Writers(cluster);

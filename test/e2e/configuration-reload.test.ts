@@ -10,7 +10,7 @@ import { until } from '../fixtures/until.ts';
 const silenceMs = 1000;
 
 test.serial(
-  'a rejected membership edit is shown with its reason and applied once it is safe',
+  'removing a server from the configuration file is rejected while no live majority would remain, and applied once one would',
   async t => {
     const cluster = await TestCluster.start(t);
     await cluster.waitForHealth('GREEN');

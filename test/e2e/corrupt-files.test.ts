@@ -34,7 +34,7 @@ const corruptions: readonly (readonly [string, RegExp, (content: Buffer) => Buff
     ['a snapshot with a flipped bit', /\.snap$/, content => content.fill(0x55, 60, 61)],
   ];
 
-test('a server repairs each kind of corrupt file and never returns wrong data', async t => {
+test('a server restarted with a corrupt or missing log, snapshot or archive file recovers and never returns wrong data', async t => {
   t.timeout(300_000);
   const limits = { snapshotIntervalBytes: 60_000 };
   const cluster = await TestCluster.start(t, { limits });

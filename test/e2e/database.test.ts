@@ -29,7 +29,7 @@ const addJobs = async (cluster: TestCluster, count: number): Promise<void> => {
   if (response.status !== 201) throw new Error(response.body);
 };
 
-test('raft.db is readable during writes, catches up with the log and survives kill -9', async t => {
+test('the SQLite copy of the state (raft.db) is readable during writes, eventually has all jobs and is intact after kill -9', async t => {
   const cluster = await TestCluster.start(t, { hasDatabase: true });
   let isStopped = false;
   const writeLoop = (async () => {
@@ -72,7 +72,7 @@ test('raft.db is readable during writes, catches up with the log and survives ki
   t.is(String(query(cluster, 'n0', 'PRAGMA integrity_check')), 'ok');
 });
 
-test('a corrupt raft.db is rebuilt at startup', async t => {
+test('a server rebuilds its SQLite copy of the state (raft.db) at startup when the file is corrupt', async t => {
   const cluster = await TestCluster.start(t, { count: 1, hasDatabase: true });
   await addJobs(cluster, 2500);
   await cluster.kill('n0');

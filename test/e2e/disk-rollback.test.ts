@@ -39,7 +39,7 @@ test('a server whose data directory was reverted to an older copy exits on every
   t.deepEqual(entriesAfter, entriesBefore);
 });
 
-test('a rolled-back server and a lagging server cannot form a majority that loses writes', async t => {
+test('a server whose data directory was reverted to an older copy exits instead of forming a majority with a lagging server', async t => {
   t.timeout(90_000);
   const cluster = await TestCluster.start(t);
   const stopAll = async (ids: readonly string[]): Promise<void> => {

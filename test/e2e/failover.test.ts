@@ -142,7 +142,7 @@ test.serial(
 );
 
 test.serial(
-  'a batch with an unknown outcome returns 504 with an ID for checking its status',
+  'a write that times out before it commits returns 504 with a batch ID, and GET /v1/batches/{id} later reports the commit',
   async t => {
     const cluster = await TestCluster.start(t, { timing: 'default' });
     t.is((await cluster.put([{ fate: 'known' }])).status, 200);
@@ -161,23 +161,26 @@ test.serial(
   },
 );
 
-test.serial('writes beyond uncommittedMaxBytes are rejected with 429', async t => {
-  const limits = { uncommittedMaxBytes: 1000 };
-  const cluster = await TestCluster.start(t, { count: 1, limits });
-  cluster.signal('n0', 'SIGSTOP');
-  const text = 'x'.repeat(600);
-  const first = cluster.put([{ text }], { 'x-deadline-ms': '2000' });
-  const second = await until('a 429 response', async () => {
-    const response = await cluster.put([{ text }], { 'x-deadline-ms': '100' });
-    return response.status === 429 ? response : undefined;
-  });
-  t.like(second.body, { code: 'overloaded', outcome: 'rejected' });
-  t.is(second.headers.get('retry-after'), '1');
-  cluster.signal('n0', 'SIGCONT');
-  t.is((await first).status, 200);
-});
+test.serial(
+  'the gateway rejects a write with 429 when pending writes would exceed uncommittedMaxBytes',
+  async t => {
+    const limits = { uncommittedMaxBytes: 1000 };
+    const cluster = await TestCluster.start(t, { count: 1, limits });
+    cluster.signal('n0', 'SIGSTOP');
+    const text = 'x'.repeat(600);
+    const first = cluster.put([{ text }], { 'x-deadline-ms': '2000' });
+    const second = await until('a 429 response', async () => {
+      const response = await cluster.put([{ text }], { 'x-deadline-ms': '100' });
+      return response.status === 429 ? response : undefined;
+    });
+    t.like(second.body, { code: 'overloaded', outcome: 'rejected' });
+    t.is(second.headers.get('retry-after'), '1');
+    cluster.signal('n0', 'SIGCONT');
+    t.is((await first).status, 200);
+  },
+);
 
-test('puts succeed when the leader is killed shortly after startup', async t => {
+test('in-flight and new writes succeed when the leader is killed shortly after its election', async t => {
   const cluster = await TestCluster.start(t);
   for (let iteration = 0; iteration < 3; iteration += 1) {
     const leader = await cluster.leader();

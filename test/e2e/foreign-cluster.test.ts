@@ -21,7 +21,7 @@ async function stop(cluster: TestCluster, id: string): Promise<void> {
 }
 
 test.serial(
-  'two clusters with the same names stay separate when a peer port is misconfigured',
+  'two clusters with identical cluster and server names stay separate when a peer address points to the other cluster',
   async t => {
     t.timeout(120_000);
     const ours = await TestCluster.start(t);

@@ -31,7 +31,7 @@ test.serial(
 );
 
 test.serial(
-  'replacing a running member is rejected, and after a valid replacement health is YELLOW until the new server starts',
+  'replacing a running member returns 409; after a stopped member is replaced, health is YELLOW until the new server starts',
   async t => {
     const cluster = await TestCluster.start(t);
     await cluster.waitForHealth('GREEN');

@@ -86,7 +86,7 @@ test.after.always(async () => {
 });
 
 test.serial(
-  'a new job wakes a waiting worker, and its result reaches a waiting client',
+  'a long-polling worker receives a newly added job, and a client long-polling that job receives its result',
   async t => {
     const claimed = api.claim('wakes');
     await api.waitForWorkers(1);
@@ -102,61 +102,76 @@ test.serial(
   },
 );
 
-test.serial('a heartbeat informs the worker that its job was cancelled', async t => {
-  const id = await api.add({ queue: 'cancelled', payload: 1 });
-  const job = (await api.claim('cancelled')) as Job;
-  t.like(await api.sendAction(job, 'heartbeat'), { status: 200, body: { cancelled: false } });
-  t.is((await api.request('DELETE', `/v1/jobs/${id}`)).status, 200);
-  t.like(await api.sendAction(job, 'heartbeat'), { status: 200, body: { cancelled: true } });
-  t.like(await api.sendAction(job, 'complete'), { status: 409, body: { code: 'staleToken' } });
-  t.is((await api.job(id)).state, 'cancelled');
-});
+test.serial(
+  "the response to a worker's job heartbeat reports that the job was cancelled, and completing the job then returns 409",
+  async t => {
+    const id = await api.add({ queue: 'cancelled', payload: 1 });
+    const job = (await api.claim('cancelled')) as Job;
+    t.like(await api.sendAction(job, 'heartbeat'), { status: 200, body: { cancelled: false } });
+    t.is((await api.request('DELETE', `/v1/jobs/${id}`)).status, 200);
+    t.like(await api.sendAction(job, 'heartbeat'), { status: 200, body: { cancelled: true } });
+    t.like(await api.sendAction(job, 'complete'), { status: 409, body: { code: 'staleToken' } });
+    t.is((await api.job(id)).state, 'cancelled');
+  },
+);
 
-test.serial('job state changes are streamed as events and resume from Last-Event-ID', async t => {
-  const events = new EventReader(`${cluster.url}/v1/jobs/events?queue=told`);
-  await until('the start event', () => events.ofType('start').length > 0);
-  await api.add({ queue: 'told', payload: 1 });
-  await api.sendAction((await api.claim('told')) as Job, 'complete');
-  await until('the done event', () => events.ofType('done').length > 0);
-  events.close();
-  const stateEvents = events.events.filter(
-    ({ event }) => event !== 'progress' && event !== 'start',
-  );
-  t.deepEqual(
-    stateEvents.map(({ event }) => event),
-    ['ready', 'claimed', 'done'],
-  );
-  const resumeHeaders = { 'last-event-id': String(stateEvents[0]?.id) };
-  const resumedReader = new EventReader(`${cluster.url}/v1/jobs/events?queue=told`, resumeHeaders);
-  await until('the done event after resuming', () => resumedReader.ofType('done').length > 0);
-  resumedReader.close();
-  t.deepEqual(resumedReader.ofType('ready'), []);
-  t.deepEqual(resumedReader.ofType('claimed'), stateEvents.slice(1, 2));
-});
+test.serial(
+  'GET /v1/jobs/events streams job state changes and resumes after the event given in Last-Event-ID',
+  async t => {
+    const events = new EventReader(`${cluster.url}/v1/jobs/events?queue=told`);
+    await until('the start event', () => events.ofType('start').length > 0);
+    await api.add({ queue: 'told', payload: 1 });
+    await api.sendAction((await api.claim('told')) as Job, 'complete');
+    await until('the done event', () => events.ofType('done').length > 0);
+    events.close();
+    const stateEvents = events.events.filter(
+      ({ event }) => event !== 'progress' && event !== 'start',
+    );
+    t.deepEqual(
+      stateEvents.map(({ event }) => event),
+      ['ready', 'claimed', 'done'],
+    );
+    const resumeHeaders = { 'last-event-id': String(stateEvents[0]?.id) };
+    const resumedReader = new EventReader(
+      `${cluster.url}/v1/jobs/events?queue=told`,
+      resumeHeaders,
+    );
+    await until('the done event after resuming', () => resumedReader.ofType('done').length > 0);
+    resumedReader.close();
+    t.deepEqual(resumedReader.ofType('ready'), []);
+    t.deepEqual(resumedReader.ofType('claimed'), stateEvents.slice(1, 2));
+  },
+);
 
-test.serial('concurrent claims with waitMs 0 each receive a different job', async t => {
-  const payloads = Array.from({ length: 40 }, (_, index) => ({ queue: 'many', payload: index }));
-  await api.request('POST', '/v1/jobs', payloads);
-  const claimBody = { worker: 'w', queues: ['many'], waitMs: 0 };
-  const claims = payloads.map(() => api.request('POST', '/v1/jobs/claim', claimBody));
-  const jobs = (await Promise.all(claims)).flatMap(({ body }) => body['jobs'] as Job[]);
-  t.is(new Set(jobs.map(({ id }) => id)).size, payloads.length);
-  t.deepEqual((await api.request('POST', '/v1/jobs/claim', claimBody)).body['jobs'], []);
-});
+test.serial(
+  'concurrent non-blocking POST /v1/jobs/claim requests each receive a different job',
+  async t => {
+    const payloads = Array.from({ length: 40 }, (_, index) => ({ queue: 'many', payload: index }));
+    await api.request('POST', '/v1/jobs', payloads);
+    const claimBody = { worker: 'w', queues: ['many'], waitMs: 0 };
+    const claims = payloads.map(() => api.request('POST', '/v1/jobs/claim', claimBody));
+    const jobs = (await Promise.all(claims)).flatMap(({ body }) => body['jobs'] as Job[]);
+    t.is(new Set(jobs.map(({ id }) => id)).size, payloads.length);
+    t.deepEqual((await api.request('POST', '/v1/jobs/claim', claimBody)).body['jobs'], []);
+  },
+);
 
-test.serial('a job is not lost when a worker disconnects during its claim', async t => {
-  for (let round = 0; round < 20; round += 1) {
-    const disconnect = new AbortController();
-    const abortedClaim = api.claim('hung-up', disconnect.signal).catch(() => 'hung up');
-    await api.waitForWorkers(1);
-    const added = api.add({ queue: 'hung-up', payload: round });
-    disconnect.abort();
-    const job = (await api.claim('hung-up')) as Job;
-    t.is(await abortedClaim, 'hung up');
-    t.like(job, { id: await added, attempt: 1, payload: round });
-    t.is((await api.sendAction(job, 'complete')).status, 200);
-  }
-});
+test.serial(
+  'a job goes to the next worker when a long-polling worker disconnects just as the job is added',
+  async t => {
+    for (let round = 0; round < 20; round += 1) {
+      const disconnect = new AbortController();
+      const abortedClaim = api.claim('hung-up', disconnect.signal).catch(() => 'hung up');
+      await api.waitForWorkers(1);
+      const added = api.add({ queue: 'hung-up', payload: round });
+      disconnect.abort();
+      const job = (await api.claim('hung-up')) as Job;
+      t.is(await abortedClaim, 'hung up');
+      t.like(job, { id: await added, attempt: 1, payload: round });
+      t.is((await api.sendAction(job, 'complete')).status, 200);
+    }
+  },
+);
 
 test.serial(
   'when the leader is killed, no job is lost and no job result is accepted twice',

@@ -27,7 +27,7 @@ const metric = async (cluster: TestCluster, name: string): Promise<number> => {
 };
 
 test.serial(
-  'all servers write the same logs.txt, and lease reads need no quorum round',
+  'all servers write the same text copy of the Raft log (logs.txt), and reads under a leader lease need no extra heartbeats',
   async t => {
     const cluster = await TestCluster.start(t, { count: 5, hasTextRecords: true });
     for (const number of [1, 2, 3]) {

@@ -14,29 +14,32 @@ async function countVoters(cluster: TestCluster): Promise<number> {
   return (await cluster.view()).members.filter(({ voter }) => voter).length;
 }
 
-test.serial('run.sh grows and shrinks a stopped cluster and keeps its data', async t => {
-  const cluster = await TestCluster.create(t, { count: 0 });
-  const env = {
-    ...process.env,
-    RAFT_RUN_DIR: cluster.folder,
-    RAFT_HTTP_PORT: String(cluster.gatewayPort),
-    RAFT_PORT: String((await freePorts(1))[0]),
-    RAFT_WITHOUT_CONTAINERS: '1',
-  };
-  const stop = async () => {
-    await run('sh', ['scripts/stop.sh'], { env });
-  };
-  t.teardown(stop);
-  const steps = [[3], [5, '5'], [1, '1'], [1]] as const;
-  for (const [index, [size, ...args]] of steps.entries()) {
-    const { stdout } = await run('sh', ['scripts/run.sh', ...args], { env });
-    t.regex(stdout, new RegExp(`^${size} servers run`));
-    t.is(await countVoters(cluster), size);
-    if (index === 0) await cluster.send('PUT', '/v1/kv/a', 'kept');
-    t.is((await cluster.send('GET', '/v1/kv/a')).body, 'kept');
-    await stop();
-  }
-});
+test.serial(
+  'run.sh adds or removes servers and keeps the data when a stopped cluster is restarted with a different server count',
+  async t => {
+    const cluster = await TestCluster.create(t, { count: 0 });
+    const env = {
+      ...process.env,
+      RAFT_RUN_DIR: cluster.folder,
+      RAFT_HTTP_PORT: String(cluster.gatewayPort),
+      RAFT_PORT: String((await freePorts(1))[0]),
+      RAFT_WITHOUT_CONTAINERS: '1',
+    };
+    const stop = async () => {
+      await run('sh', ['scripts/stop.sh'], { env });
+    };
+    t.teardown(stop);
+    const steps = [[3], [5, '5'], [1, '1'], [1]] as const;
+    for (const [index, [size, ...args]] of steps.entries()) {
+      const { stdout } = await run('sh', ['scripts/run.sh', ...args], { env });
+      t.regex(stdout, new RegExp(`^${size} servers run`));
+      t.is(await countVoters(cluster), size);
+      if (index === 0) await cluster.send('PUT', '/v1/kv/a', 'kept');
+      t.is((await cluster.send('GET', '/v1/kv/a')).body, 'kept');
+      await stop();
+    }
+  },
+);
 
 test.serial(
   'the dev command applies configuration edits made while it was stopped, and re-adds a removed server',

@@ -46,28 +46,32 @@ async function upgradeFrom(
   return cluster;
 }
 
-test.serial('invalid appends are rejected while the rest of their batch commits', async t => {
-  const cluster = await TestCluster.start(t, { count: 1 });
-  const client = connectTo(t, cluster);
-  const outcomes = await Promise.all(
-    ['[{"n":1}]', '{"a":1}', '[7]', '[{"n":2}]'].map(json =>
-      client.transact(txn(append(json, 1, json)), options).then(
-        ({ result }) => result.type,
-        ({ code, outcome, message }: ClusterError) => `${outcome} ${code} ${message.split(' ')[0]}`,
+test.serial(
+  'journal appends that are not JSON arrays of objects are rejected, while valid appends sent concurrently commit',
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1 });
+    const client = connectTo(t, cluster);
+    const outcomes = await Promise.all(
+      ['[{"n":1}]', '{"a":1}', '[7]', '[{"n":2}]'].map(json =>
+        client.transact(txn(append(json, 1, json)), options).then(
+          ({ result }) => result.type,
+          ({ code, outcome, message }: ClusterError) =>
+            `${outcome} ${code} ${message.split(' ')[0]}`,
+        ),
       ),
-    ),
-  );
-  t.deepEqual(outcomes, [
-    'done',
-    'rejected invalidOperation success[0].data',
-    'rejected invalidOperation success[0].data[0]',
-    'done',
-  ]);
-  t.like(await cluster.entries(), [
-    { seq: 1, data: { n: 1 } },
-    { seq: 2, data: { n: 2 } },
-  ]);
-});
+    );
+    t.deepEqual(outcomes, [
+      'done',
+      'rejected invalidOperation success[0].data',
+      'rejected invalidOperation success[0].data[0]',
+      'done',
+    ]);
+    t.like(await cluster.entries(), [
+      { seq: 1, data: { n: 1 } },
+      { seq: 2, data: { n: 2 } },
+    ]);
+  },
+);
 
 test.serial('a server survives empty and undecodable requests on every RPC', async t => {
   const cluster = await TestCluster.start(t, { count: 1 });
@@ -138,20 +142,23 @@ testUnless(missingRelease('0.3.0'))(
   },
 );
 
-testUnless(missingRelease('0.1.0'))('a migrated key of 1,025 bytes stays usable', async t => {
-  const oldKey = `\0${'z'.repeat(1023)}`;
-  const pathOf = (key: string): string => `/v1/kv/${encodeURIComponent(key)}`;
-  const cluster = await upgradeFrom(t, '0.1.0', async old => {
-    for (const key of ['\0a', oldKey, '\0{'])
-      t.is((await old.send('PUT', pathOf(key), '1')).status, 201);
-  });
-  const key = `\u0001${oldKey}`;
-  const { body } = await cluster.get<{ cursor: string }>('/v1/kv?limit=1');
-  t.like((await cluster.get(`/v1/kv?limit=1&cursor=${body.cursor}`)).body, { keys: [{ key }] });
-  t.is((await cluster.send('GET', pathOf(key))).body, '1');
-  const keys = new TextKeys(connectTo(t, cluster), options);
-  t.is(await keys.get(key), '1');
-  t.is((await cluster.send('PUT', pathOf(key), '2')).status, 400);
-  t.is((await cluster.send('DELETE', pathOf(key))).status, 200);
-  t.deepEqual(await keys.list('\u0001'), ['\u0001\0a', '\u0001\0{']);
-});
+testUnless(missingRelease('0.1.0'))(
+  'a key from release 0.1.0 that the upgrade lengthens beyond the 1,024-byte limit can still be listed, read and deleted',
+  async t => {
+    const oldKey = `\0${'z'.repeat(1023)}`;
+    const pathOf = (key: string): string => `/v1/kv/${encodeURIComponent(key)}`;
+    const cluster = await upgradeFrom(t, '0.1.0', async old => {
+      for (const key of ['\0a', oldKey, '\0{'])
+        t.is((await old.send('PUT', pathOf(key), '1')).status, 201);
+    });
+    const key = `\u0001${oldKey}`;
+    const { body } = await cluster.get<{ cursor: string }>('/v1/kv?limit=1');
+    t.like((await cluster.get(`/v1/kv?limit=1&cursor=${body.cursor}`)).body, { keys: [{ key }] });
+    t.is((await cluster.send('GET', pathOf(key))).body, '1');
+    const keys = new TextKeys(connectTo(t, cluster), options);
+    t.is(await keys.get(key), '1');
+    t.is((await cluster.send('PUT', pathOf(key), '2')).status, 400);
+    t.is((await cluster.send('DELETE', pathOf(key))).status, 200);
+    t.deepEqual(await keys.list('\u0001'), ['\u0001\0a', '\u0001\0{']);
+  },
+);

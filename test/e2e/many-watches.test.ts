@@ -39,34 +39,37 @@ const waitForAll = (streams: readonly { text: string }[], part: string) =>
     timeoutMs,
   );
 
-testWithManyFiles('one server serves 10,000 distinct watches, also after a restart', async t => {
-  const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
-  const watches: Awaited<ReturnType<typeof openStreams>> = [];
-  while (watches.length < 10_000) {
-    const paths = sequence(1000, index => `/v1/watch?key=w${watches.length + index}`);
-    watches.push(...(await openStreams(t, cluster, paths)));
-  }
-  const [rejected] = await openStreams(t, cluster, ['/v1/watch?key=extra']);
-  t.regex(rejected?.text ?? '', /503.*10000 open streams/s);
+testWithManyFiles(
+  'one server delivers changes to 10,000 watches on different keys, both before and after it restarts',
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
+    const watches: Awaited<ReturnType<typeof openStreams>> = [];
+    while (watches.length < 10_000) {
+      const paths = sequence(1000, index => `/v1/watch?key=w${watches.length + index}`);
+      watches.push(...(await openStreams(t, cluster, paths)));
+    }
+    const [rejected] = await openStreams(t, cluster, ['/v1/watch?key=extra']);
+    t.regex(rejected?.text ?? '', /503.*10000 open streams/s);
 
-  for (let first = 0; first < watches.length; first += 100) {
-    const puts = sequence(100, index => ({ op: 'put', key: `w${first + index}`, value: '1' }));
-    const body = `{"then":${JSON.stringify(puts)}}`;
-    t.is((await cluster.send('POST', '/v1/txn', body, deadline)).status, 200);
-  }
-  await waitForAll(watches, 'event:put');
-  await cluster.kill('n0');
-  cluster.startServer('n0');
-  t.is((await cluster.send('DELETE', '/v1/kv?prefix=w', undefined, deadline)).status, 200);
-  await waitForAll(watches, 'event:delete');
-  const mismatchedWatch = watches.find(
-    ({ text }, index) => text.match(/(?<="key":")\w+/g)?.join() !== `w${index},w${index}`,
-  );
-  t.is(mismatchedWatch?.text, undefined);
-});
+    for (let first = 0; first < watches.length; first += 100) {
+      const puts = sequence(100, index => ({ op: 'put', key: `w${first + index}`, value: '1' }));
+      const body = `{"then":${JSON.stringify(puts)}}`;
+      t.is((await cluster.send('POST', '/v1/txn', body, deadline)).status, 200);
+    }
+    await waitForAll(watches, 'event:put');
+    await cluster.kill('n0');
+    cluster.startServer('n0');
+    t.is((await cluster.send('DELETE', '/v1/kv?prefix=w', undefined, deadline)).status, 200);
+    await waitForAll(watches, 'event:delete');
+    const mismatchedWatch = watches.find(
+      ({ text }, index) => text.match(/(?<="key":")\w+/g)?.join() !== `w${index},w${index}`,
+    );
+    t.is(mismatchedWatch?.text, undefined);
+  },
+);
 
 test.serial(
-  'watches of locks, jobs and past revisions work with more than 1,000 open streams',
+  'lock watches, job event streams and key watches from a past revision receive their events with over 1,000 streams open',
   async t => {
     const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
     await cluster.send('PUT', '/v1/kv/old', '1');
@@ -92,7 +95,7 @@ test.serial(
 );
 
 test.serial(
-  'every kind of event stream is rejected at the stream limit until another stream closes',
+  'every streaming HTTP route returns 503 while httpStreamsMax streams are open, and closing a stream frees a slot',
   async t => {
     const cluster = await TestCluster.start(t, { count: 1, limits: { httpStreamsMax: 1 } });
     const [first] = await openStreams(t, cluster, ['/v1/watch']);
@@ -111,7 +114,7 @@ test.serial(
 );
 
 test.serial(
-  'a revision whose changes exceed the message size limit ends only the watches on the changed keys',
+  'a range delete whose watch events exceed the message size limit closes only the watches on the deleted keys',
   async t => {
     const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
     for (let index = 0; index < 35; index += 1) {

@@ -71,31 +71,34 @@ test.serial('every server can be replaced under load using "member replace --wit
   await writers.check(t);
 });
 
-test.serial('all server addresses can be changed under load', async t => {
-  const cluster = await TestCluster.start(t);
-  const writers = new Writers(cluster);
-  await waitForMoreAcks(writers, 40);
-  const oldPorts = cluster.ids.map(id => cluster.addressOf(id).port);
-  for (const id of cluster.ids) await cluster.planNewPort(id);
-  cluster.writeConfigFiles(...cluster.ids);
-  for (const id of cluster.ids) {
-    const { port } = cluster.addressOf(id);
-    t.false(oldPorts.includes(port));
-    await waitForLog(cluster, id, `listens on localhost:${port} now`);
-  }
-  await waitForMoreAcks(writers, 40);
-  // The new addresses survive a restart of all servers.
-  await cluster.kill(...cluster.ids);
-  cluster.writeConfigFiles('client');
-  for (const id of cluster.ids) cluster.startServer(id);
-  const { members } = await cluster.waitForHealth('GREEN');
-  for (const { id, address } of members) {
-    t.is(address, `localhost:${cluster.addressOf(id).port}`);
-  }
-  await waitForMoreAcks(writers, 40);
-  await writers.stop();
-  await writers.check(t);
-});
+test.serial(
+  'all servers move to new ports when the configuration file is edited under write load, and no acknowledged write is lost',
+  async t => {
+    const cluster = await TestCluster.start(t);
+    const writers = new Writers(cluster);
+    await waitForMoreAcks(writers, 40);
+    const oldPorts = cluster.ids.map(id => cluster.addressOf(id).port);
+    for (const id of cluster.ids) await cluster.planNewPort(id);
+    cluster.writeConfigFiles(...cluster.ids);
+    for (const id of cluster.ids) {
+      const { port } = cluster.addressOf(id);
+      t.false(oldPorts.includes(port));
+      await waitForLog(cluster, id, `listens on localhost:${port} now`);
+    }
+    await waitForMoreAcks(writers, 40);
+    // The new addresses survive a restart of all servers.
+    await cluster.kill(...cluster.ids);
+    cluster.writeConfigFiles('client');
+    for (const id of cluster.ids) cluster.startServer(id);
+    const { members } = await cluster.waitForHealth('GREEN');
+    for (const { id, address } of members) {
+      t.is(address, `localhost:${cluster.addressOf(id).port}`);
+    }
+    await waitForMoreAcks(writers, 40);
+    await writers.stop();
+    await writers.check(t);
+  },
+);
 
 test.serial(
   'four new servers with a seven-server configuration wait to be added instead of forming a second cluster',

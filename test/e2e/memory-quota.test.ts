@@ -50,7 +50,7 @@ function connectWriter(t: ExecutionContext, cluster: TestCluster) {
 
 for (const filler of stateFillers) {
   test.serial(
-    `a server with a 128 MB heap full of ${filler.kind} rejects writes, restarts and can free capacity`,
+    `a server whose 128 MB heap is filled with ${filler.kind} rejects writes, even after a restart, until some are deleted`,
     async t => {
       const limits = { snapshotIntervalBytes: mebibyte };
       const cluster = await TestCluster.create(t, { count: 1, timing: 'default', limits });
@@ -81,7 +81,7 @@ for (const filler of stateFillers) {
 }
 
 test.serial(
-  'repeatedly overwriting one key stays within a 128 MB heap, even if the text log outgrows the heap',
+  'a server with a 128 MB heap survives 300 overwrites of a 500 kB value and a restart while it writes logs.txt',
   async t => {
     const cluster = await TestCluster.create(t, { count: 1, hasTextRecords: true });
     cluster.startServer('n0', smallHeap);
@@ -95,7 +95,7 @@ test.serial(
 );
 
 test.serial(
-  'writing heavily escaped values to the text log stays within a 128 MB heap',
+  'a server with a 128 MB heap survives writing 8 MB values full of quotes or NUL characters to logs.txt',
   async t => {
     const cluster = await TestCluster.create(t, { count: 1, timing: 'wan', hasTextRecords: true });
     cluster.startServer('n0', smallHeap);
@@ -116,7 +116,7 @@ async function assertAllInterfacesReject(t: ExecutionContext, cluster: TestClust
 }
 
 test.serial(
-  'the member with the smallest heap sets the memory quota, and can install a snapshot at that quota',
+  "the cluster's memory quota is derived from the smallest heap, and that server can still install a snapshot at the quota",
   async t => {
     const limits = { snapshotIntervalBytes: 4 * mebibyte };
     const cluster = await TestCluster.create(t, { timing: 'default', limits });

@@ -50,7 +50,7 @@ async function openStream(t: ExecutionContext, url: string, accept = 'text/event
   return (part: string) => until(`${JSON.stringify(part)} from ${url}`, () => text.includes(part));
 }
 
-test('all streams deliver events and keep-alives through a default nginx proxy', async t => {
+test('key watches, lock watches, job events and service logs stream through nginx with its default proxy settings', async t => {
   const fleet = await ServiceCluster.start(t);
   const api = `${await startNginx(t, fleet.cluster)}/v1`;
   await fleet.deploy('shop', createProcessUnit('web'));

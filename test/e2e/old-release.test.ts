@@ -28,61 +28,70 @@ async function startServer(cluster: TestCluster, program: string, message = 'lis
   await until(`the server logs "${message}"`, () => count() > baseline);
 }
 
-testWith010('a 0.1.0 gateway and command line report the version mismatch', async t => {
-  const { main } = buildRelease('0.1.0');
-  const cluster = await TestCluster.create(t, { count: 1 });
-  await startServer(cluster, 'dist/main.js');
-  cluster.startGateway(main);
-  await until('the gateway listens', () => cluster.send('GET', '/livez').catch(() => undefined));
-  const paths = ['/v1/kv/a', '/v1/entries', '/v1/batches/b', '/v1/watch?from=1'];
-  const responses = await Promise.all([
-    ...paths.map(path => cluster.send('GET', path)),
-    cluster.send('PUT', '/v1/kv/a', '1'),
-  ]);
-  for (const { body } of responses) t.regex(body, mismatch);
-  for (const args of [
-    ['kv', 'GET', 'a'],
-    ['backup', join(cluster.folder, 'backup')],
-  ]) {
-    const { status, output } = run(cluster, main, ...args);
-    t.is(status, 1);
-    t.regex(output, mismatch);
-  }
-  t.regex(cluster.output('n0'), mismatch);
-});
+testWith010(
+  'the gateway and CLI of release 0.1.0 report a version mismatch when they call a current server',
+  async t => {
+    const { main } = buildRelease('0.1.0');
+    const cluster = await TestCluster.create(t, { count: 1 });
+    await startServer(cluster, 'dist/main.js');
+    cluster.startGateway(main);
+    await until('the gateway listens', () => cluster.send('GET', '/livez').catch(() => undefined));
+    const paths = ['/v1/kv/a', '/v1/entries', '/v1/batches/b', '/v1/watch?from=1'];
+    const responses = await Promise.all([
+      ...paths.map(path => cluster.send('GET', path)),
+      cluster.send('PUT', '/v1/kv/a', '1'),
+    ]);
+    for (const { body } of responses) t.regex(body, mismatch);
+    for (const args of [
+      ['kv', 'GET', 'a'],
+      ['backup', join(cluster.folder, 'backup')],
+    ]) {
+      const { status, output } = run(cluster, main, ...args);
+      t.is(status, 1);
+      t.regex(output, mismatch);
+    }
+    t.regex(cluster.output('n0'), mismatch);
+  },
+);
 
-testWith010('0.1.0 refuses an upgraded data directory and leaves it unchanged', async t => {
-  const { main } = buildRelease('0.1.0');
-  const cluster = await TestCluster.create(t, { count: 1 });
-  await startServer(cluster, main);
-  t.is(run(cluster, main, 'kv', 'SET', 'a', '1').status, 0);
-  await cluster.kill('n0');
-  await startServer(cluster, 'dist/main.js', 'the data is upgraded');
-  cluster.signal('n0', 'SIGTERM');
-  await cluster.waitForExit('n0');
-  const directory = join(cluster.folder, 'data', 'n0');
-  const readFiles = () =>
-    readdirSync(directory)
-      .filter(name => name !== 'lock' && !name.startsWith('reserve'))
-      .map(name => [name, readFileSync(join(directory, name), 'base64')]);
-  const baseline = readFiles();
-  const { status, output } = run(cluster, main, 'server', 'n0');
-  t.is(status, 1);
-  t.regex(output, /metadata\.json has format version \d+, this program reads up to 1/);
-  t.deepEqual(readFiles(), baseline);
-});
-
-testWith030('0.3.0 and this release respect each other’s data directory lock', async t => {
-  const [old, current] = [buildRelease('0.3.0').main, 'dist/main.js'];
-  const cluster = await TestCluster.create(t, { count: 1 });
-  for (const [first, second] of [
-    [old, current],
-    [current, old],
-  ] as const) {
-    await startServer(cluster, first);
-    const { status, output } = run(cluster, second, 'server', 'n0');
-    t.is(status, 1);
-    t.regex(output, new RegExp(`is in use by process ${cluster.process('n0').pid};`));
+testWith010(
+  'a server of release 0.1.0 refuses to start on a data directory upgraded by this release, and leaves it unchanged',
+  async t => {
+    const { main } = buildRelease('0.1.0');
+    const cluster = await TestCluster.create(t, { count: 1 });
+    await startServer(cluster, main);
+    t.is(run(cluster, main, 'kv', 'SET', 'a', '1').status, 0);
     await cluster.kill('n0');
-  }
-});
+    await startServer(cluster, 'dist/main.js', 'the data is upgraded');
+    cluster.signal('n0', 'SIGTERM');
+    await cluster.waitForExit('n0');
+    const directory = join(cluster.folder, 'data', 'n0');
+    const readFiles = () =>
+      readdirSync(directory)
+        .filter(name => name !== 'lock' && !name.startsWith('reserve'))
+        .map(name => [name, readFileSync(join(directory, name), 'base64')]);
+    const baseline = readFiles();
+    const { status, output } = run(cluster, main, 'server', 'n0');
+    t.is(status, 1);
+    t.regex(output, /metadata\.json has format version \d+, this program reads up to 1/);
+    t.deepEqual(readFiles(), baseline);
+  },
+);
+
+testWith030(
+  'a 0.3.0 server and a current server each refuse to start on a data directory that the other has locked',
+  async t => {
+    const [old, current] = [buildRelease('0.3.0').main, 'dist/main.js'];
+    const cluster = await TestCluster.create(t, { count: 1 });
+    for (const [first, second] of [
+      [old, current],
+      [current, old],
+    ] as const) {
+      await startServer(cluster, first);
+      const { status, output } = run(cluster, second, 'server', 'n0');
+      t.is(status, 1);
+      t.regex(output, new RegExp(`is in use by process ${cluster.process('n0').pid};`));
+      await cluster.kill('n0');
+    }
+  },
+);

@@ -46,7 +46,7 @@ async function interrupt(child: ChildProcess): Promise<void> {
 }
 
 test.serial(
-  'the packed package provides a working CLI, SDK and types in an empty project',
+  'the npm tarball provides a working CLI, SDK and TypeScript types when installed in an empty project',
   async t => {
     const installed = new InstalledPackage(t);
     const { folder } = installed;

@@ -40,7 +40,7 @@ test.serial(
 );
 
 test.serial(
-  'five servers that reach only their neighbours keep a stable leader and commit writes',
+  'five servers connected only in a chain (n0-n1-n2-n3-n4) keep a stable leader and commit writes',
   async t => {
     const cluster = await TestCluster.start(t, { count: 5, timing: 'default', hasProxies: true });
     await cluster.waitForHealth('GREEN');

@@ -10,7 +10,7 @@ import { until } from '../fixtures/until.ts';
 
 const shortDeadlineMs = 500;
 
-test('a lagging server answers a minIndex read only after it has applied the write', async t => {
+test('a partitioned follower delays a local read with minIndex until it has applied the log entry at that index', async t => {
   const cluster = await TestCluster.start(t, { hasProxies: true });
   const ids = ['n0', 'n1', 'n2'];
   await cluster.send('PUT', '/v1/kv/own', 'before');

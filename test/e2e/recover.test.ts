@@ -18,7 +18,7 @@ const cli = (...args: readonly string[]): Promise<Outcome> =>
   );
 
 test.serial(
-  'the documented recovery steps restore all data after two of three disks are lost',
+  'the recover and "member add" commands rebuild a cluster with all its data after two of three servers lose their disks',
   async t => {
     // Force log compaction, so that some entries are in the archive.
     const limits = { snapshotIntervalBytes: 20_000, tailMaxBytes: 5000 };
@@ -104,7 +104,7 @@ test.serial(
 );
 
 test.serial(
-  'export saves the readable data of a corrupt directory without modifying it',
+  'the export command saves the readable entries of a corrupt data directory and lists the missing ones without modifying it',
   async t => {
     const limits = { snapshotIntervalBytes: 20_000, tailMaxBytes: 5000 };
     const cluster = await TestCluster.start(t, { count: 1, limits });

@@ -58,7 +58,7 @@ async function fill(cluster: TestCluster): Promise<void> {
   await transact('nobody');
 }
 
-test('restore --from-text rebuilds the store from the text log kept after a disk loss', async t => {
+test('restore --from-text rebuilds keys and journal entries from the text copy of the Raft log after the data directory is lost', async t => {
   const limits = { snapshotIntervalBytes: 400 };
   const cluster = await TestCluster.start(t, { count: 1, hasTextRecords: true, limits });
   await fill(cluster);

@@ -17,7 +17,7 @@ const run = promisify(execFile);
 /* Upgrades the servers one by one to a synthetic next version that has one more operation. */
 
 test.serial(
-  'a rolling upgrade under load loses no write and raises the feature level only at the end',
+  'a rolling upgrade under load loses no write, and a new operation is accepted only once every server runs the new version',
   async t => {
     const folder = buildNextVersion('second-build');
     t.teardown(() => rmSync(folder, { recursive: true, force: true }));

@@ -120,7 +120,7 @@ function startWriter(operator: Operator) {
   };
 }
 
-test('a plaintext cluster is secured and its CA rotated without failing a write', async t => {
+test('no write fails while a running plaintext cluster enables TLS and authentication and then rotates its CA', async t => {
   const cluster = await TestCluster.start(t, { timing: 'default' });
   const operator = new Operator(cluster);
   t.regex(await operator.waitUntilReady(), /Ready for "gossip-raft security init"/);

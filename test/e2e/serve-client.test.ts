@@ -59,7 +59,7 @@ function listServices(client: Client): Promise<string> {
   });
 }
 
-test('ServeClient handles SET and GET on the leader, and other servers return the leader ID if known', async t => {
+test('the ServeClient RPC executes SET and GET on the leader; other servers reject it and return the leader ID if known', async t => {
   const cluster = await TestCluster.start(t, {
     timing: 'default',
     limits: { bodyMaxBytes: 100_000 },

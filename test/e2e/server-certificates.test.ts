@@ -51,7 +51,7 @@ test.serial('replacing or removing a member revokes its certificate', async t =>
 });
 
 test.serial(
-  'a server that ran in security mode "require" needs a security section until the mode is set to "off"',
+  'a server that last ran with mandatory TLS refuses to start without a "security" section until it has run with mode "off"',
   async t => {
     const cluster = await TestCluster.create(t, { count: 1, security: 'require' });
     const path = join(cluster.folder, 'n0.json');

@@ -14,30 +14,33 @@ const runningPids = (fleet: ServiceCluster): readonly number[] =>
 const nodeIds = (instances: readonly Instance[]): readonly (string | undefined)[] =>
   instances.map(({ node }) => node);
 
-test.serial('running instances are adopted, not duplicated, after all servers restart', async t => {
-  const fleet = await ServiceCluster.start(t);
-  const { cluster } = fleet;
-  // Use long fencing timeouts, because a server can take seconds to start on a busy machine.
-  await fleet.setFencingTimeouts(40_000, 60_500);
-  await fleet.deploy('shop', createProcessUnit('web', { replicas: 3 }));
-  const instancesBefore = await fleet.waitForHealthy(3);
-  const pids = runningPids(fleet);
-  await cluster.kill(...cluster.ids);
-  for (const id of cluster.ids) cluster.startServer(id);
-  const areAllHealthy = async (): Promise<boolean> => {
-    const instances = await fleet.instances();
-    return instances.length === 3 && instances.every(({ state }) => state === 'healthy');
-  };
-  await until('all instances to be healthy', () => areAllHealthy().catch(() => false), timeoutMs);
-  t.deepEqual(
-    (await fleet.instances()).map(({ epoch }) => epoch),
-    instancesBefore.map(({ epoch }) => epoch),
-  );
-  t.deepEqual(runningPids(fleet), pids);
-});
+test.serial(
+  'deployed service processes keep their PIDs and are not started twice when all servers are killed and restarted',
+  async t => {
+    const fleet = await ServiceCluster.start(t);
+    const { cluster } = fleet;
+    // Use long fencing timeouts, because a server can take seconds to start on a busy machine.
+    await fleet.setFencingTimeouts(40_000, 60_500);
+    await fleet.deploy('shop', createProcessUnit('web', { replicas: 3 }));
+    const instancesBefore = await fleet.waitForHealthy(3);
+    const pids = runningPids(fleet);
+    await cluster.kill(...cluster.ids);
+    for (const id of cluster.ids) cluster.startServer(id);
+    const areAllHealthy = async (): Promise<boolean> => {
+      const instances = await fleet.instances();
+      return instances.length === 3 && instances.every(({ state }) => state === 'healthy');
+    };
+    await until('all instances to be healthy', () => areAllHealthy().catch(() => false), timeoutMs);
+    t.deepEqual(
+      (await fleet.instances()).map(({ epoch }) => epoch),
+      instancesBefore.map(({ epoch }) => epoch),
+    );
+    t.deepEqual(runningPids(fleet), pids);
+  },
+);
 
 test.serial(
-  'a graceful shutdown moves services immediately, even if the agent was killed',
+  'SIGTERM makes a server move its services to another server without waiting for a timeout, even if its node agent was killed',
   async t => {
     const fleet = await ServiceCluster.start(t);
     // These timeouts are longer than the wait below, so the move cannot depend on them.
@@ -58,48 +61,54 @@ test.serial(
   },
 );
 
-test.serial('the instances of a suspended server stop before they are rescheduled', async t => {
-  const fleet = await ServiceCluster.start(t);
-  const { cluster } = fleet;
-  await fleet.deploy('shop', createProcessUnit('web', { replicas: 3 }));
-  const instancesBefore = await fleet.waitForHealthy(3);
-  const [{ node = '' } = {}] = instancesBefore;
-  const oldEpoch = instancesBefore.find(current => current.node === node)?.epoch;
-  cluster.signal(node, 'SIGSTOP');
-  // The agent keeps running but loses contact with its server, so it fences its instances.
-  const isRescheduled = async () => !nodeIds(await fleet.instances()).includes(node);
-  await until(
-    'the instances to be rescheduled',
-    () => isRescheduled().catch(() => false),
-    timeoutMs,
-  );
-  t.false(fleet.processes().some(({ epoch }) => epoch === oldEpoch));
-  cluster.signal(node, 'SIGCONT');
-  const instancesAfter = await fleet.waitForHealthy(3);
-  t.deepEqual(
-    fleet
-      .processes()
-      .map(({ epoch }) => epoch)
-      .sort((a, b) => a - b),
-    instancesAfter.map(({ epoch }) => epoch).sort((a, b) => a - b),
-  );
-});
+test.serial(
+  'service processes on a server suspended with SIGSTOP are stopped before they are rescheduled to other servers',
+  async t => {
+    const fleet = await ServiceCluster.start(t);
+    const { cluster } = fleet;
+    await fleet.deploy('shop', createProcessUnit('web', { replicas: 3 }));
+    const instancesBefore = await fleet.waitForHealthy(3);
+    const [{ node = '' } = {}] = instancesBefore;
+    const oldEpoch = instancesBefore.find(current => current.node === node)?.epoch;
+    cluster.signal(node, 'SIGSTOP');
+    // The agent keeps running but loses contact with its server, so it fences its instances.
+    const isRescheduled = async () => !nodeIds(await fleet.instances()).includes(node);
+    await until(
+      'the instances to be rescheduled',
+      () => isRescheduled().catch(() => false),
+      timeoutMs,
+    );
+    t.false(fleet.processes().some(({ epoch }) => epoch === oldEpoch));
+    cluster.signal(node, 'SIGCONT');
+    const instancesAfter = await fleet.waitForHealthy(3);
+    t.deepEqual(
+      fleet
+        .processes()
+        .map(({ epoch }) => epoch)
+        .sort((a, b) => a - b),
+      instancesAfter.map(({ epoch }) => epoch).sort((a, b) => a - b),
+    );
+  },
+);
 
-test.serial('a suspended agent is replaced, and a dead instance is then restarted', async t => {
-  const fleet = await ServiceCluster.start(t);
-  await fleet.deploy('shop', createProcessUnit('web'));
-  const [{ node = '', epoch = 0 } = {}] = await fleet.waitForHealthy(1);
-  const agent = fleet.agentPid(node);
-  process.kill(agent, 'SIGSTOP');
-  for (const pid of runningPids(fleet)) process.kill(-pid, 'SIGKILL');
-  await until('a new agent', () => ![0, agent].includes(fleet.agentPid(node)), timeoutMs);
-  const hasRestarted = async (): Promise<boolean> => {
-    const [current] = await fleet.waitForHealthy(1);
-    return current !== undefined && current.epoch > epoch;
-  };
-  t.true(await until('the instance to restart', hasRestarted, timeoutMs));
-  t.is(fleet.processes().length, 1);
-});
+test.serial(
+  'a server replaces its node agent when the agent hangs, and a service process that died meanwhile is restarted',
+  async t => {
+    const fleet = await ServiceCluster.start(t);
+    await fleet.deploy('shop', createProcessUnit('web'));
+    const [{ node = '', epoch = 0 } = {}] = await fleet.waitForHealthy(1);
+    const agent = fleet.agentPid(node);
+    process.kill(agent, 'SIGSTOP');
+    for (const pid of runningPids(fleet)) process.kill(-pid, 'SIGKILL');
+    await until('a new agent', () => ![0, agent].includes(fleet.agentPid(node)), timeoutMs);
+    const hasRestarted = async (): Promise<boolean> => {
+      const [current] = await fleet.waitForHealthy(1);
+      return current !== undefined && current.epoch > epoch;
+    };
+    t.true(await until('the instance to restart', hasRestarted, timeoutMs));
+    t.is(fleet.processes().length, 1);
+  },
+);
 
 test.serial(
   'exactly one instance remains when the leader is killed at any step of moving a service to another server',

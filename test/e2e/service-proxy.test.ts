@@ -32,7 +32,7 @@ async function follow(url: string): Promise<() => string> {
   return () => text;
 }
 
-test('a published port serves every connection while its service moves, and logs stay readable', async t => {
+test("no connection to a service's published port fails while the service moves between servers, and its logs stay readable", async t => {
   const fleet = await ServiceCluster.start(t);
   const { cluster } = fleet;
   const [port = 0] = await freePorts(1);

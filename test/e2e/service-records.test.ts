@@ -12,7 +12,7 @@ import { until } from '../fixtures/until.ts';
 
 type Placement = { readonly instance: string; readonly node: string };
 
-test('each service placement is recorded in the server logs, the timing CSVs and a decision file identical on all servers', async t => {
+test("scheduling a service onto a server is recorded in each server's log, in timing CSVs and in identical JSON decision files", async t => {
   const workloads = { allow: { commands: ['sleep'] } };
   const cluster = await TestCluster.create(t, { workloads, timing: 'default' });
   const data = join(cluster.folder, 'data');

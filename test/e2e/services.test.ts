@@ -7,7 +7,7 @@ import { until } from '../fixtures/until.ts';
 const timeoutMs = 60_000;
 
 test.serial(
-  'instances are spread across servers and rescheduled without duplicates when one dies',
+  'service replicas are placed on different servers, and are rescheduled without duplicates when a server is killed',
   async t => {
     const fleet = await ServiceCluster.start(t);
     const { cluster } = fleet;
@@ -53,12 +53,14 @@ test.serial("a member's services move to other servers before the member is remo
   t.true(instances.some(instance => instance.state === 'healthy' && instance.node !== node));
 });
 
-test.serial('a compose file sent to the TCP port of a follower starts its processes', async t => {
-  const fleet = await ServiceCluster.start(t);
-  const { cluster } = fleet;
-  const leader = await cluster.leader();
-  const follower = cluster.ids.find(id => id !== leader) ?? '';
-  const file = `ServiceType: Process
+test.serial(
+  "sending a Compose file to a follower's TCP deployment port starts the services that it defines",
+  async t => {
+    const fleet = await ServiceCluster.start(t);
+    const { cluster } = fleet;
+    const leader = await cluster.leader();
+    const follower = cluster.ids.find(id => id !== leader) ?? '';
+    const file = `ServiceType: Process
 
 version: "3.8"
 services:
@@ -72,16 +74,23 @@ services:
     expose: [5432]
     stop_grace_period: 500ms
 `;
-  const [web = '', store = '', warning] = (await fleet.sendCompose(follower, file)).split('\n');
-  t.regex(web, /^accepted web [a-z]+-[a-z]+-\d+ -> n\d \(load \d+\)$/);
-  t.is(store, web.replace('web', 'store'), 'dependent services share an instance');
-  t.is(warning, 'warning: "version" is ignored: the Compose format is no longer versioned');
-  const [instance] = await fleet.waitForHealthy(1);
-  t.is(instance?.addresses.length, 2);
-  t.is(fleet.processes().length, 2);
-  const redeployReply = await fleet.sendCompose(leader, file);
-  t.true(redeployReply.startsWith(web.replace(/\(load.*/, '')), 'redeploying keeps the placement');
-  t.regex(await fleet.sendCompose(leader, 'services: {}'), /^rejected: .*"ServiceType" is missing/);
-  await fleet.transact({ op: 'services.remove', name: 'web-store', by: 'somebody' });
-  await until('all processes to exit', () => fleet.processes().length === 0);
-});
+    const [web = '', store = '', warning] = (await fleet.sendCompose(follower, file)).split('\n');
+    t.regex(web, /^accepted web [a-z]+-[a-z]+-\d+ -> n\d \(load \d+\)$/);
+    t.is(store, web.replace('web', 'store'), 'dependent services share an instance');
+    t.is(warning, 'warning: "version" is ignored: the Compose format is no longer versioned');
+    const [instance] = await fleet.waitForHealthy(1);
+    t.is(instance?.addresses.length, 2);
+    t.is(fleet.processes().length, 2);
+    const redeployReply = await fleet.sendCompose(leader, file);
+    t.true(
+      redeployReply.startsWith(web.replace(/\(load.*/, '')),
+      'redeploying keeps the placement',
+    );
+    t.regex(
+      await fleet.sendCompose(leader, 'services: {}'),
+      /^rejected: .*"ServiceType" is missing/,
+    );
+    await fleet.transact({ op: 'services.remove', name: 'web-store', by: 'somebody' });
+    await until('all processes to exit', () => fleet.processes().length === 0);
+  },
+);

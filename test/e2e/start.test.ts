@@ -83,7 +83,7 @@ test.serial('servers can start in any order, even when the gateway starts first'
 });
 
 test.serial(
-  'the start scripts work from any directory and exit with code 0 on a signal',
+  'start-server.sh and start-client.sh work from any working directory and exit with code 0 on SIGTERM or SIGINT',
   async t => {
     const cluster = await TestCluster.create(t);
     const run = (script: string, ...flags: string[]) =>

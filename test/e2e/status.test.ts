@@ -55,7 +55,7 @@ testUnless(missingProgram('promtool'))('/metrics passes promtool check metrics',
 });
 
 test.serial(
-  '/metrics reports stored job queues after a restart and while there is no leader',
+  'GET /metrics reports the job count of each queue after a full cluster restart and while there is no leader',
   async t => {
     const limits = { snapshotIntervalBytes: 4096 };
     const cluster = await TestCluster.start(t, { count: 2, timing: 'default', limits });
@@ -106,43 +106,49 @@ const hasIPv6 = Object.values(networkInterfaces())
   .some(info => info?.address === '::1');
 const testWithIPv6 = testUnless(hasIPv6 ? undefined : 'the loopback interface has no IPv6 address');
 
-testWithIPv6('a server on IPv6 is not ready until it is added as a member', async t => {
-  const { folder } = await TestCluster.create(t, { count: 0 });
-  const [port, otherPort] = await freePorts(2);
-  const start = (id: string, nodes: object, host: string) => {
-    const config = join(folder, `${id}.json`);
-    writeFileSync(config, JSON.stringify({ nodes }));
-    const args = ['dist/main.js', 'server', id, '-c', config, '--http', '0', '--host', host];
-    const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
-    t.teardown(() => stopChild(child));
-    let output = '';
-    child.stdout.on('data', chunk => {
-      output += chunk;
+testWithIPv6(
+  '/readyz of a new server with an IPv6 address returns 503 until the server is added to the cluster',
+  async t => {
+    const { folder } = await TestCluster.create(t, { count: 0 });
+    const [port, otherPort] = await freePorts(2);
+    const start = (id: string, nodes: object, host: string) => {
+      const config = join(folder, `${id}.json`);
+      writeFileSync(config, JSON.stringify({ nodes }));
+      const args = ['dist/main.js', 'server', id, '-c', config, '--http', '0', '--host', host];
+      const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'inherit'] });
+      t.teardown(() => stopChild(child));
+      let output = '';
+      child.stdout.on('data', chunk => {
+        output += chunk;
+      });
+      return until('the printed URL', () => /http:\/\/\[::1\]:\d+/.exec(output)?.[0]);
+    };
+    const n0 = { host: '[::1]', port };
+    await waitForBody(`${await start('n0', { n0 }, '::1')}/readyz`, /"ready"/);
+    const url = `${await start('n1', { n0, n1: `::1:${otherPort}` }, '[::1]')}/readyz`;
+    t.is((await waitForBody(url, /n1 is not a member/)).status, 503);
+    const config = join(folder, 'n0.json');
+    await cli('member', 'add', 'n1', `http://[::1]:${otherPort}`, '-c', config);
+    t.is((await waitForBody(url, /"ready"/)).status, 200);
+
+    // This file lists only n0, yet a new client's first view includes n1.
+    const client = connect({ config });
+    t.teardown(() => client.close());
+    t.like((await fetchClusterView(client)).members[1], {
+      address: `[::1]:${otherPort}`,
+      reachable: true,
     });
-    return until('the printed URL', () => /http:\/\/\[::1\]:\d+/.exec(output)?.[0]);
-  };
-  const n0 = { host: '[::1]', port };
-  await waitForBody(`${await start('n0', { n0 }, '::1')}/readyz`, /"ready"/);
-  const url = `${await start('n1', { n0, n1: `::1:${otherPort}` }, '[::1]')}/readyz`;
-  t.is((await waitForBody(url, /n1 is not a member/)).status, 503);
-  const config = join(folder, 'n0.json');
-  await cli('member', 'add', 'n1', `http://[::1]:${otherPort}`, '-c', config);
-  t.is((await waitForBody(url, /"ready"/)).status, 200);
+  },
+);
 
-  // This file lists only n0, yet a new client's first view includes n1.
-  const client = connect({ config });
-  t.teardown(() => client.close());
-  t.like((await fetchClusterView(client)).members[1], {
-    address: `[::1]:${otherPort}`,
-    reachable: true,
-  });
-});
-
-test.serial('two evaluation runs can share one results directory concurrently', async t => {
-  const results = join((await TestCluster.create(t, { count: 0 })).folder, 'results');
-  const args = 'evaluate counts --servers 1 --workers 1 --small 2 --large 3 --results'.split(' ');
-  for (const { stdout } of await Promise.all([cli(...args, results), cli(...args, results)])) {
-    t.regex(stdout, /3 messages: 0 lost, 0 phantoms/);
-  }
-  t.is(readdirSync(results).length, 2);
-});
+test.serial(
+  'two concurrent runs of the evaluate command write separate reports into the same results directory',
+  async t => {
+    const results = join((await TestCluster.create(t, { count: 0 })).folder, 'results');
+    const args = 'evaluate counts --servers 1 --workers 1 --small 2 --large 3 --results'.split(' ');
+    for (const { stdout } of await Promise.all([cli(...args, results), cli(...args, results)])) {
+      t.regex(stdout, /3 messages: 0 lost, 0 phantoms/);
+    }
+    t.is(readdirSync(results).length, 2);
+  },
+);

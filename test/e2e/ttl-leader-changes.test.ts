@@ -3,7 +3,7 @@ import test from 'ava';
 import { TestCluster } from '../fixtures/test-cluster.ts';
 import { until } from '../fixtures/until.ts';
 
-test('a key with a TTL expires despite repeated leader changes, unless it is kept alive', async t => {
+test('a key with a TTL expires despite repeated leader changes, while a key whose lease is renewed does not', async t => {
   const cluster = await TestCluster.start(t, { timing: 'default' });
   await cluster.waitForHealth('GREEN');
   const startedAtMs = performance.now();

@@ -47,29 +47,32 @@ test.serial(
   },
 );
 
-test.serial('an upgrade completes after the servers are killed at each of its stages', async t => {
-  const cluster = await TestCluster.create(t);
-  const expected = installOldDirectories(cluster);
-  const stages: readonly ((id: string) => boolean)[] = [
-    id => /the data directory was written by an older version/.test(cluster.output(id)),
-    () => cluster.ids.some(id => /leader of term/.test(cluster.output(id))),
-    () => cluster.ids.some(id => /the data is upgraded/.test(cluster.output(id))),
-    id => hasUpgradedSnapshot(cluster, id),
-  ];
-  for (const hasReachedStage of stages) {
+test.serial(
+  'the migration of data from release 0.1 completes without data loss when all servers are killed at each migration stage',
+  async t => {
+    const cluster = await TestCluster.create(t);
+    const expected = installOldDirectories(cluster);
+    const stages: readonly ((id: string) => boolean)[] = [
+      id => /the data directory was written by an older version/.test(cluster.output(id)),
+      () => cluster.ids.some(id => /leader of term/.test(cluster.output(id))),
+      () => cluster.ids.some(id => /the data is upgraded/.test(cluster.output(id))),
+      id => hasUpgradedSnapshot(cluster, id),
+    ];
+    for (const hasReachedStage of stages) {
+      for (const id of cluster.ids) cluster.startServer(id);
+      await until('the next upgrade stage', () => cluster.ids.every(hasReachedStage));
+      await cluster.kill(...cluster.ids);
+    }
     for (const id of cluster.ids) cluster.startServer(id);
-    await until('the next upgrade stage', () => cluster.ids.every(hasReachedStage));
-    await cluster.kill(...cluster.ids);
-  }
-  for (const id of cluster.ids) cluster.startServer(id);
-  cluster.startGateway();
-  await cluster.waitForHealth('GREEN');
-  await assertDataIntact(t, cluster, expected);
-  await assertLockAndIdempotency(t, cluster, expected);
-  const lockBody = JSON.stringify({ holder: 'another', ttl: 60 });
-  const { body } = await cluster.send('POST', '/v1/locks/other/acquire', lockBody);
-  t.true(JSON.parse(body).token > expected.lock.token, body);
-});
+    cluster.startGateway();
+    await cluster.waitForHealth('GREEN');
+    await assertDataIntact(t, cluster, expected);
+    await assertLockAndIdempotency(t, cluster, expected);
+    const lockBody = JSON.stringify({ holder: 'another', ttl: 60 });
+    const { body } = await cluster.send('POST', '/v1/locks/other/acquire', lockBody);
+    t.true(JSON.parse(body).token > expected.lock.token, body);
+  },
+);
 
 /** Asserts that reads and writes are rejected with an error that names the missing server. */
 async function assertRequestsRejected(t: ExecutionContext, cluster: TestCluster): Promise<void> {

@@ -27,27 +27,30 @@ async function cli(command: string, ...rest: readonly string[]): Promise<string>
   return (await promisify(execFile)(process.execPath, nodeArgs)).stdout;
 }
 
-test.serial('every interface deletes all keys only when explicitly asked to', async t => {
-  const client = connect({ config: path('client.json') });
-  t.teardown(() => client.close());
-  const keys = new TextKeys(client, { timeoutMs: Number.POSITIVE_INFINITY });
-  for (const key of ['cache/1', 'users/1', 'zones/1']) await keys.set(key, 'x');
-  for (const suffix of ['', '?prefix=', '?prefx=a', '?start=', '?end=']) {
-    t.is((await cluster.send('DELETE', `/v1/kv${suffix}`)).status, 400, suffix);
-  }
-  t.is((await cluster.send('DELETE', '/v1/kv/')).status, 404);
-  for (const selector of ['', ',"prefix":""', ',"key":""', ',"prefix":null', ',"start":""']) {
-    const body = `{"then":[{"op":"delete"${selector}}]}`;
-    const headers = { 'content-type': 'application/json' };
-    const response = await cluster.send('POST', '/v1/txn', body, headers);
-    t.like(JSON.parse(response.body), { outcome: 'rejected' }, body);
-  }
-  await t.throwsAsync(cli('kv', 'DEL', '--prefix', ''), { code: 2 });
-  t.is(await keys.deleteRange({ prefix: 'cache/' }), 1);
-  t.is(await keys.deleteRange({ start: 'z' }), 1);
-  t.deepEqual(await keys.list(''), ['users/1']);
-  t.is(await keys.deleteRange({ start: '', end: '' }), 1);
-});
+test.serial(
+  'the HTTP API and the CLI reject a delete with an empty prefix, and the SDK deletes all keys given an explicit full range',
+  async t => {
+    const client = connect({ config: path('client.json') });
+    t.teardown(() => client.close());
+    const keys = new TextKeys(client, { timeoutMs: Number.POSITIVE_INFINITY });
+    for (const key of ['cache/1', 'users/1', 'zones/1']) await keys.set(key, 'x');
+    for (const suffix of ['', '?prefix=', '?prefx=a', '?start=', '?end=']) {
+      t.is((await cluster.send('DELETE', `/v1/kv${suffix}`)).status, 400, suffix);
+    }
+    t.is((await cluster.send('DELETE', '/v1/kv/')).status, 404);
+    for (const selector of ['', ',"prefix":""', ',"key":""', ',"prefix":null', ',"start":""']) {
+      const body = `{"then":[{"op":"delete"${selector}}]}`;
+      const headers = { 'content-type': 'application/json' };
+      const response = await cluster.send('POST', '/v1/txn', body, headers);
+      t.like(JSON.parse(response.body), { outcome: 'rejected' }, body);
+    }
+    await t.throwsAsync(cli('kv', 'DEL', '--prefix', ''), { code: 2 });
+    t.is(await keys.deleteRange({ prefix: 'cache/' }), 1);
+    t.is(await keys.deleteRange({ start: 'z' }), 1);
+    t.deepEqual(await keys.list(''), ['users/1']);
+    t.is(await keys.deleteRange({ start: '', end: '' }), 1);
+  },
+);
 
 test.serial(
   'CLI listings and text logs escape control characters, but piped GET output does not',
@@ -67,7 +70,7 @@ test.serial(
 );
 
 test.serial(
-  'non-ASCII text is unchanged when passed to a service and when displayed to the user',
+  'non-ASCII text in a service\'s environment variable appears unchanged in "service logs" and "service show" output',
   async t => {
     const program = String.raw`console.log(process.env.WORD, 'naïve\x1b'); process.exit(3)`;
     const greet = {

@@ -54,7 +54,7 @@ async function measureCpuPerPutMs(
 }
 
 test.serial(
-  '2,000 watchers of one prefix share one upstream watch and add little CPU per put',
+  'the gateway serves 2,000 HTTP watchers of one key prefix from a single watch on the cluster, with little extra CPU per write',
   async t => {
     const cluster = await TestCluster.start(t, { timing: 'default' });
     // Warm up the JIT compiler.
@@ -89,35 +89,38 @@ test.serial(
   },
 );
 
-test.serial('watchers that do not read use bounded memory and are disconnected', async t => {
-  const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
-  const agent = new Agent({ maxSockets: Number.POSITIVE_INFINITY });
-  t.teardown(() => agent.destroy());
-  const value = 'x'.repeat(mebibyte);
-  const put = (): Promise<unknown> => cluster.send('PUT', '/v1/kv/w/large', value);
-  for (let number = 0; number < 30; number += 1) await put();
-  const stuck = await Promise.all(
-    Array.from({ length: 100 }, () => watch(cluster, agent, '/v1/watch?prefix=w/')),
-  );
-  const baseline = processMemoryMiB(cluster, 'client');
-  let peakMiB = 0;
-  for (let number = 0; number < 60; number += 1) {
-    await put();
-    peakMiB = Math.max(peakMiB, processMemoryMiB(cluster, 'client'));
-  }
-  const grownMiB = Math.round(peakMiB - baseline);
-  t.log(`60 MiB of events for 100 stalled watchers increased memory by ${grownMiB} MiB`);
-  // Separate buffers would take at least 4 MiB per watcher.
-  t.true(grownMiB < 150, `${grownMiB} MiB`);
-  await until(
-    'all stalled watchers to be disconnected',
-    async () => (await countUpstreamWatches(cluster)) === 0,
-  );
-  for (const response of stuck) response.destroy();
-});
+test.serial(
+  'the gateway disconnects watch clients that stop reading, and its memory use stays bounded meanwhile',
+  async t => {
+    const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
+    const agent = new Agent({ maxSockets: Number.POSITIVE_INFINITY });
+    t.teardown(() => agent.destroy());
+    const value = 'x'.repeat(mebibyte);
+    const put = (): Promise<unknown> => cluster.send('PUT', '/v1/kv/w/large', value);
+    for (let number = 0; number < 30; number += 1) await put();
+    const stuck = await Promise.all(
+      Array.from({ length: 100 }, () => watch(cluster, agent, '/v1/watch?prefix=w/')),
+    );
+    const baseline = processMemoryMiB(cluster, 'client');
+    let peakMiB = 0;
+    for (let number = 0; number < 60; number += 1) {
+      await put();
+      peakMiB = Math.max(peakMiB, processMemoryMiB(cluster, 'client'));
+    }
+    const grownMiB = Math.round(peakMiB - baseline);
+    t.log(`60 MiB of events for 100 stalled watchers increased memory by ${grownMiB} MiB`);
+    // Separate buffers would take at least 4 MiB per watcher.
+    t.true(grownMiB < 150, `${grownMiB} MiB`);
+    await until(
+      'all stalled watchers to be disconnected',
+      async () => (await countUpstreamWatches(cluster)) === 0,
+    );
+    for (const response of stuck) response.destroy();
+  },
+);
 
 test.serial(
-  "a watcher that resumes from an old revision catches up and then shares the gateway's upstream watch",
+  "a watch that resumes from an old revision receives the missed events, then shares the gateway's existing watch on the cluster",
   async t => {
     const cluster = await TestCluster.start(t, { count: 1, timing: 'default' });
     const agent = new Agent({ maxSockets: Number.POSITIVE_INFINITY });

@@ -18,14 +18,14 @@ const sample = (
   })),
 });
 
-test("a partition scenario's patterns of blocked links are resolved to servers relative to the leader", t => {
+test('parseLinks expands a pattern such as "L-A B>L" (L is the leader) into directed pairs of server IDs', t => {
   const servers = ['n2', 'n0', 'n1'];
   t.deepEqual(parseLinks('L-A B>L', servers), ['n2 n0', 'n0 n2', 'n1 n2']);
   t.deepEqual(parseLinks('*>L', servers), ['n0 n2', 'n1 n2']);
   t.deepEqual(parseLinks('', servers), []);
 });
 
-test('the measured gaps between successful writes include those at the start and end of the partition', t => {
+test('findWriteGaps returns the periods without a successful write, including those at the start and end of the partition', t => {
   t.deepEqual(findWriteGaps([900, 1500, 1600, 4100, 5100], times), [
     { atMs: 0, lengthMs: 500 },
     { atMs: 600, lengthMs: 2500 },
@@ -34,7 +34,7 @@ test('the measured gaps between successful writes include those at the start and
   t.deepEqual(findWriteGaps([], times), [{ atMs: 0, lengthMs: 4000 }]);
 });
 
-test('new leaders and terms are counted from the start of the partition', t => {
+test('findLeaderChanges returns the leaders elected and the increase in term since the network partition began', t => {
   const samples = [
     sample(500, [2, 2]),
     sample(1100, [2, 2]),
@@ -48,7 +48,7 @@ test('new leaders and terms are counted from the start of the partition', t => {
   t.deepEqual(findLeaderChanges(samples, times), { newLeaders, terms: 4 });
 });
 
-test('a cluster has recovered once all servers follow a stable leader and have caught up', t => {
+test('recoveredSince returns the time from which all servers follow one leader and have caught up, or undefined if they do not', t => {
   const before = [sample(4000, [2, 3], 9)];
   t.is(recoveredSince([...before, sample(5100, [3, 3], 9)], 2, 5000), 5000);
   const unstable = [sample(5100, [3, 3], 9), sample(5200, [4, 3], 9), sample(5300, [4, 4], 8)];

@@ -8,7 +8,7 @@ import type { LogIndex, Term } from '../../../src/common/types.ts';
 import { countMax } from '../../../src/common/types.ts';
 import { createReplicatedState } from '../../../src/machines/runtime/replicated-state.ts';
 
-test('restoring fails and creates no directory when log indexes would overflow', async t => {
+test("restoreDirectory fails and creates no data directory when the backup's log index is too close to the maximum", async t => {
   const root = mkdtempSync(join(tmpdir(), 'gossip-raft-restored-'));
   t.teardown(() => rmSync(root, { recursive: true }));
   const restore = (name: string, index: number) =>

@@ -36,30 +36,36 @@ test.serial('worker --exec runs a command for each job and reports its outcome',
   t.is((await worker.ended()).code, 0);
 });
 
-test.serial('the CLI configures and lists queues and schedules', async t => {
-  t.is((await run('queue', 'pause', 'post')).code, 0);
-  t.regex((await run('queue', 'list')).text, /^post\tempty, paused$/m);
-  t.regex((await run('queue', 'set', 'post', '{"concurrency":3}')).text, /"concurrency": 3/);
-  const put = await run('schedule', 'put', 'daily', '{"cron":"0 8 * * *","payload":1}');
-  t.regex(put.text, /^daily\tnext \d{4}-.*T08:00:00.000Z\tnever yet\n$/);
-  t.is((await run('schedule', 'list')).text, put.text);
-  t.is((await run('schedule', 'remove', 'daily')).code, 0);
-});
+test.serial(
+  'the queue command pauses, configures and lists job queues, and the schedule command adds, lists and removes cron schedules',
+  async t => {
+    t.is((await run('queue', 'pause', 'post')).code, 0);
+    t.regex((await run('queue', 'list')).text, /^post\tempty, paused$/m);
+    t.regex((await run('queue', 'set', 'post', '{"concurrency":3}')).text, /"concurrency": 3/);
+    const put = await run('schedule', 'put', 'daily', '{"cron":"0 8 * * *","payload":1}');
+    t.regex(put.text, /^daily\tnext \d{4}-.*T08:00:00.000Z\tnever yet\n$/);
+    t.is((await run('schedule', 'list')).text, put.text);
+    t.is((await run('schedule', 'remove', 'daily')).code, 0);
+  },
+);
 
-test.serial('invalid job commands exit with 1 and a one-line error', async t => {
-  const invalidCommands: readonly (readonly [RegExp, ...string[]])[] = [
-    [/the payload is not valid JSON/, 'job', 'add', 'mail', '{'],
-    [/integer from 0 to 1000/, 'job', 'add', 'mail', '1', '--priority', '5000'],
-    [/there is no job "nobody"/, 'job', 'get', 'nobody'],
-    [/unknown job state "odd"; expected/, 'job', 'list', '--state', 'odd'],
-    [/"concurrency" is 0/, 'queue', 'set', 'mail', '{"concurrency":0}'],
-    [/a cron pattern/, 'schedule', 'put', 'x', '{"cron":"x","payload":1}'],
-    [/there is no schedule "x"/, 'schedule', 'remove', 'x'],
-  ];
-  for (const [pattern, command = '', ...args] of invalidCommands) {
-    const { code, text } = await run(command, ...args);
-    t.is(code, 1, text);
-    t.regex(text, pattern);
-    t.is(text.trim().split('\n').length, 1, text);
-  }
-});
+test.serial(
+  'the job, queue and schedule commands exit with code 1 and a one-line error when an argument is invalid',
+  async t => {
+    const invalidCommands: readonly (readonly [RegExp, ...string[]])[] = [
+      [/the payload is not valid JSON/, 'job', 'add', 'mail', '{'],
+      [/integer from 0 to 1000/, 'job', 'add', 'mail', '1', '--priority', '5000'],
+      [/there is no job "nobody"/, 'job', 'get', 'nobody'],
+      [/unknown job state "odd"; expected/, 'job', 'list', '--state', 'odd'],
+      [/"concurrency" is 0/, 'queue', 'set', 'mail', '{"concurrency":0}'],
+      [/a cron pattern/, 'schedule', 'put', 'x', '{"cron":"x","payload":1}'],
+      [/there is no schedule "x"/, 'schedule', 'remove', 'x'],
+    ];
+    for (const [pattern, command = '', ...args] of invalidCommands) {
+      const { code, text } = await run(command, ...args);
+      t.is(code, 1, text);
+      t.regex(text, pattern);
+      t.is(text.trim().split('\n').length, 1, text);
+    }
+  },
+);

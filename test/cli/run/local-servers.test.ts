@@ -2,7 +2,7 @@ import test from 'ava';
 import { LocalServers } from '../../../src/cli/run/local-servers.ts';
 import { until } from '../../fixtures/until.ts';
 
-test('LocalServers logs a spawn failure and schedules a restart', async t => {
+test('LocalServers logs the error and schedules a restart when a server process cannot be spawned', async t => {
   const { execPath } = process;
   t.teardown(() => {
     process.execPath = execPath;

@@ -38,7 +38,7 @@ const member = (security: Partial<NonNullable<RolloutMember['security']>> = {}):
   },
 });
 
-test('switching to security mode "require" is reported as unsafe if it would lock out a member or client', t => {
+test('assessRollout blocks making TLS and tokens mandatory if that would lock out a cluster member or a client', t => {
   const idleMember = member({ anonymousCallers: [{ host: 'app', ageMs: 60_000 }] });
   t.deepEqual(assessRollout(local, [idleMember]), { next: 'security mode require', blockers: [] });
   const cases: [RolloutMember, RegExp][] = [

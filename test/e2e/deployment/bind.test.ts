@@ -10,7 +10,7 @@ import { freePorts } from '../../fixtures/free-ports.ts';
 import { until } from '../../fixtures/until.ts';
 import { createDirectory } from './support.ts';
 
-test('the server and its agent listen on --bind and advertise the configured host', async t => {
+test('a server and its service-running agent listen on the --bind address but advertise the host from the configuration file', async t => {
   const directory = createDirectory();
   const config = join(directory, 'cluster.json');
   const [port = 0, advertisedPort, http, gatewayPort] = await freePorts(4);

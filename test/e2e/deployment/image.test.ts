@@ -128,5 +128,9 @@ if (isIsolated) {
   );
 } else {
   const programs = ['podman', 'runc', 'busybox', 'iptables', 'docker-compose'];
-  await rerunIsolated('the image runs under podman and Compose', 'image.test.ts', programs);
+  await rerunIsolated(
+    'the container image runs servers under Podman and Docker Compose',
+    'image.test.ts',
+    programs,
+  );
 }

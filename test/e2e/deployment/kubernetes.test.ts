@@ -58,5 +58,9 @@ if (isIsolated) {
   });
 } else {
   const programs = ['etcd', 'kube-apiserver', 'kubectl'];
-  await rerunIsolated('the manifest passes a server-side dry run', 'kubernetes.test.ts', programs);
+  await rerunIsolated(
+    'kube-apiserver accepts the Kubernetes manifest in a server-side dry run',
+    'kubernetes.test.ts',
+    programs,
+  );
 }

@@ -16,26 +16,32 @@ async function prepare(t: ExecutionContext) {
   return { directory, deploy, httpPort, ports: [`--port=${port}`, `--http-port=${httpPort}`] };
 }
 
-test.serial('deploy_local.sh starts a secured cluster and applies changed settings', async t => {
-  const { directory, deploy, httpPort, ports } = await prepare(t);
-  const client = createAdminClient(directory);
-  const origin = `https://127.0.0.1:${httpPort}`;
-  await deploy('1', ...ports);
-  t.true(await client.put(origin, 'greeting', 'hello'));
+test.serial(
+  'deploy_local.sh starts a cluster with TLS, and a rerun applies configuration changes but rejects a changed dataDirectory',
+  async t => {
+    const { directory, deploy, httpPort, ports } = await prepare(t);
+    const client = createAdminClient(directory);
+    const origin = `https://127.0.0.1:${httpPort}`;
+    await deploy('1', ...ports);
+    t.true(await client.put(origin, 'greeting', 'hello'));
 
-  const path = join(directory, 'cluster-configuration.json');
-  const document: object = JSON.parse(readFileSync(path, 'utf8'));
-  writeFileSync(path, JSON.stringify({ ...document, dataDirectory: './elsewhere' }));
-  await t.throwsAsync(deploy(), { message: /dataDirectory changed/ });
-  writeFileSync(path, JSON.stringify({ ...document, limits: { bodyMaxBytes: 100 } }));
-  await deploy();
-  t.is(await client.get(origin, 'greeting'), 'hello');
-  t.false(await client.put(origin, 'greeting', 'x'.repeat(200)));
-});
+    const path = join(directory, 'cluster-configuration.json');
+    const document: object = JSON.parse(readFileSync(path, 'utf8'));
+    writeFileSync(path, JSON.stringify({ ...document, dataDirectory: './elsewhere' }));
+    await t.throwsAsync(deploy(), { message: /dataDirectory changed/ });
+    writeFileSync(path, JSON.stringify({ ...document, limits: { bodyMaxBytes: 100 } }));
+    await deploy();
+    t.is(await client.get(origin, 'greeting'), 'hello');
+    t.false(await client.put(origin, 'greeting', 'x'.repeat(200)));
+  },
+);
 
-test.serial('an unsecured deployment needs --insecure on every run', async t => {
-  const { deploy, httpPort, ports } = await prepare(t);
-  t.regex(await deploy('1', '--insecure', ...ports), /Warning/);
-  t.is((await fetch(`http://127.0.0.1:${httpPort}/v1/cluster`)).status, 200);
-  await t.throwsAsync(deploy(), { message: /is not secured/ });
-});
+test.serial(
+  'deploy_local.sh refuses to redeploy a cluster without TLS unless --insecure is passed again',
+  async t => {
+    const { deploy, httpPort, ports } = await prepare(t);
+    t.regex(await deploy('1', '--insecure', ...ports), /Warning/);
+    t.is((await fetch(`http://127.0.0.1:${httpPort}/v1/cluster`)).status, 200);
+    await t.throwsAsync(deploy(), { message: /is not secured/ });
+  },
+);

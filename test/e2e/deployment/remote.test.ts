@@ -62,14 +62,17 @@ if (isIsolated) {
     },
   );
 
-  test.serial('one command deploys a secured cluster, including a host behind NAT', async t => {
-    t.notRegex(await deploy(), /grt_|PRIVATE KEY/);
-    t.true(await client.put(origin(0), 'greeting', 'hello'));
-    t.is(await client.get(origin(2), 'greeting'), 'hello');
-    t.true(await client.isHealthy(origin(2)));
-    t.is((await client.request(`${origin(1)}/v1/kv/greeting`, { headers: {} })).status, 401);
-    for (const pids of await listPids()) t.regex(pids, /^\d+$/);
-  });
+  test.serial(
+    'deploy_remote.sh deploys a cluster with TLS and authentication to three hosts, one of them behind NAT',
+    async t => {
+      t.notRegex(await deploy(), /grt_|PRIVATE KEY/);
+      t.true(await client.put(origin(0), 'greeting', 'hello'));
+      t.is(await client.get(origin(2), 'greeting'), 'hello');
+      t.true(await client.isHealthy(origin(2)));
+      t.is((await client.request(`${origin(1)}/v1/kv/greeting`, { headers: {} })).status, 401);
+      for (const pids of await listPids()) t.regex(pids, /^\d+$/);
+    },
+  );
 
   test.serial("the only secret deployed to a host is that host's own private key", async t => {
     const find = "grep -rlE --exclude-dir=releases 'PRIVATE KEY|grt_' /opt/gossip-raft";
@@ -99,21 +102,24 @@ if (isIsolated) {
     },
   );
 
-  test.serial('editing the configuration removes and adds a server without restarts', async t => {
-    const pidsBefore = await listPids();
-    const path = join(directory, 'cluster-configuration.json');
-    const original = readFileSync(path, 'utf8');
-    const { nodes, ...rest } = JSON.parse(original);
-    writeFileSync(path, JSON.stringify({ ...rest, nodes: { ...nodes, n2: undefined } }));
-    await run(script, ...flags, ...targets.slice(0, 2));
-    await until('n2 to exit', async () => (await listPids())[2] === '');
-    await hosts.exec(2, 'rm -r /opt/gossip-raft');
-    writeFileSync(path, original);
-    await run(process.execPath, 'dist/main.js', 'tls', 'issue', 'server', 'n2', '--config', path);
-    await deploy();
-    t.is(await client.get(origin(2), 'greeting'), 'hello');
-    t.deepEqual((await listPids()).slice(0, 2), pidsBefore.slice(0, 2));
-  });
+  test.serial(
+    'deploy_remote.sh removes and re-adds a server after configuration edits without restarting the other servers',
+    async t => {
+      const pidsBefore = await listPids();
+      const path = join(directory, 'cluster-configuration.json');
+      const original = readFileSync(path, 'utf8');
+      const { nodes, ...rest } = JSON.parse(original);
+      writeFileSync(path, JSON.stringify({ ...rest, nodes: { ...nodes, n2: undefined } }));
+      await run(script, ...flags, ...targets.slice(0, 2));
+      await until('n2 to exit', async () => (await listPids())[2] === '');
+      await hosts.exec(2, 'rm -r /opt/gossip-raft');
+      writeFileSync(path, original);
+      await run(process.execPath, 'dist/main.js', 'tls', 'issue', 'server', 'n2', '--config', path);
+      await deploy();
+      t.is(await client.get(origin(2), 'greeting'), 'hello');
+      t.deepEqual((await listPids()).slice(0, 2), pidsBefore.slice(0, 2));
+    },
+  );
 
   test.serial(
     'deploying a release that crashes takes down only one server and is rolled back',
@@ -128,15 +134,18 @@ if (isIsolated) {
     },
   );
 
-  test.serial('an upgrade restarts nothing while a server is unresponsive', async t => {
-    const pidsBefore = await listPids();
-    await hosts.exec(2, `kill -STOP ${pidsBefore[2]}`);
-    await t.throwsAsync(deploy('--from', nextRelease, '--timeout', '1'), {
-      message: /not healthy after 1 s/,
-    });
-    await hosts.exec(2, `kill -CONT ${pidsBefore[2]}`);
-    t.deepEqual(await listPids(), pidsBefore);
-  });
+  test.serial(
+    'deploy_remote.sh aborts an upgrade without restarting any server when one server is unresponsive',
+    async t => {
+      const pidsBefore = await listPids();
+      await hosts.exec(2, `kill -STOP ${pidsBefore[2]}`);
+      await t.throwsAsync(deploy('--from', nextRelease, '--timeout', '1'), {
+        message: /not healthy after 1 s/,
+      });
+      await hosts.exec(2, `kill -CONT ${pidsBefore[2]}`);
+      t.deepEqual(await listPids(), pidsBefore);
+    },
+  );
 
   /** Starts an upgrade. At the first restart, another host becomes unreachable. */
   const interruptUpgrade = async () => {

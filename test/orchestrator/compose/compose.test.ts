@@ -109,7 +109,7 @@ secrets: {key: {file: /etc/key}}
   });
 });
 
-test('a process service is parsed with its command, health check and constraints', t => {
+test('readDeployment parses the command, health check and placement constraints of a service with ServiceType Process', t => {
   const { name, units, warnings } = read(`
 version: "3.8"
 name: shop
@@ -146,7 +146,7 @@ services:
   });
 });
 
-test('services that share dependencies, volumes or networks are scheduled as one unit, unless explicitly split', t => {
+test('Compose services linked by depends_on, a volume or a network are grouped to run on one server, unless x-split is set', t => {
   const text = `
 ServiceType: Docker
 services:
@@ -172,7 +172,7 @@ networks: {inner: }
   t.regex(split.warnings.join(), /"services.web.depends_on" is ignored/);
 });
 
-test('stateful and one-off services default to stop-first updates', t => {
+test('by default, updating a service with a writable volume or restart: on-failure stops the old instance before starting the new', t => {
   const getOrder = (service: string): string | undefined =>
     read(`ServiceType: Docker\nservices: {web: {image: a, ${service}}}`).units[0]?.order;
   t.is(getOrder('volumes: ["/srv/x:/x"]'), 'stopFirst');
@@ -181,7 +181,7 @@ test('stateful and one-off services default to stop-first updates', t => {
   t.is(getOrder('restart: "no", deploy: {update_config: {order: start-first}}'), 'startFirst');
 });
 
-test('large integers keep their digits, and duplicate constraints are merged', t => {
+test('readDeployment keeps all digits of a large integer environment value and removes duplicate placement constraints', t => {
   const constraints = JSON.stringify(Array(30).fill('node.labels.disk == fast'));
   const [unit] = read(`ServiceType: Process
 services:
@@ -198,7 +198,7 @@ services:
   t.is(unit?.constraints.length, 1);
 });
 
-test('the Compose reference documents every key', t => {
+test('docs/reference/compose.md contains the current tables of top-level and per-service Compose keys', t => {
   const page = readFileSync(pageName, 'utf8');
   t.true(page.includes(topKeysTable), `${pageName} lacks this:\n${topKeysTable}`);
   t.true(page.includes(serviceKeysTable), `${pageName} lacks this:\n${serviceKeysTable}`);

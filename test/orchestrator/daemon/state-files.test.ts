@@ -16,7 +16,7 @@ function createTempDir(t: ExecutionContext): string {
   return folder;
 }
 
-test("overwrite() replaces a file's content without shrinking the file", t => {
+test('overwrite() pads shorter JSON content to the existing file size and grows the file for longer content', t => {
   const path = join(createTempDir(t), 'text');
   overwrite(path, '{"lease":1}');
   const { size } = statSync(path);
@@ -32,7 +32,7 @@ test("overwrite() replaces a file's content without shrinking the file", t => {
   t.is(JSON.parse(readFileSync(path, 'utf8')), 3);
 });
 
-test('takeOver() kills the previous agent only if the file that records the owning agent is writable', async t => {
+test('takeOver() kills the previous agent process, but leaves it running if the PID file agent.json cannot be written', async t => {
   const folder = createTempDir(t);
   const path = join(folder, 'agent.json');
   const previousAgent = spawn('sleep', ['60']);

@@ -8,7 +8,7 @@ const withDependencies = (name: string, ...others: readonly string[]) => ({
 const joinNames = (services: readonly { readonly name: string }[]): string =>
   services.map(({ name }) => name).join(' ');
 
-test('services start after their dependencies, otherwise in file order', t => {
+test('startOrder puts each service after its dependencies and otherwise keeps the declared order', t => {
   const services = [
     withDependencies('web', 'api', 'cache'),
     withDependencies('api', 'store'),

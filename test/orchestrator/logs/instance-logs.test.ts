@@ -110,7 +110,7 @@ test('log cleanup keeps the files of an instance that starts while the cleanup i
   t.true(existsSync(home));
 });
 
-test('logs are found by deployment, service and instance after an agent restart', async t => {
+test('InstanceLogs.find filters stored service logs by deployment, service and instance ID after an agent restart', async t => {
   const folder = createTempDir(t);
   const driver = new InstanceLogs(folder).wrapDriver(mock);
   await driver.start(toSpec('calm-fox-1', 'web'), signal);
@@ -139,7 +139,7 @@ test('log cleanup deletes logs older than a week unless the instance still exist
   t.deepEqual(logs.find({ deployment: 'shop' }), ['running-1', 'fresh-3']);
 });
 
-test('an ended instance keeps only its logs, and a new instance with the same ID does not inherit them', async t => {
+test("cleanup deletes all of a stopped instance's files except its logs, which are deleted if another deployment reuses its ID", async t => {
   const logs = new InstanceLogs(createTempDir(t));
   const driver = logs.wrapDriver(mock);
   const paths = ['ended-2', 'fresh-3'].map(name => write(logs, name, 'words\n'));

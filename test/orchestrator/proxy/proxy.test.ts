@@ -54,7 +54,7 @@ function publish(t: ExecutionContext): PublishedPorts {
 }
 const target = (address: string) => ({ address, door: undefined });
 
-test('the proxy balances connections, skips a dead instance and loses no data', async t => {
+test('the service proxy spreads connections across instances, skips an unreachable one and forwards an 8 MiB payload in full', async t => {
   const [port = 0, deadPort = 0] = await freePorts(2);
   const [first, second] = [await startService(t, 'one'), await startService(t, 'two')];
   const ports = publish(t);
@@ -95,7 +95,7 @@ test('the proxy binds a busy port once it becomes free, and releases it when the
   t.deepEqual(ports.listensOn, []);
 });
 
-test('an agent tunnels only to its own instances, and only with a valid token', async t => {
+test('a node agent opens a TCP tunnel only to service instances on its own node, and only for a caller with a valid token', async t => {
   const folder = mkdtempSync(join(tmpdir(), 'gossip-raft-'));
   t.teardown(() => rmSync(folder, { recursive: true }));
   const [own, foreign] = [await startService(t, 'own '), await startService(t, 'foreign ')];

@@ -43,7 +43,7 @@ const allow = { images: ['nginx'], mounts: [], pull: false };
 const hasDeployment = async () => true;
 
 test.serial(
-  'without a container engine socket, each instance runs as a docker compose project',
+  'DockerDriver starts and stops a service instance with the docker compose CLI when there is no local engine socket',
   async t => {
     process.env['DOCKER_HOST'] = 'ssh://elsewhere';
     const { home, called } = fakeProgram(
@@ -94,42 +94,48 @@ test.serial(
   },
 );
 
-test.serial('logs copied from docker compose are rotated', async t => {
-  process.env['DOCKER_HOST'] = 'ssh://elsewhere';
-  const { home } = fakeProgram(
-    t,
-    'docker',
-    `case "$*" in
+test.serial(
+  'DockerDriver rotates a service\'s log file when the output of "docker compose logs" exceeds the size limit',
+  async t => {
+    process.env['DOCKER_HOST'] = 'ssh://elsewhere';
+    const { home } = fakeProgram(
+      t,
+      'docker',
+      `case "$*" in
       *' ps '*) echo '{"Service":"web","State":"exited"}' ;;
       *' logs '*) yes words | head -c 3000000 ;;
     esac`,
-  );
-  const driver = new DockerDriver({ home, allow, hasDeployment });
-  const running = await driver.start(
-    toSpec({ services: [{ name: 'web', image: 'nginx' }] }),
-    signal,
-  );
-  t.regex((await running.ended).message, /^web: exit code 0\nwords\n/);
-  const output = instanceLogPath(home.folder, 'calm-otter-3');
-  t.deepEqual(
-    [output, `${output}.1`].map(path => statSync(path).size),
-    [0, 3_000_000],
-  );
-});
+    );
+    const driver = new DockerDriver({ home, allow, hasDeployment });
+    const running = await driver.start(
+      toSpec({ services: [{ name: 'web', image: 'nginx' }] }),
+      signal,
+    );
+    t.regex((await running.ended).message, /^web: exit code 0\nwords\n/);
+    const output = instanceLogPath(home.folder, 'calm-otter-3');
+    t.deepEqual(
+      [output, `${output}.1`].map(path => statSync(path).size),
+      [0, 3_000_000],
+    );
+  },
+);
 
-test.serial('a failed docker compose start reports its stderr and is cleaned up', async t => {
-  process.env['DOCKER_HOST'] = 'ssh://elsewhere';
-  const script = `case "$*" in *' up --detach') echo 'no such image' >&2; exit 17 ;; esac`;
-  const { home, called } = fakeProgram(t, 'docker', script);
-  const driver = new DockerDriver({ home, allow, hasDeployment });
-  const startPromise = driver.start(
-    toSpec({ services: [{ name: 'web', image: 'nginx' }] }),
-    signal,
-  );
-  await t.throwsAsync(startPromise, { message: 'docker: no such image' });
-  t.regex(called().at(-1) ?? '', / down --timeout 0$/);
-  t.deepEqual(await new DockerDriver({ home, allow, hasDeployment }).listRunning(), []);
-});
+test.serial(
+  'DockerDriver.start rejects with the stderr of a failed "docker compose up" and runs "docker compose down"',
+  async t => {
+    process.env['DOCKER_HOST'] = 'ssh://elsewhere';
+    const script = `case "$*" in *' up --detach') echo 'no such image' >&2; exit 17 ;; esac`;
+    const { home, called } = fakeProgram(t, 'docker', script);
+    const driver = new DockerDriver({ home, allow, hasDeployment });
+    const startPromise = driver.start(
+      toSpec({ services: [{ name: 'web', image: 'nginx' }] }),
+      signal,
+    );
+    await t.throwsAsync(startPromise, { message: 'docker: no such image' });
+    t.regex(called().at(-1) ?? '', / down --timeout 0$/);
+    t.deepEqual(await new DockerDriver({ home, allow, hasDeployment }).listRunning(), []);
+  },
+);
 
 test.serial(
   "a directory containing the container engine's socket cannot be mounted into a container",
@@ -155,7 +161,7 @@ test.serial(
 );
 
 test.serial(
-  'the Docker driver detects its backend again if the file that records the backend is empty',
+  'DockerDriver stays usable when the file that records its choice of engine socket or Compose CLI is empty',
   async t => {
     process.env['DOCKER_HOST'] = 'ssh://elsewhere';
     const { home } = fakeProgram(t, 'docker', '');
@@ -200,16 +206,19 @@ test.serial('the Kubernetes driver creates and deletes one Deployment per instan
   t.deepEqual(await driver.listRunning(), []);
 });
 
-test.serial('an instance ends when Kubernetes replaces its pod', async t => {
-  const { home } = fakeProgram(t, 'kubectl', kubectl);
-  const driver = new KubernetesDriver({ home, images: ['nginx'] });
-  const service = { name: 'web', image: 'nginx', ports: [80] };
-  const running = await driver.start(toSpec({ services: [service] }), signal);
-  writeFileSync(join(home.folder, '../state.host'), '10.0.0.10');
-  const message = 'Kubernetes has replaced its pod';
-  t.deepEqual(await running.ended, { isSuccess: false, message });
-  t.deepEqual(await driver.listRunning(), []);
-});
+test.serial(
+  'KubernetesDriver reports a service instance as failed when Kubernetes replaces its pod',
+  async t => {
+    const { home } = fakeProgram(t, 'kubectl', kubectl);
+    const driver = new KubernetesDriver({ home, images: ['nginx'] });
+    const service = { name: 'web', image: 'nginx', ports: [80] };
+    const running = await driver.start(toSpec({ services: [service] }), signal);
+    writeFileSync(join(home.folder, '../state.host'), '10.0.0.10');
+    const message = 'Kubernetes has replaced its pod';
+    t.deepEqual(await running.ended, { isSuccess: false, message });
+    t.deepEqual(await driver.listRunning(), []);
+  },
+);
 
 test.serial(
   'the Kubernetes driver is unavailable without kubectl or a reachable cluster',

@@ -38,7 +38,7 @@ const service = serviceSpecSchema.parse({
 const owner = { cluster: 'test', node: 'n0', folder: '/data/services/n0' };
 const run = { instance: 'one', epoch: 7 };
 
-test('a container request sets resource limits and drops all privileges', t => {
+test('containerRequest builds Docker create options that set CPU and memory limits and drop all capabilities', t => {
   const request = containerRequest(service, {
     ...{ name: 'one.7.web', environment: { KEY: 'secret' }, networks: ['inner'] },
     labels: { ...runLabels(owner, run), ...serviceLabels(service, 1) },
@@ -64,7 +64,7 @@ test('a container request sets resource limits and drops all privileges', t => {
   t.false(JSON.stringify(labels).includes('secret'));
 });
 
-test('the Kubernetes manifest maps service settings and rejects a non-numeric user', t => {
+test("buildManifest copies a service's user, tmpfs mounts and health check into the pod spec, and rejects a non-numeric user", t => {
   const buildPodSpec = (fields: object) => {
     const content = JSON.stringify({ services: [{ name: 'web', image: 'nginx', ...fields }] });
     const spec = { ...run, deployment: 'shop', unit: 'web', replica: 0, content };
@@ -138,7 +138,7 @@ test('only allow-listed host paths can be mounted, not their subdirectories', t 
   t.throws(() => resolve('current'), { message: /which services may change$/ });
 });
 
-test('DOCKER_HOST replaces the default engine sockets', t => {
+test('engineSockets returns only the Unix socket in DOCKER_HOST, none for a TCP host, and the default sockets if it is unset', t => {
   t.deepEqual(engineSockets({ DOCKER_HOST: 'unix:///run/one.sock' }), ['/run/one.sock']);
   t.deepEqual(engineSockets({ DOCKER_HOST: 'tcp://elsewhere:2375' }), []);
   t.is(engineSockets({})[0], '/var/run/docker.sock');
@@ -154,7 +154,7 @@ test("a container's exit message reports the exit code, the signal and whether a
   );
 });
 
-test('a service becomes unhealthy only after its start period and retries have passed', async t => {
+test('ServiceHealth reports a failing health check only after the start period has passed and the retries are used up', async t => {
   let nowMs = 0;
   let probeResult: string | undefined = 'no';
   const policy = { intervalMs: 1000, retries: 3, startMs: 2000 };

@@ -2,7 +2,7 @@ import test from 'ava';
 import { UnitResources } from '../../../../src/orchestrator/drivers/container/unit-resources.ts';
 import { unitSpecSchema } from '../../../../src/orchestrator/spec/unit-spec.ts';
 
-test('each replica has its own volumes, which persist across restarts', t => {
+test('each replica of a service gets different volume names, and keeps the same names when it restarts', t => {
   const owner = { cluster: 'test', node: 'n0', folder: '/data' };
   const unit = unitSpecSchema.parse({ services: [{ name: 'db' }], volumes: ['data'] });
   const getVolumes = (replica: number, epoch: number): readonly string[] => {

@@ -66,7 +66,7 @@ function createFixture(t: ExecutionContext, commands: readonly string[] = [node]
 const waitUntilHealthy = (running: RunningInstance): Promise<true> =>
   until('the instance is healthy', async () => (await running.check()) === '' || undefined);
 
-test("a service process receives a working directory, a port and its instance epoch, but not the agent's environment variables", async t => {
+test("a service process gets its own HOME, PORT and SERVICE_* variables and does not inherit the agent's environment", async t => {
   process.env['SECRET_OF_OURS'] = 'x';
   const { start, output } = createFixture(t);
   const command = [node, '-e', server];
@@ -98,7 +98,7 @@ test('each run of a service starts in an empty directory that contains no agent 
   t.is(output('one'), 'removed\nremoved\n');
 });
 
-test("a health check gets the service's original environment", async t => {
+test('a health check command gets the variables that the service was started with, even if the service cleared its environment', async t => {
   const { start } = createFixture(t, [node, 'env']);
   // Wipe /proc/PID/environ, as databases do when they set their process title.
   const command = ['env', '-i', 'sleep', '60'];
@@ -111,7 +111,7 @@ test("a health check gets the service's original environment", async t => {
   t.pass();
 });
 
-test('shared memory counts only once towards the memory limit', async t => {
+test("measureGroupMemoryMib counts pages shared by a service's processes only once when their total RSS exceeds the limit", async t => {
   const { start, folder } = createFixture(t);
   // The processes share at least the pages of the Node.js binary.
   const spawnChildren = `const { spawn } = require('node:child_process');
@@ -132,7 +132,7 @@ test('shared memory counts only once towards the memory limit', async t => {
   );
 });
 
-test('a service that exceeds its memory limit is killed with an explanation', async t => {
+test('ProcessDriver kills a service that exceeds its memory limit and reports the usage and the limit', async t => {
   const { start } = createFixture(t);
   const leakMemory = 'const all = []; setInterval(() => all.push(Buffer.alloc(1e7, 1)), 50);';
   const { ended } = await start('one', { command: [node, '-e', leakMemory], memoryMib: 150 });
@@ -155,7 +155,7 @@ test('a service process that fails to start leaks no file descriptor', async t =
   t.false(open.includes(join(folder, 'one/output.log')));
 });
 
-test('a reserved port is not assigned again until its instance ends', async t => {
+test('ServicePorts does not hand out a reserved port again until the service instance that uses it has exited', async t => {
   const candidates = [5, 5, 5, 6, 5, 7];
   const ports = new ServicePorts(async () => candidates.shift() ?? 8);
   t.deepEqual(await ports.reserve(1), [5]);
@@ -170,7 +170,7 @@ test('a reserved port is not assigned again until its instance ends', async t =>
   t.deepEqual(await ports.reserve(2), [5, 7]);
 });
 
-test('a restarted agent adopts a running service and can stop it with its children', async t => {
+test('a new ProcessDriver finds a service started by the previous one and can stop it together with its child processes', async t => {
   const { start, open, output } = createFixture(t);
   const spawnChildren = `
     const { spawn } = require('node:child_process');
@@ -205,7 +205,7 @@ test('a process whose PID was never recorded is identified by its environment va
   t.is(readStartTime(record.pid), undefined);
 });
 
-test('the exit result contains the exit code and the last log lines', async t => {
+test('ProcessDriver reports the exit code and the last output lines of a service process that fails', async t => {
   const { start } = createFixture(t);
   const failing = await start('three', {
     command: [node, '-e', 'console.error("why"); process.exit(3)'],
@@ -215,7 +215,7 @@ test('the exit result contains the exit code and the last log lines', async t =>
   t.like(await succeeds.ended, { isSuccess: true });
 });
 
-test('a disallowed or missing command is not started', async t => {
+test('ProcessDriver.start rejects a command that is not on the allowlist or does not exist', async t => {
   const { start, driver, open } = createFixture(t, ['/usr/bin/env', '/nowhere/nothing']);
   await t.throwsAsync(start('five', { command: [node] }), {
     message: /is not allowed on this server/,
@@ -248,7 +248,7 @@ const printCommand = (text: string, then = ''): string[] => [
 ];
 const listenScript = "require('node:net').createServer().listen(process.env.PORT);";
 
-test('services scheduled as one unit start in dependency order, discover each other and stop together', async t => {
+test("ProcessDriver starts a group of services in dependency order, passes them each other's addresses and stops them together", async t => {
   const { startAll, open, output } = createFixture(t);
   const checkMarker = "require('node:fs').existsSync('well') ? 0 : 1";
   const writeMarkerLater = "setTimeout(() => require('node:fs').writeFileSync('well', ''), 300);";
@@ -288,7 +288,7 @@ test('services scheduled as one unit start in dependency order, discover each ot
   t.deepEqual(await open().listRunning(), []);
 });
 
-test('a group of co-scheduled services ends when one of them exits or fails to start', async t => {
+test('ProcessDriver reports a whole group of services as failed when one of them exits with an error or never starts', async t => {
   const { startAll, open } = createFixture(t);
   const web = { name: 'web', command: printCommand('web', runForever) };
   const failing = { name: 'job', command: printCommand('job', 'process.exit(3);') };
@@ -313,7 +313,7 @@ test('a group of co-scheduled services ends when one of them exits or fails to s
   t.deepEqual(await open().listRunning(), []);
 });
 
-test('a zombie process counts as exited', async t => {
+test('isGroupAlive returns false for a process group that contains only a zombie process', async t => {
   // The child exits only after its parent has become `sleep`, because a shell might reap it.
   const child = "setsid sh -c 'until grep -q sleep /proc/$PPID/comm; do :; done'";
   const parent = spawn('sh', ['-c', `${child} & echo $!; exec sleep 60`]);
@@ -325,7 +325,7 @@ test('a zombie process counts as exited', async t => {
   t.false(isGroupAlive({ pid, startedAt: '1' } as ProcessRecord));
 });
 
-test('a child that moved to its own session is killed with the service', async t => {
+test('killing a service also kills a child process that left the process group with setsid', async t => {
   const { start, output } = createFixture(t, ['sh']);
   const running = await start('one', { command: ['sh', '-c', 'setsid sleep 60 & echo $!; wait'] });
   const pid = await until('the child PID is logged', () => Number(output('one')));

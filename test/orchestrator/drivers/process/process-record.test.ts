@@ -28,7 +28,7 @@ const createRecord = (fields: Partial<ProcessRecord>): ProcessRecord => ({
   ...fields,
 });
 
-test('a PID recorded before a reboot does not match a live process group', async t => {
+test('isGroupAlive returns false for a PID recorded before a reboot, even if a live process group now has that PID', async t => {
   const pid = run(t, 'sleep 60 & exec true');
   await until('the group leader has exited', () => readStartTime(pid) === undefined);
   t.true(isGroupAlive(createRecord({ pid, boot: bootId() })));
@@ -36,7 +36,7 @@ test('a PID recorded before a reboot does not match a live process group', async
   t.false(isGroupAlive(createRecord({ pid, boot: 'yesterday' })));
 });
 
-test('the driver finds service processes whose HOME variable was set by an older release', async t => {
+test('findStrayPids finds a service process by its environment when HOME is the directory that older releases used', async t => {
   const env = { HOME: join(tmpdir(), 'one'), SERVICE_EPOCH: '7', SERVICE_NAME: 'web' };
   const pid = run(t, 'exec sleep 60', env);
   const findPids = (epoch: number) => findStrayPids(createRecord({ epoch }), tmpdir());
@@ -45,7 +45,7 @@ test('the driver finds service processes whose HOME variable was set by an older
   t.deepEqual(findPids(8), []);
 });
 
-test('running out of file descriptors is not mistaken for a process exit', async t => {
+test('ServiceProcess does not report a running service as exited when the agent runs out of file descriptors', async t => {
   const pid = run(t, 'exec sleep 60');
   const record = createRecord({ pid, startedAt: readStartTime(pid) ?? '' });
   const script = `
