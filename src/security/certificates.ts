@@ -12,14 +12,19 @@ export type CertificateInfo = {
   readonly subject: string;
   /** SHA-256 of the DER encoding, in lower-case hexadecimal. */
   readonly fingerprint: string;
+  readonly validFromMs: number;
   readonly expiresAtMs: number;
 };
+
+/** How long before its issue a certificate becomes valid, to tolerate clock skew. */
+export const backdateMs = 24 * 60 * 60 * 1000;
 
 export const describeCertificate = (certificate: X509Certificate): CertificateInfo => ({
   identity: parseIdentity(certificate.subjectAltName),
   serial: certificate.serialNumber.toLowerCase(),
   subject: formatName(certificate.subject),
   fingerprint: createHash('sha256').update(certificate.raw).digest('hex'),
+  validFromMs: Date.parse(certificate.validFrom),
   expiresAtMs: Date.parse(certificate.validTo),
 });
 

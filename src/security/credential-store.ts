@@ -23,7 +23,7 @@ type ChangeListener = (current: Credentials, previous: Credentials) => void;
 
 /**
  * The security mode, CAs and certificate of one process, reloaded when their files change. An
- * invalid change leaves the previous values in use.
+ * invalid change leaves the previous values in use, but mode `require` always takes effect.
  */
 export class CredentialStore {
   readonly #path: string | undefined;
@@ -72,11 +72,16 @@ export class CredentialStore {
       this.#report(settingsError);
     } catch (error) {
       if (!(error instanceof StartupError)) throw error;
-      const result = tls ? 'the previous certificates stay in use' : 'security stays off';
+      const withoutTls =
+        mode === 'require'
+          ? 'all connections are refused until this is fixed'
+          : 'security stays off';
+      const result = tls ? 'the previous certificates stay in use' : withoutTls;
       this.#report(`${error.message}; ${result}`);
-      if (tls === undefined) return;
     }
-    const current = { mode, adminTokenHash, tls };
+    // The modes below `require` admit anonymous callers anyway, so they can wait for valid files.
+    const isOff = tls === undefined && mode !== 'require';
+    const current: Credentials = { mode: isOff ? 'off' : mode, adminTokenHash, tls };
     if (isDeepStrictEqual(current, previous)) return;
     this.#current = current;
     for (const listener of [...this.#listeners]) listener(current, previous);

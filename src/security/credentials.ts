@@ -19,7 +19,10 @@ import { caFile, identityFiles, type KeyPairFiles, readPem } from './tls-files.t
 export type Credentials = {
   readonly mode: SecurityMode;
   readonly adminTokenHash: string | undefined;
-  /** Undefined only in mode `off`. Stays the same object until the files change. */
+  /**
+   * Undefined in mode `off`, and after a switch from `off` to `require` until the files are valid.
+   * Stays the same object until the files change.
+   */
   readonly tls: TlsMaterial | undefined;
 };
 
@@ -31,6 +34,13 @@ export type TlsMaterial = {
   /** The pair named by `security.https`. */
   readonly https: KeyPair | undefined;
 };
+
+/** Fails every handshake. An empty `ca` would make Node.js trust the public root CAs. */
+const trustNothing: TlsMaterial = { ca: 'none', authorities: [], own: undefined, https: undefined };
+
+/** Returns the material for outgoing connections, which never use plaintext in mode `require`. */
+export const getDialMaterial = ({ mode, tls }: Credentials): TlsMaterial | undefined =>
+  tls ?? (mode === 'require' ? trustNothing : undefined);
 
 export type OwnCertificate = KeyPair & CertificateInfo & { readonly rootFingerprint: string };
 

@@ -142,6 +142,8 @@ export class TlsAcceptor {
       (this.#servers.get(tls) ?? this.#createServer(tls)).emit('connection', socket);
     } else if (this.#allowsPlaintext(socket)) {
       this.#admitPlaintext(socket);
+    } else if (tls === undefined) {
+      this.#reject(socket, 'this listener requires TLS, but its TLS files are invalid');
     } else {
       this.#options.rejected(remoteAddress(socket), plaintextReason);
       // Closing with unread input would reset the connection and discard the response.

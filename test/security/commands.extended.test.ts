@@ -77,6 +77,17 @@ test.serial(
   },
 );
 
+test.serial('invalid TLS files prevent raising the security mode, but not lowering it', async t => {
+  const { dir, config } = createWorkspace(t);
+  const security = await TestSecurity.create(dir, []);
+  await security.issue(n0, { days: -1 });
+  writeFileSync(config, JSON.stringify({ nodes: { n0: 'a:1' }, security: { mode: 'accept' } }));
+  t.throws(() => setSecurityMode('require', { config, force: true }), { message: /expired/ });
+  t.is(loadSecuredConfiguration(config).security.mode, 'accept');
+  await runCli(dir, 'security mode off');
+  t.is(loadSecuredConfiguration(config).security.mode, 'off');
+});
+
 test.serial(
   'CA rotation works without the old CA key, preserves certificate host names and rejects steps run out of order',
   async t => {

@@ -10,6 +10,7 @@ import {
   parseToken,
   parseTokenDigest,
 } from '../../src/security/token.ts';
+import { isDialingTls } from '../../src/transport/grpc/dialer.ts';
 import { until } from '../fixtures/until.ts';
 import { createStore, n0, n1 } from './scratch.ts';
 
@@ -74,6 +75,20 @@ test('the security mode can be raised while a TLS file is missing', async t => {
   writeMode('require');
   store.reload();
   t.is(store.current.mode, 'require');
+});
+
+test('a switch from "off" to "require" with invalid files fails closed until it is undone or they are fixed', async t => {
+  const { store, security, writeMode, warnings } = await createStore(t, 'off');
+  rmSync(security.caFile);
+  for (const mode of ['require', 'accept', 'require', 'require'] as const) {
+    writeMode(mode);
+    store.reload();
+    t.is(store.current.mode, mode === 'require' ? mode : 'off');
+    t.is(isDialingTls({ store, hasToken: false }), mode === 'require');
+  }
+  t.regex(warnings.join(), /ca\.pem does not exist.*connections are refused/);
+  writeFileSync(security.caFile, security.authority.pem);
+  await until('the certificates', () => store.current.tls?.own);
 });
 
 test('a certificate identity must be exactly one well-formed URI', t => {

@@ -1,6 +1,14 @@
+import { existsSync } from 'node:fs';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { type SecurityMode, securityModes } from '../../config/security-settings.ts';
+import {
+  type SecurityMode,
+  type SecuritySettings,
+  securityModes,
+} from '../../config/security-settings.ts';
+import { loadTlsMaterial } from '../../security/credentials.ts';
+import type { ExpectedIdentity } from '../../security/identity.ts';
 import { writeFiles } from '../../security/issuing/write-files.ts';
+import { identityFiles } from '../../security/tls-files.ts';
 import { print } from '../support/print.ts';
 import { loadSecuredConfiguration, readConfigurationText, setField } from './configuration-file.ts';
 
@@ -19,8 +27,19 @@ export function setSecurityMode(
         `"${securityModes[from + Math.sign(steps)]}" everywhere first, or pass --force`,
     );
   }
+  if (steps > 0) validateTlsFiles(security, Object.keys(configuration.nodes));
   const content = setField(readConfigurationText(configuration), ['security', 'mode'], mode);
   writeFiles([{ path, content }]);
   print(`${path}: the mode is "${mode}"`);
   print('Make the same change on every machine, then check "gossip-raft security status".');
+}
+
+/** Throws a StartupError if the CA, or a certificate whose key is on this machine, is unusable. */
+function validateTlsFiles(security: SecuritySettings, servers: readonly string[]): void {
+  loadTlsMaterial(security, { servesHttps: security.https && existsSync(security.https.key) });
+  const identities: ExpectedIdentity[] = servers.map(name => ({ kind: 'server', name }));
+  for (const identity of [...identities, { kind: 'gateway' } as const]) {
+    if (existsSync(identityFiles(security.tls, identity).key))
+      loadTlsMaterial(security, { identity });
+  }
 }

@@ -103,8 +103,10 @@ export class CommandPipeline {
    * given, it is advertised to each leader.
    */
   start(gateway?: Door): void {
+    const hasMoved = gateway?.url !== this.#gateway?.url;
     this.#gateway = gateway;
-    this.#connect().catch(() => undefined);
+    if (hasMoved) this.#reconnect(this.leader);
+    else this.#connect().catch(() => undefined);
   }
 
   /** Resolves when the transaction is committed and applied. Rejects with a ClusterError. */
@@ -374,9 +376,10 @@ export class CommandPipeline {
       this.#beginSession(reply.sessionId);
       this.#sessionCluster = clusterId;
     }
+    const gateway = this.#gateway;
     const streams = await LeaderStreams.open(connection, {
       session: this.#session ?? 0,
-      gateway: this.#gateway,
+      gateway,
       timeoutMs: attemptTimeoutMs,
       closed: this.#closed.signal,
     });
@@ -391,6 +394,7 @@ export class CommandPipeline {
       },
       onDisconnect: hint => this.#reconnect(hint),
     });
+    if (gateway?.url !== this.#gateway?.url) this.#reconnect(connection.id);
     return undefined;
   }
 

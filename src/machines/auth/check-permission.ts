@@ -83,8 +83,10 @@ function findFirstMissing(states: States, caller: Caller, permissions: readonly 
 
 const quote = (name: string): string => JSON.stringify(name.slice(0, shownNameMaxLength));
 
-function findMissingGrant(rights: Rights, { resource, action, name }: PermissionOf<'grant'>) {
+function findMissingGrant(rights: Rights, permission: PermissionOf<'grant'>) {
+  const { resource, action, name, isNameHidden } = permission;
   if (rights.allows(resource, action, name)) return undefined;
+  if (isNameHidden) return `${resource}:${action} for the given ID`;
   if (name === undefined || !takesPrefix(resource)) return `${resource}:${action}`;
   return `${resource}:${action} on ${name === '' ? `all ${resource}` : quote(name)}`;
 }

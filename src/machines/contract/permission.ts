@@ -28,6 +28,8 @@ export type Permission =
        * undefined accepts a grant on any name.
        */
       readonly name: string | undefined;
+      /** Keeps `name` out of a denial, because the caller did not supply it. */
+      readonly isNameHidden?: true;
     }
   | {
       readonly type: 'range';
@@ -92,6 +94,14 @@ export const needs = {
    */
   queue: (action: Action<'queues'>, name: string | undefined): Permission =>
     grant('queues', action, name),
+  /** Like `queue`, for a queue that was looked up by an ID. A denial does not reveal its name. */
+  hiddenQueue: (action: Action<'queues'>, name: string | undefined): Permission => ({
+    type: 'grant',
+    resource: 'queues',
+    action,
+    name,
+    isNameHidden: true,
+  }),
   /** Requires a grant on at least one key or lock. */
   someKeyOrLock: (action: Action<'keys'>): Permission =>
     any([grant('keys', action, undefined), grant('locks', action, undefined)]),

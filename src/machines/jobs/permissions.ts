@@ -8,9 +8,10 @@ const getTable = (states: States) => (states[jobsSlot.name] as JobsState).table;
 export function needsQueues(
   action: Action<'queues'>,
   queues: readonly (string | undefined)[],
+  needsQueue = needs.queue,
 ): Permission {
-  if (queues.length <= 1) return needs.queue(action, queues[0]);
-  return needs.all([...new Set(queues)].map(queue => needs.queue(action, queue)));
+  if (queues.length <= 1) return needsQueue(action, queues[0]);
+  return needs.all([...new Set(queues)].map(queue => needsQueue(action, queue)));
 }
 
 /**
@@ -23,7 +24,7 @@ export function needsJobs(
   states: States,
 ): Permission {
   const queues = ids.map(id => getTable(states).find(id)?.queue);
-  return needsQueues(action, queues);
+  return needsQueues(action, queues, needs.hiddenQueue);
 }
 
 /**
@@ -52,5 +53,9 @@ export function needsClaims(
 ): Permission {
   const claimedJobs = requests.flatMap(({ id }) => getTable(states).claimed(id));
   const requestedQueues = requests.flatMap(({ queues }) => queues);
-  return needsQueues('work', [...requestedQueues, ...claimedJobs.map(({ queue }) => queue)]);
+  const claimedQueues = claimedJobs.map(({ queue }) => queue);
+  return needs.all([
+    needsQueues('work', requestedQueues),
+    needsQueues('work', claimedQueues, needs.hiddenQueue),
+  ]);
 }

@@ -62,9 +62,9 @@ export function authorizeSession(
   id: number,
 ): Denial | undefined {
   if (principal === undefined) return missingTokenDenial;
-  if (principal.kind === 'anonymous') return undefined;
   const session = sessions.byId.get(id);
   const owner = session?.owner;
+  if (principal.kind === 'anonymous' && owner === undefined) return undefined;
   // A session from before the cluster was secured caches results that a user's grants may not
   // cover. An evicted one is allowed, so that its client learns that it has expired.
   const mayAdopt =

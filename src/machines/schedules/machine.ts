@@ -33,7 +33,10 @@ export const occurrencesPerFireMax = 100;
  * least one queue.
  */
 const needsSchedule = (action: Action<'queues'>, id: string, states: States): Permission =>
-  needs.queue(action, (states[schedulesSlot.name] as SchedulesState).schedules.get(id)?.queue);
+  needs.hiddenQueue(
+    action,
+    (states[schedulesSlot.name] as SchedulesState).schedules.get(id)?.queue,
+  );
 
 const put = operation({
   code: 1,

@@ -8,7 +8,7 @@ import {
   clientTlsOptions,
   shouldDialTls,
 } from '../../security/client-tls.ts';
-import type { Credentials, TlsMaterial } from '../../security/credentials.ts';
+import { type Credentials, getDialMaterial, type TlsMaterial } from '../../security/credentials.ts';
 
 /** The endpoint of an agent, and the server whose certificate it must present. */
 export type RemoteAgent = AgentEndpoint & { readonly node: string };
@@ -25,7 +25,8 @@ export function agentRequestOptions(
     allowHalfOpen = false,
   }: { readonly userToken?: string | undefined; readonly allowHalfOpen?: boolean },
 ): RequestOptions {
-  const { mode = 'off', tls } = credentials ?? {};
+  const mode = credentials?.mode ?? 'off';
+  const tls = credentials && getDialMaterial(credentials);
   const usesTls = tls !== undefined && shouldDialTls(mode, userToken !== undefined);
   const token = usesTls ? (userToken ?? agent.token) : agent.token;
   const endpoint = parseAddress(agent.address);

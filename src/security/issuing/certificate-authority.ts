@@ -1,3 +1,4 @@
+import { backdateMs } from '../certificates.ts';
 import 'reflect-metadata';
 import {
   generateKeyPairSync,
@@ -161,9 +162,8 @@ function generateKeys() {
 const formatKey = (key: KeyObject): string =>
   key.export({ type: 'pkcs8', format: 'pem' }).toString();
 
-/** Backdated by a day to tolerate clock skew. */
 const validityUntil = (expiresAtMs: number) => ({
-  notBefore: new Date(Math.min(Date.now(), expiresAtMs) - dayMs),
+  notBefore: new Date(Math.min(Date.now(), expiresAtMs) - backdateMs),
   notAfter: new Date(expiresAtMs),
 });
 

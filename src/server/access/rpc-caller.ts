@@ -1,7 +1,8 @@
 import type { ServerUnaryCall } from '@grpc/grpc-js';
 import { type AuthContext, verifyToken } from '../../machines/auth/caller.ts';
 import type { Denial, Principal } from '../../machines/auth/principal.ts';
-import { isSerialRevoked } from '../../machines/auth/state.ts';
+import { authState, isSerialRevoked } from '../../machines/auth/state.ts';
+import { backdateMs } from '../../security/certificates.ts';
 import { parseToken, type TokenDigest } from '../../security/token.ts';
 import { getCallSecurity } from '../../transport/grpc/call-security.ts';
 import { type ForwardedToken, gatewayMetadataKey } from '../../transport/wire/access.ts';
@@ -17,6 +18,7 @@ type Presented = {
   readonly principal?: Principal | undefined;
   readonly digest?: TokenDigest;
   readonly serial?: string | undefined;
+  readonly validFromMs?: number | undefined;
   /** Why the credentials are unusable. Never quotes a secret. */
   readonly error?: string;
 };
@@ -26,6 +28,8 @@ type Presented = {
  * as much as reading a key.
  */
 const forwardedMax = 1000;
+/** How far the clock of the machine that issues certificates may lag behind the leader's. */
+const issuerSkewMaxMs = 60_000;
 
 /** The sender of a call, or a client whose token the sender forwards. */
 export class RpcCaller {
@@ -78,6 +82,10 @@ export class RpcCaller {
     if (serial !== undefined && isSerialRevoked(at.states, serial)) {
       return { code: 'unauthenticated', detail: `certificate ${serial} has been revoked` };
     }
+    if (predatesUser(at, this.#read())) {
+      const detail = `certificate ${serial} was issued before its user was added; issue a new one`;
+      return { code: 'unauthenticated', detail };
+    }
     return this.#sender?.verify(at) ?? (digest && verifyToken(at, digest));
   }
 
@@ -87,10 +95,17 @@ export class RpcCaller {
   }
 }
 
+/** Whether a certificate is older than its user, and so may belong to a removed user of that name. */
+function predatesUser({ states }: AuthContext, { principal, validFromMs = 0 }: Presented): boolean {
+  if (principal?.kind !== 'user') return false;
+  const user = authState(states).users.get(principal.name);
+  return user !== undefined && validFromMs + backdateMs + issuerSkewMaxMs < user.createdAtMs;
+}
+
 function readCredentials(call: RpcCall): Presented {
   const { peer, certificateError } = getCallSecurity(call);
   if (certificateError !== undefined) return { error: certificateError };
-  const { identity, serial } = peer ?? {};
+  const { identity, serial, validFromMs } = peer ?? {};
   const [header] = call.metadata.get('authorization');
   if (header !== undefined) {
     const token = /^Bearer +(\S+)$/i.exec(String(header))?.[1];
@@ -98,7 +113,11 @@ function readCredentials(call: RpcCall): Presented {
     return { ...readToken(call, token), serial };
   }
   const isGateway = identity?.kind === 'server' && call.metadata.get(gatewayMetadataKey).length > 0;
-  return { principal: isGateway ? { kind: 'gateway', name: identity.name } : identity, serial };
+  return {
+    principal: isGateway ? { kind: 'gateway', name: identity.name } : identity,
+    serial,
+    validFromMs,
+  };
 }
 
 function readToken(call: RpcCall, token: string): Presented {

@@ -48,12 +48,14 @@ export const ackEntries =
     );
     // Ordinary users may not advertise a gateway address. Other clients are directed to that
     // address and would send their tokens to it.
-    const isUser = ['token', 'user'].includes(access.identify(subscriber).kind);
+    const { kind } = access.identify(subscriber);
+    const isUser = ['token', 'user'].includes(kind);
     const caller = {
       address: call.getPeer(),
       door: isUser ? null : validateEndpoint(context, endpoint),
     };
-    callers.add(caller);
+    // A gateway forwards tokens over a second session, which advertises no address.
+    if (kind !== 'gateway' || endpoint) callers.add(caller);
     const stop = (): void => {
       callers.delete(caller);
       acks.stop();

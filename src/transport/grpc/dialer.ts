@@ -10,7 +10,7 @@ import {
 import { type CertificateInfo, describeCertificate } from '../../security/certificates.ts';
 import { clientTlsOptions, shouldDialTls } from '../../security/client-tls.ts';
 import type { CredentialStore } from '../../security/credential-store.ts';
-import type { TlsMaterial } from '../../security/credentials.ts';
+import { getDialMaterial, type TlsMaterial } from '../../security/credentials.ts';
 import { describeTlsError } from '../../security/tls-errors.ts';
 import { channelOptions } from './channel-options.ts';
 import { tlsRequiredMessage } from './tls-required.ts';
@@ -87,7 +87,8 @@ export function probeTls(client: Client, report: (failure: string) => void): voi
 
 function selectTls(dial: Dial | undefined): TlsMaterial | undefined {
   if (dial === undefined) return undefined;
-  const { mode, tls } = dial.store.current;
+  const { mode } = dial.store.current;
+  const tls = getDialMaterial(dial.store.current);
   if (!dial.hasToken) return shouldDialTls(mode) ? tls : undefined;
   if (tls !== undefined) lastMaterial.set(dial, tls);
   // Keep using TLS if security is switched off, or the token would travel in plaintext.

@@ -2,8 +2,10 @@ import assert from 'node:assert/strict';
 import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { ownerOf } from '../../../src/machines/auth/caller.ts';
 import { authState } from '../../../src/machines/auth/state.ts';
+import { needsJobs } from '../../../src/machines/jobs/permissions.ts';
 import { attributeCommand } from '../../../src/machines/runtime/attribution.ts';
 import {
+  authorize,
   authorizeClaim,
   authorizeQuery,
   authorizeSession,
@@ -173,11 +175,29 @@ export const enforcementCases: readonly Case[] = [
       for (const id of [log.session, sessionId]) {
         assert.equal(authorizeSession(log.state, ann, id), undefined);
         assert.equal(authorizeSession(log.state, admin, id)?.code, 'permissionDenied');
+        assert.equal(
+          authorizeSession(log.state, { kind: 'anonymous' }, id)?.code,
+          'permissionDenied',
+        );
         assert.equal(authorizeSession(log.state, undefined, id)?.code, 'unauthenticated');
       }
       assert.equal(authorizeSession(log.state, ann, sessionId + 1)?.code, 'permissionDenied');
       log.apply(log.encode([[admin, increment]], 'another owner'));
       assert.equal(log.value('n'), undefined);
+    },
+  },
+  {
+    title: 'a denial for a job ID or a claim ID does not name the queue',
+    run: () => {
+      const log = new SecuredLog();
+      const ann = log.addUser('ann', 'queues:work:own');
+      log.expect('done', admin, addJob('job'), claimJobs('claim', 1));
+      for (const denial of [
+        authorize(log.at, ann, needsJobs('work', ['job'], log.state.states)),
+        authorizeClaim(log.at, ann, { id: 'claim', queues: ['own'] }),
+      ]) {
+        assert.equal(denial?.detail, 'user ann (token ann) lacks queues:work for the given ID');
+      }
     },
   },
   {
@@ -188,6 +208,7 @@ export const enforcementCases: readonly Case[] = [
       log.apply(encodeCommand({ type: 'openSession', nonce: '' }));
       const id = log.state.appliedIndex;
       assert.equal(authorizeSession(log.state, { kind: 'gateway', name: 'g' }, id), undefined);
+      assert.equal(authorizeSession(log.state, { kind: 'anonymous' }, id), undefined);
       for (const user of [ann, { kind: 'user', name: 'ann' } as const]) {
         assert.equal(authorizeSession(log.state, user, id)?.code, 'permissionDenied');
       }

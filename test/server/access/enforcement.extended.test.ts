@@ -67,6 +67,20 @@ test.serial('a user certificate has the rights of its user until it is revoked',
   await t.throwsAsync(read(client, 'h/'), { code: 'unauthenticated', message: /revoked/ });
 });
 
+test.serial('a user certificate that was issued before its user was added is rejected', async t => {
+  const identity = { kind: 'user', name: 'namesake' } as const;
+  const { now } = Date;
+  Date.now = () => now() - 120_000;
+  await servers.cluster.security.issue(identity).finally(() => {
+    Date.now = now;
+  });
+  await servers.addUser(identity.name, ['keys:read:h/']);
+  await t.throwsAsync(read(servers.connect({ identity }), 'h/'), {
+    code: 'unauthenticated',
+    message: /issued before/,
+  });
+});
+
 test.serial('the public invitation query cannot wait for a log index', async t => {
   const client = servers.connect({});
   const query = (minIndex: number) =>
