@@ -49,23 +49,26 @@ test.serial(
   },
 );
 
-test.serial('init rejects an invalid server list and writes nothing', async t => {
-  const { dir } = createWorkspace(t);
-  const cases = [
-    [['n0'], /NAME=HOST:PORT/],
-    [['n0=a'], /expected an address/],
-    [['n0=0.0.0.0:1'], /others can reach/],
-    [['n0=a:1', 'n0=a:2'], /listed twice/],
-    [['n0=a:1', 'n1=a:1'], /already used/],
-  ] as const;
-  for (const [servers, message] of cases) {
-    await t.throwsAsync(initCluster(servers, { dir, name: 'x' }), { message });
-  }
-  t.deepEqual(readdirSync(dir), []);
-});
+test.serial(
+  'the init command rejects a malformed or duplicate server name or address and writes no files',
+  async t => {
+    const { dir } = createWorkspace(t);
+    const cases = [
+      [['n0'], /NAME=HOST:PORT/],
+      [['n0=a'], /expected an address/],
+      [['n0=0.0.0.0:1'], /others can reach/],
+      [['n0=a:1', 'n0=a:2'], /listed twice/],
+      [['n0=a:1', 'n1=a:1'], /already used/],
+    ] as const;
+    for (const [servers, message] of cases) {
+      await t.throwsAsync(initCluster(servers, { dir, name: 'x' }), { message });
+    }
+    t.deepEqual(readdirSync(dir), []);
+  },
+);
 
 test.serial(
-  'the security init command preserves other settings, and the security mode can change only one step at a time',
+  'the "security init" command keeps the other settings in the configuration file, and "security mode" cannot skip from accept to require',
   async t => {
     const { dir, config } = createWorkspace(t);
     writeFileSync(config, '\ufeff{"nodes": {"n0": "a:1"},\r\n"clusterName": "old"}');

@@ -14,7 +14,7 @@ import { isDialingTls } from '../../src/transport/grpc/dialer.ts';
 import { until } from '../fixtures/until.ts';
 import { createStore, n0, n1 } from './scratch.ts';
 
-test('the credential store picks up a new security section and a renewed certificate', async t => {
+test('CredentialStore reloads without a restart when security is enabled in the configuration file or the certificate is renewed', async t => {
   const { store, security, writeMode } = await createStore(t, undefined);
   const changes: string[] = [];
   store.onChange((current, previous) => changes.push(`${previous.mode} ${current.mode}`));
@@ -29,7 +29,7 @@ test('the credential store picks up a new security section and a renewed certifi
   t.deepEqual(changes, ['off accept', 'accept connect', 'connect connect']);
 });
 
-test('invalid credentials cause an error at startup; on reload they cause one warning and the previous credentials stay in use', async t => {
+test('CredentialStore throws on an invalid certificate or key at startup; on reload it warns once and keeps the previous credentials', async t => {
   const { store, security, path, warnings } = await createStore(t, 'require');
   const { authority, directory } = security;
   const [valid, other] = [await authority.issue(n0), await authority.issue(n1)];
@@ -53,7 +53,7 @@ test('invalid credentials cause an error at startup; on reload they cause one wa
   }
 });
 
-test('a missing security section or an invalid configuration file never lowers the security mode', async t => {
+test('CredentialStore stays in security mode "require" when the configuration file is deleted, invalid or loses its security section', async t => {
   const { store, path, writeMode } = await createStore(t, 'require');
   for (const edit of [
     () => writeMode(undefined),
@@ -69,7 +69,7 @@ test('a missing security section or an invalid configuration file never lowers t
   t.like(store.current, { mode: 'off', tls: undefined });
 });
 
-test('the security mode can be raised while a TLS file is missing', async t => {
+test('CredentialStore switches from security mode "connect" to "require" on reload even if the CA certificate file is missing', async t => {
   const { store, security, writeMode } = await createStore(t, 'connect');
   rmSync(security.caFile);
   writeMode('require');
@@ -91,7 +91,7 @@ test('a switch from "off" to "require" with invalid files fails closed until it 
   await until('the certificates', () => store.current.tls?.own);
 });
 
-test('a certificate identity must be exactly one well-formed URI', t => {
+test("parseIdentity returns an identity only if a certificate's subject alternative names contain exactly one valid gossip-raft:// URI", t => {
   const uri = 'URI:gossip-raft://server/n0';
   t.deepEqual(parseIdentity(`DNS:a, URI:spiffe://a/b, ${uri}`), n0);
   const invalid = [
@@ -104,7 +104,7 @@ test('a certificate identity must be exactly one well-formed URI', t => {
   for (const names of invalid) t.is(parseIdentity(names), undefined);
 });
 
-test('parsing returns the digest of a valid token and rejects a malformed token', t => {
+test('parseToken returns the ID and hash of a well-formed access token, and undefined for a malformed one', t => {
   const { token, ...digest } = createToken();
   t.deepEqual(parseToken(token), digest);
   t.deepEqual(parseTokenDigest(formatTokenDigest(digest)), digest);

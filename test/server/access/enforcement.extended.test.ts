@@ -43,29 +43,35 @@ function openConnection(token: string) {
   return directory.connections[0];
 }
 
-test.serial('expiry ends a watch in an idle cluster', async t => {
-  const { view } = await servers.addUser('brief', ['keys:read'], 1500);
-  const watch = watchPrefix(view, 'a/');
-  t.is(await until('the end', () => watch.ended), 'unauthenticated');
-  await t.throwsAsync(read(view, 'a/'), { message: /expired/ });
-});
+test.serial(
+  'a watch ends with an unauthenticated error when its access token expires, even if the cluster receives no writes',
+  async t => {
+    const { view } = await servers.addUser('brief', ['keys:read'], 1500);
+    const watch = watchPrefix(view, 'a/');
+    t.is(await until('the end', () => watch.ended), 'unauthenticated');
+    await t.throwsAsync(read(view, 'a/'), { message: /expired/ });
+  },
+);
 
-test.serial('a user certificate has the rights of its user until it is revoked', async t => {
-  const identity = { kind: 'user', name: 'holder' } as const;
-  await servers.addUser(identity.name, ['keys:read:h/']);
-  const { cert } = await servers.cluster.security.issue(identity);
-  const { serial, expiresAtMs } = describeCertificate(new X509Certificate(cert));
-  const client = servers.connect({ identity });
-  t.is(await outcome(read(client, 'h/')), 'ok');
-  t.is(await outcome(read(client, 'x/')), 'permissionDenied');
-  await execute(servers.admin, {
-    op: 'auth.revokeCertificate',
-    serial,
-    name: 'holder',
-    expiresAtMs,
-  });
-  await t.throwsAsync(read(client, 'h/'), { code: 'unauthenticated', message: /revoked/ });
-});
+test.serial(
+  "a client with a user's TLS certificate has that user's permissions, and is rejected once the certificate is revoked",
+  async t => {
+    const identity = { kind: 'user', name: 'holder' } as const;
+    await servers.addUser(identity.name, ['keys:read:h/']);
+    const { cert } = await servers.cluster.security.issue(identity);
+    const { serial, expiresAtMs } = describeCertificate(new X509Certificate(cert));
+    const client = servers.connect({ identity });
+    t.is(await outcome(read(client, 'h/')), 'ok');
+    t.is(await outcome(read(client, 'x/')), 'permissionDenied');
+    await execute(servers.admin, {
+      op: 'auth.revokeCertificate',
+      serial,
+      name: 'holder',
+      expiresAtMs,
+    });
+    await t.throwsAsync(read(client, 'h/'), { code: 'unauthenticated', message: /revoked/ });
+  },
+);
 
 test.serial('a user certificate that was issued before its user was added is rejected', async t => {
   const identity = { kind: 'user', name: 'namesake' } as const;
@@ -81,56 +87,68 @@ test.serial('a user certificate that was issued before its user was added is rej
   });
 });
 
-test.serial('the public invitation query cannot wait for a log index', async t => {
-  const client = servers.connect({});
-  const query = (minIndex: number) =>
-    client.query(
-      'auth.invitation',
-      { proofHash: '0' },
-      { consistency: 'local', minIndex },
-      timeoutMs,
-    );
-  t.is(await outcome(query(0)), 'ok');
-  await t.throwsAsync(query(2 ** 40), { message: /takes no minIndex/ });
-});
-
-test.serial('a gateway forwards its first token while its key file is invalid', async t => {
-  const { directory, adminToken } = servers.cluster.security;
-  const identity = { kind: 'gateway' } as const;
-  const gateway = servers.connect({ identity });
-  const { key } = identityFiles(directory, identity);
-  const original = readFileSync(key);
-  t.teardown(() => writeFileSync(key, original));
-  writeFileSync(key, '');
-  t.is(await outcome(read(gateway.withToken(adminToken), 'a')), 'ok');
-});
-
-test.serial('revocation ends a backup in progress', async t => {
-  const { token, revoke } = await servers.addUser('operator', ['cluster:admin']);
-  // More data than the stream's buffers hold.
-  for (let index = 0; index < 40; index += 1)
-    await execute(servers.admin, putKey(`big/${index}`, 'x'.repeat(800_000)));
-  const backup = openConnection(token)?.backup();
-  await new Promise(resolve => backup?.once('readable', resolve));
-  await revoke();
-  await t.throwsAsync(async () => backup?.toArray(), { message: /UNAUTHENTICATED.*revoked/ });
-});
-
-test.serial('connect uses a token and a CA, and never shows the token', async t => {
-  const { adminToken: token, ca } = servers.cluster.security;
-  const config = servers.configPath;
-  const client = connect({ config, token, ca });
-  t.teardown(() => client.close());
-  t.is(await outcome(execute(client, putKey('sdk', ''))), 'ok');
-  const errors = [`${token}x`, [token]].map(bad =>
-    t.throws(() => connect({ config, token: bad as string })),
-  );
-  t.false(inspect([client, errors], { depth: 10 }).includes(token.slice(21, 30)));
-  t.is(await outcome(execute(servers.connect({}), putKey('sdk', ''))), 'unauthenticated');
-});
+test.serial(
+  'the auth.invitation query works without credentials, but rejects a non-zero minIndex (a log index to wait for)',
+  async t => {
+    const client = servers.connect({});
+    const query = (minIndex: number) =>
+      client.query(
+        'auth.invitation',
+        { proofHash: '0' },
+        { consistency: 'local', minIndex },
+        timeoutMs,
+      );
+    t.is(await outcome(query(0)), 'ok');
+    await t.throwsAsync(query(2 ** 40), { message: /takes no minIndex/ });
+  },
+);
 
 test.serial(
-  'the mode accept counts anonymous callers and refuses wrong tokens; require ends their streams',
+  "a gateway's first request with a caller's access token succeeds even if its TLS key file was emptied after startup",
+  async t => {
+    const { directory, adminToken } = servers.cluster.security;
+    const identity = { kind: 'gateway' } as const;
+    const gateway = servers.connect({ identity });
+    const { key } = identityFiles(directory, identity);
+    const original = readFileSync(key);
+    t.teardown(() => writeFileSync(key, original));
+    writeFileSync(key, '');
+    t.is(await outcome(read(gateway.withToken(adminToken), 'a')), 'ok');
+  },
+);
+
+test.serial(
+  "revoking the caller's access token ends its running Backup stream with UNAUTHENTICATED",
+  async t => {
+    const { token, revoke } = await servers.addUser('operator', ['cluster:admin']);
+    // More data than the stream's buffers hold.
+    for (let index = 0; index < 40; index += 1)
+      await execute(servers.admin, putKey(`big/${index}`, 'x'.repeat(800_000)));
+    const backup = openConnection(token)?.backup();
+    await new Promise(resolve => backup?.once('readable', resolve));
+    await revoke();
+    await t.throwsAsync(async () => backup?.toArray(), { message: /UNAUTHENTICATED.*revoked/ });
+  },
+);
+
+test.serial(
+  'connect() authenticates with the token and ca options, and the token does not appear in util.inspect output of the client or errors',
+  async t => {
+    const { adminToken: token, ca } = servers.cluster.security;
+    const config = servers.configPath;
+    const client = connect({ config, token, ca });
+    t.teardown(() => client.close());
+    t.is(await outcome(execute(client, putKey('sdk', ''))), 'ok');
+    const errors = [`${token}x`, [token]].map(bad =>
+      t.throws(() => connect({ config, token: bad as string })),
+    );
+    t.false(inspect([client, errors], { depth: 10 }).includes(token.slice(21, 30)));
+    t.is(await outcome(execute(servers.connect({}), putKey('sdk', ''))), 'unauthenticated');
+  },
+);
+
+test.serial(
+  'security mode "accept" serves and records anonymous clients but rejects unknown tokens; switching to "require" ends anonymous watches',
   async t => {
     const { cluster, gateway } = servers;
     const anonymous = gateway.withToken(undefined);
@@ -153,43 +171,49 @@ test.serial(
   },
 );
 
-test.serial('a restart does not revive the revoked first admin token', async t => {
-  const { cluster, admin } = servers;
-  const { view } = await servers.addUser('successor', ['cluster:admin']);
-  await execute(admin, {
-    op: 'auth.revokeToken',
-    id: parseToken(cluster.security.adminToken)?.id ?? '',
-  });
-  cluster.signal('n0', 'SIGTERM');
-  await cluster.waitForExit('n0');
-  cluster.startServer('n0');
-  await until('a write', async () => (await outcome(execute(view, putKey('k', '')))) === 'ok');
-  await t.throwsAsync(read(admin, 'k'), { code: 'unauthenticated', message: /revoked/ });
-});
-
-test.serial('no secret appears in the output, logs, mirrors or data files', async t => {
-  const { cluster, tokens } = servers;
-  cluster.signal('n0', 'SIGTERM');
-  await cluster.waitForExit('n0');
-  const files = readdirSync(cluster.folder, { recursive: true, encoding: 'utf8' })
-    .map(name => join(cluster.folder, name))
-    .filter(file => statSync(file).isFile());
-  for (const name of ['logs.txt', 'dump.txt', 'raft.db', 'n0.log'])
-    t.true(
-      files.some(file => file.endsWith(name)),
-      name,
-    );
-  const hasSecret = (content: Buffer | string) =>
-    tokens.some(token => content.includes(token.slice(-43)));
-  t.deepEqual(
-    files.filter(file => hasSecret(readFileSync(file))),
-    [cluster.security.tokenFile],
-  );
-  t.false(hasSecret(cluster.output('n0')));
-});
+test.serial(
+  'the initial admin token, once revoked, is still rejected after the server restarts',
+  async t => {
+    const { cluster, admin } = servers;
+    const { view } = await servers.addUser('successor', ['cluster:admin']);
+    await execute(admin, {
+      op: 'auth.revokeToken',
+      id: parseToken(cluster.security.adminToken)?.id ?? '',
+    });
+    cluster.signal('n0', 'SIGTERM');
+    await cluster.waitForExit('n0');
+    cluster.startServer('n0');
+    await until('a write', async () => (await outcome(execute(view, putKey('k', '')))) === 'ok');
+    await t.throwsAsync(read(admin, 'k'), { code: 'unauthenticated', message: /revoked/ });
+  },
+);
 
 test.serial(
-  'a partitioned follower reports a new token as unverifiable, not as unknown',
+  "no access token appears in the server's console output, log files or data files",
+  async t => {
+    const { cluster, tokens } = servers;
+    cluster.signal('n0', 'SIGTERM');
+    await cluster.waitForExit('n0');
+    const files = readdirSync(cluster.folder, { recursive: true, encoding: 'utf8' })
+      .map(name => join(cluster.folder, name))
+      .filter(file => statSync(file).isFile());
+    for (const name of ['logs.txt', 'dump.txt', 'raft.db', 'n0.log'])
+      t.true(
+        files.some(file => file.endsWith(name)),
+        name,
+      );
+    const hasSecret = (content: Buffer | string) =>
+      tokens.some(token => content.includes(token.slice(-43)));
+    t.deepEqual(
+      files.filter(file => hasSecret(readFileSync(file))),
+      [cluster.security.tokenFile],
+    );
+    t.false(hasSecret(cluster.output('n0')));
+  },
+);
+
+test.serial(
+  'a partitioned follower answers a read with a newly created access token with noLeader ("cannot verify"), not unauthenticated',
   async t => {
     const three = await SecuredServers.start(scope, {
       count: 3,
