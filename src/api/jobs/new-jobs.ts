@@ -44,11 +44,11 @@ const newJobSchema = z
   })
   .refine(({ delayMs, runAt }) => delayMs === undefined || runAt === undefined, {
     path: ['runAt'],
-    error: 'but "delayMs" is given, too: use only one of them',
+    error: 'but "delayMs" is also set: use only one of them',
   })
   .refine(({ after, delayMs, runAt }) => after === undefined || (delayMs ?? runAt) === undefined, {
     path: ['after'],
-    error: 'but a delay or a date is given, too: "after" excludes "delayMs" and "runAt"',
+    error: 'but a delay or a date is also set: "after" excludes "delayMs" and "runAt"',
   })
   .refine(({ after, ifDead }) => ifDead === undefined || after !== undefined, {
     path: ['ifDead'],

@@ -28,10 +28,10 @@ export function checkRange(
     context.addIssue({ code: 'custom', path: [field], message });
   const isRange = start !== undefined || end !== undefined;
   if (key !== undefined && (prefix !== undefined || isRange)) {
-    reject('key', 'but "prefix", "start" or "end" is given, too: use a single key or a range');
+    reject('key', 'but "prefix", "start" or "end" is also set: use a single key or a range');
   }
   if (prefix !== undefined && isRange) {
-    reject('prefix', 'but "start" or "end" is given, too: use either a prefix or a range');
+    reject('prefix', 'but "start" or "end" is also set: use either a prefix or a range');
   }
   const problem = validateBounds({ start, end });
   if (problem !== undefined) reject('end', problem);

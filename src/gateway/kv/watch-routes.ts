@@ -23,8 +23,7 @@ const watchSchema = z
   .superRefine(checkRange)
   .superRefine(({ after, from }, context) => {
     if (after === undefined || from === undefined) return;
-    const message =
-      'but "after" is given, too: use either "from" (inclusive) or "after" (exclusive)';
+    const message = 'but "after" is also set: use either "from" (inclusive) or "after" (exclusive)';
     context.addIssue({ code: 'custom', path: ['from'], message });
   });
 

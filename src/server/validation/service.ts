@@ -15,7 +15,7 @@ export function validateRuntime(service: ServiceSpec, driver: string): Violation
   }
   for (const [name, value] of Object.entries(environment)) {
     if (!/^[^=\0]+$/.test(name) || value.includes('\0')) {
-      return `environment.${name} is invalid, expected a name without "=" and no zero bytes`;
+      return `environment.${name} is invalid: the name must not contain "=", and neither name nor value a NUL byte`;
     }
   }
   if (driver === 'process') return validateProcess(service);

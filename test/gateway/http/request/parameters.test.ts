@@ -169,7 +169,7 @@ const parameters: readonly InvalidCase[] = [
   ['GET', '/v1/locks/l?lmit=1', /did you mean "limit"\?/],
   ['GET', `/v1/locks/${'x'.repeat(257)}`, /expected at most 256 characters/],
   ['GET', '/v1/locks/l/watch?after=1', /unknown parameter "after"/],
-  ['GET', '/v1/watch?after=1&from=2', /"from" is "2", but "after" is given, too/],
+  ['GET', '/v1/watch?after=1&from=2', /"from" is "2", but "after" is also set/],
   ['GET', '/v1/watch?key=a&prefix=b', /"key" is "a", but "prefix", "start" or "end" is given/],
   ['GET', '/v1/watch?filter=all', /"filter" is "all", expected "put", "delete"/],
   ['GET', '/v1/watch?progress=often', /"progress" is "often", expected true or false/],
