@@ -25,12 +25,12 @@ async function awaitExit(child) {
 
 const run = (...args) => awaitExit(spawn('ava', args, { stdio: 'inherit' }));
 
-/** Runs at the lowest priority and returns the output, which would otherwise be interleaved. */
+/** Runs at the lowest priority and prints the output at the end, to keep it together. */
 async function runInBackground(...args) {
   const child = spawn('ava', args, { stdio: ['ignore', 'pipe', 'inherit'] });
   setPriority(child.pid, constants.priority.PRIORITY_LOW);
   const [output] = await Promise.all([text(child.stdout), awaitExit(child)]);
-  return output;
+  process.stdout.write(output);
 }
 
 /**
@@ -38,12 +38,11 @@ async function runInBackground(...args) {
  * and the simulator, which runs on virtual time, uses the CPU that they leave idle.
  */
 async function runExtended() {
-  const [simulationOutput] = await Promise.all([
-    runInBackground('--timeout', '40m', simulation),
+  await run(mutants);
+  await Promise.all([
+    runInBackground('--timeout', '70m', simulation),
     run(endToEnd, slow, ...except(simulation, mutants)),
   ]);
-  await new Promise(resolve => process.stdout.write(simulationOutput, resolve));
-  await run(mutants);
 }
 
 const args = process.argv.slice(2);

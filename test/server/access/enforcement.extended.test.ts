@@ -126,8 +126,11 @@ test.serial(
       await execute(servers.admin, putKey(`big/${index}`, 'x'.repeat(800_000)));
     const backup = openConnection(token)?.backup();
     await new Promise(resolve => backup?.once('readable', resolve));
+    // The error can arrive before `revoke` returns.
+    const failure = new Promise<Error>(resolve => backup?.on('error', resolve));
     await revoke();
-    await t.throwsAsync(async () => backup?.toArray(), { message: /UNAUTHENTICATED.*revoked/ });
+    backup?.resume();
+    t.regex((await failure).message, /UNAUTHENTICATED.*revoked/);
   },
 );
 

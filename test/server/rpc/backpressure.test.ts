@@ -17,6 +17,7 @@ import { write } from '../../../src/transport/grpc/backpressure.ts';
 import { PullReplyQueue } from '../../../src/transport/peer/pull-replies.ts';
 import { at, fact, makeEntries, makeMessage } from '../../consensus/fixtures.ts';
 import { putKey, transactCommand, txn } from '../../fixtures/commands.ts';
+import { createOpenAccess } from '../../fixtures/open-access.ts';
 
 /** A fake stream whose client reads nothing until `drain` is called. */
 class SlowStream extends EventEmitter {
@@ -133,7 +134,7 @@ test('the Watch RPC stops sending while the client does not read, and delivers e
   };
   const host = { view: () => ({ leader: undefined }) };
   const queries = { view: () => ({ nowMs: 0, leaseRemainingMs: () => undefined }) };
-  const context = { requests, applyLoop: { state }, host, queries };
+  const context = { access: createOpenAccess(), requests, applyLoop: { state }, host, queries };
   watch(context as never)(call as never);
   setKeys(state, 30);
   notifyAdvanced();
@@ -187,7 +188,12 @@ test('the Queries RPC encodes large responses only as fast as the client reads, 
     answer: executeQuery(state.states, name, query, view),
     guarantee: { consistency: 'local' },
   });
-  const context = { queries: { run }, applyLoop: { state }, host: { view: () => ({ term: 1 }) } };
+  const context = {
+    access: createOpenAccess(),
+    queries: { run },
+    applyLoop: { state },
+    host: { view: () => ({ term: 1 }) },
+  };
   const call = Object.assign(new SlowStream(), { pause: () => undefined, resume: () => undefined });
   const fields = encodeQuery('keys.range', keyRange({ limit: 1000 }));
   const consistency = 'CONSISTENCY_LOCAL';
