@@ -140,6 +140,7 @@ test('the Backup RPC rejects a journal range with invalid numbers or with a log 
     let refused: string | undefined;
     const call = {
       request: { clusterId: 'an-id', clusterName: 'test', range },
+      on: () => undefined,
       write: (reply: BackupReply) => {
         refused = `${reply.refused?.reason}: ${reply.refused?.detail}`;
       },
