@@ -44,7 +44,7 @@ const addCases: readonly InvalidCase[] = [
     'a delay and a date',
     job({ delayMs: 1, runAt: 5 }),
     '422 wrongShape',
-    /"runAt".*"delayMs" is given/,
+    /"runAt".*"delayMs" is also set/,
   ],
   ['no payload', { body: { queue: 'mail' } }, '422 wrongShape', /"payload" is missing/],
   ['a payload without a value', text('{"payload":}'), '400 badJson', /not JSON/],

@@ -92,8 +92,8 @@ const parameters: readonly InvalidCase[] = [
   ['GET', '/v1/kv?keys_only', /"keys_only" is empty, expected true or false/],
   ['GET', '/v1/kv?keys_only=TRUE', /"keys_only" is "TRUE", expected true or false/],
   // Conflicting parameters.
-  ['GET', '/v1/kv?prefix=a&start=b', /"prefix" is "a", but "start" or "end" is given/],
-  ['GET', '/v1/kv?prefix=a&end=b', /"prefix" is "a", but "start" or "end" is given/],
+  ['GET', '/v1/kv?prefix=a&start=b', /"prefix" is "a", but "start" or "end" is also set/],
+  ['GET', '/v1/kv?prefix=a&end=b', /"prefix" is "a", but "start" or "end" is also set/],
   ['GET', '/v1/kv/a?maxStalenessMs=5', /"maxStalenessMs" is "5", but only consistency=bounded/],
   ['GET', '/v1/kv/a?consistency=local&maxStalenessMs=5', /but only consistency=bounded/],
   [
@@ -126,7 +126,7 @@ const parameters: readonly InvalidCase[] = [
   ['DELETE', '/v1/kv?prefix=', /"prefix" is empty, expected a prefix; use start=/],
   ['DELETE', '/v1/kv?start=a', /"end" is missing, expected an end key; use end= to delete all/],
   ['DELETE', '/v1/kv?end=a', /"start" is missing, expected a start key/],
-  ['DELETE', '/v1/kv?prefix=a&start=b&end=c', /"prefix" is "a", but "start" or "end" is given/],
+  ['DELETE', '/v1/kv?prefix=a&start=b&end=c', /"prefix" is "a", but "start" or "end" is also set/],
   ['DELETE', '/v1/kv?prefix=a&limit=1', /unknown parameter "limit"$/],
   ['DELETE', '/v1/kv?prefix=a&prev=yes', /"prev" is "yes", expected true or false/],
   ['DELETE', '/v1/kv?prefix=a', /X-Fencing-Token is missing/, { 'x-lock': 'l' }],
@@ -170,7 +170,7 @@ const parameters: readonly InvalidCase[] = [
   ['GET', `/v1/locks/${'x'.repeat(257)}`, /expected at most 256 characters/],
   ['GET', '/v1/locks/l/watch?after=1', /unknown parameter "after"/],
   ['GET', '/v1/watch?after=1&from=2', /"from" is "2", but "after" is also set/],
-  ['GET', '/v1/watch?key=a&prefix=b', /"key" is "a", but "prefix", "start" or "end" is given/],
+  ['GET', '/v1/watch?key=a&prefix=b', /"key" is "a", but "prefix", "start" or "end" is also set/],
   ['GET', '/v1/watch?filter=all', /"filter" is "all", expected "put", "delete"/],
   ['GET', '/v1/watch?progress=often', /"progress" is "often", expected true or false/],
   ['GET', '/v1/watch?after=-1', /"after" is "-1", expected/],
