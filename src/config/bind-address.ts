@@ -6,7 +6,10 @@ import {
   parseHost,
 } from '../common/addresses.ts';
 
-/** A listen address that differs from the advertised one. The port defaults to the advertised. */
+/**
+ * A listen address that differs from the advertised address. `port` defaults to the advertised
+ * port.
+ */
 export type BindAddress = { readonly host: string; readonly port?: number };
 
 /** Parses `HOST` or `HOST:PORT`. Returns undefined if invalid. */

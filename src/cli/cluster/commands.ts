@@ -72,9 +72,9 @@ function addMemberCommands(program: Command): void {
     });
   member
     .command('replace')
-    .description('replace a member with an empty data directory or with another server')
+    .description('let a member rejoin after losing its data, or swap it for another server')
     .argument('<name>', 'name of the member to replace')
-    .option('--with <name>', 'name of the new server (default: the same server rejoins empty)')
+    .option('--with <name>', 'name of the new server (default: the same server rejoins without data)')
     .option('--address <address>', 'host:port of the new server (default: from the configuration)')
     .option('--force', 'proceed even if the member is still running with its data')
     .addOption(configOption())

@@ -2,7 +2,7 @@ import { Option } from 'commander';
 import { parseHostArgument } from '../support/options.ts';
 
 export const certificateHostOption = (): Option =>
-  new Option('--host <host>', 'further host name or IP address for HTTPS (repeatable)').argParser(
+  new Option('--host <host>', 'additional host name or IP address for HTTPS (repeatable)').argParser(
     (text, hosts: readonly string[] | undefined) => [...(hosts ?? []), parseHostArgument(text)],
   );
 

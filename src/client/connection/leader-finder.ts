@@ -111,7 +111,7 @@ export class LeaderFinder {
 
 /**
  * Probes all servers. Resolves shortly after one claims leadership, or else after at least
- * `atLeastMs`. Repeated probes are long polls, so an election winner responds immediately.
+ * `minDurationMs`. Repeated probes are long polls, so an election winner responds immediately.
  */
 function probeAll(
   connections: readonly ServerConnection[],

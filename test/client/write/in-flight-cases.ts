@@ -10,7 +10,7 @@ import { until } from '../../fixtures/until.ts';
 
 type Stream = { write(reply: object): void };
 type Streams = { acks?: Stream; replies?: Stream };
-/** The index at which a put was acknowledged, or the outcome of its error. */
+/** The log index at which a put was acknowledged or, if the put failed, the error's `outcome`. */
 type Outcome = Promise<number | string>;
 
 const result = encodeResult({ type: 'done', succeeded: true, answers: [] });

@@ -52,7 +52,7 @@ function sentRows(results: readonly TrialResult[]): readonly Row[] {
   return [...kinds].map(kind => [
     faultCounters.has(kind)
       ? `${kind} by fault injection`
-      : `\`${kind}\` between servers, per message`,
+      : `\`${kind}\` messages between servers, per acknowledged job`,
     ({ sentByKind, acknowledged }) => {
       const count = sentByKind.get(kind) ?? 0;
       return faultCounters.has(kind) ? round(count) : round(count / Math.max(1, acknowledged), 2);
