@@ -97,7 +97,7 @@ export class ApplyLoop {
     }
   }
 
-  /** Applies `entries` starting at `from` for one time slice. Returns the offset to resume at. */
+  /** Applies `entries` from `startOffset` for one time slice. Returns the offset to resume at. */
   #applySlice(entries: readonly Entry[], from: number): number {
     const isSliceOver = this.#timers.slice(sliceMaxMs);
     for (let offset = from; offset < entries.length; offset += 1) {
