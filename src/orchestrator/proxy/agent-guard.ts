@@ -77,7 +77,10 @@ export class AgentGuard {
       : 'a server certificate is required';
   }
 
-  /** Checks a request for logs. An admitted response is aborted when its token loses the right. */
+  /**
+   * Authorizes a request for logs. An admitted response is aborted if its token later loses
+   * permission to read services.
+   */
   async checkLogs(
     request: IncomingMessage,
     response: ServerResponse,
@@ -118,7 +121,10 @@ export class AgentGuard {
     }
   }
 
-  /** Also rejects if no server responds, because the token may have been revoked meanwhile. */
+  /**
+   * Reauthorizes the token periodically until the response ends. Rejects if access is denied, and
+   * also if no server responds, because the token may have been revoked.
+   */
   async #recheck(token: string, response: ServerResponse): Promise<void> {
     for (;;) {
       await wait(this.#recheckMs, undefined, { ref: false });
@@ -127,7 +133,10 @@ export class AgentGuard {
     }
   }
 
-  /** A failure keeps the last list, so that published ports work while the servers are down. */
+  /**
+   * Reloads the revoked certificate serials. A failure keeps the previous list, so that published
+   * ports work while the servers are down.
+   */
   #refreshRevoked(): void {
     if (this.#security.credentials.current.mode === 'off') return;
     this.#security.listRevokedSerials().then(

@@ -85,7 +85,8 @@ export async function readLogs(client: ClusterClient, options: LogRequest): Prom
 }
 
 async function listAgents(client: ClusterClient): Promise<ReadonlyMap<string, RemoteAgent>> {
-  // A monitor may list the nodes, but would then see every agent as unreachable.
+  // Check the permission first. A user with the monitor role may list nodes but not read logs, and
+  // would otherwise see every agent as unreachable.
   if (client.hasUser) await client.authorize('services.read', responseTimeoutMs);
   const query = (consistency: 'lease' | 'local') =>
     client.query('services.nodes', {}, { consistency }, responseTimeoutMs);
@@ -145,7 +146,10 @@ function createCopier(text: PassThrough, count: number, signal: AbortSignal, fol
   };
 }
 
-/** Any other error means that the reader or the agent disconnected. */
+/**
+ * Writes an agent timeout to the log stream. Ignores other errors, which mean that the reader or
+ * the agent disconnected.
+ */
 function reportTimeout(error: unknown, text: PassThrough): void {
   if (error instanceof AgentTimeoutError) text.write(`gossip-raft: ${error.message}\n`);
 }
