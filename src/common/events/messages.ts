@@ -102,9 +102,9 @@ const formatters: Formatters = {
   waitingForOldLease: ({ waitMs }) =>
     info(`delaying commits for ${Math.ceil(waitMs)} ms until the previous leader's lease expires`),
   oldLeaseOver: () => info("the previous leader's lease has expired; commits can proceed"),
-  roundStarted: () => info('heartbeat sent, lease renewed once a majority has seen it'),
+  roundStarted: () => info('heartbeat sent; the leader lease is renewed once a majority acknowledges the heartbeat'),
   transferStarted: ({ to }) => info(`transferring the leadership to ${to}`),
-  transferAbandoned: ({ to }) => warn(`leadership transfer to ${to} timed out; remaining leader`),
+  transferAbandoned: ({ to }) => warn(`leadership transfer to ${to} timed out; this server remains the leader`),
   sourceChosen: ({ source, reason }) => info(`pulls from ${source}: ${chosenReasons[reason]}`),
   sourceDropped: ({ source, reason }) =>
     info(`no longer pulls from ${source}: ${droppedReasons[reason]}`),
@@ -137,7 +137,7 @@ const formatters: Formatters = {
   requestReceived: ({ operation }) => info(`received ${operation}`),
   entryApplied: ({ operation }) => info(`applied ${operation}`),
   servicePlaced: event => info(`${formatPlacement(event)}: ${event.why}`),
-  serviceStays: ({ service, why }) => warn(`${service} stays where it is: ${why}`),
+  serviceStays: ({ service, why }) => warn(`service ${service} stays on its current node: ${why}`),
   serviceEnded: ({ service, node, why }) =>
     info(`ended ${service}${node === undefined ? '' : ` on ${node}`}: ${why}`),
   nodeLost: ({ node }) => warn(`lost node ${node}: rescheduling its services`),
@@ -204,10 +204,10 @@ const stepDownReasons = {
 } as const;
 
 const electionLostReasons = {
-  anotherLeader: 'another server leads',
+  anotherLeader: 'another server is the leader',
   newerTerm: 'there is a newer term',
-  newerConfig: 'the members have changed',
-  noMajority: 'no majority voted for us',
+  newerConfig: 'the cluster membership changed',
+  noMajority: 'this server did not receive a majority of the votes',
   recovering: 'local log entries were lost',
 } as const;
 

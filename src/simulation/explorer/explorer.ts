@@ -96,7 +96,7 @@ function replay(names: readonly string[], bounds: ExplorerBounds): SearchNode {
   return { ...visited, budget: bounds, parent: undefined };
 }
 
-/** Adds the unvisited successors of a state to `next`. Returns the first violation, if any. */
+/** Adds a state's unvisited successors to `nextFrontier`. Returns the first violation, if any. */
 function expand(
   visited: SearchNode,
   bounds: ExplorerBounds,

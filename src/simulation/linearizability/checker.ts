@@ -158,8 +158,7 @@ class Search<State, Operation> {
     if (stuck === undefined) return progress;
     return (
       `${progress}; cannot linearize: ${this.#spec.describe(stuck.operation)} (called at ` +
-      `${stuck.calledAt}, returned at ${stuck.returnedAt}) in state: ${this.#stateKey(state)}` +
-      this.#stateKey(state)
+      `${stuck.calledAt}, returned at ${stuck.returnedAt}) in state: ${this.#stateKey(state)}`
     );
   }
 
