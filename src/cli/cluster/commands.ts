@@ -74,7 +74,10 @@ function addMemberCommands(program: Command): void {
     .command('replace')
     .description('let a member rejoin after losing its data, or swap it for another server')
     .argument('<name>', 'name of the member to replace')
-    .option('--with <name>', 'name of the new server (default: the same server rejoins without data)')
+    .option(
+      '--with <name>',
+      'name of the new server (default: the same server rejoins without data)',
+    )
     .option('--address <address>', 'host:port of the new server (default: from the configuration)')
     .option('--force', 'proceed even if the member is still running with its data')
     .addOption(configOption())

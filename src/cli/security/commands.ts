@@ -60,7 +60,11 @@ function addTlsCommands(program: Command): void {
   tls
     .command('issue')
     .description('issue or renew a certificate')
-    .addArgument(new Argument('<kind>', 'kind of identity that the certificate is issued to').choices(identityKinds))
+    .addArgument(
+      new Argument('<kind>', 'kind of identity that the certificate is issued to').choices(
+        identityKinds,
+      ),
+    )
     .argument('<name>', 'name of the server, gateway or user')
     .addOption(certificateHostOption())
     .addOption(daysOption())

@@ -10,7 +10,12 @@ export function addInvitationCommands(program: Command, member: Command): void {
     .command('invite')
     .description('print a single-use invitation for a new server of a secured cluster')
     .argument('<server>', 'new server as NAME=HOST:PORT')
-    .option('--ttl <seconds>', 'time until the invitation expires', integerParser(1, weekSeconds), 3600)
+    .option(
+      '--ttl <seconds>',
+      'time until the invitation expires',
+      integerParser(1, weekSeconds),
+      3600,
+    )
     .addOption(certificateHostOption())
     .addOption(caKeyOption())
     .addOption(configOption())

@@ -102,9 +102,11 @@ const formatters: Formatters = {
   waitingForOldLease: ({ waitMs }) =>
     info(`delaying commits for ${Math.ceil(waitMs)} ms until the previous leader's lease expires`),
   oldLeaseOver: () => info("the previous leader's lease has expired; commits can proceed"),
-  roundStarted: () => info('heartbeat sent; the leader lease is renewed once a majority acknowledges the heartbeat'),
+  roundStarted: () =>
+    info('heartbeat sent; the leader lease is renewed once a majority acknowledges the heartbeat'),
   transferStarted: ({ to }) => info(`transferring the leadership to ${to}`),
-  transferAbandoned: ({ to }) => warn(`leadership transfer to ${to} timed out; this server remains the leader`),
+  transferAbandoned: ({ to }) =>
+    warn(`leadership transfer to ${to} timed out; this server remains the leader`),
   sourceChosen: ({ source, reason }) => info(`pulls from ${source}: ${chosenReasons[reason]}`),
   sourceDropped: ({ source, reason }) =>
     info(`no longer pulls from ${source}: ${droppedReasons[reason]}`),

@@ -313,7 +313,10 @@ export class InvariantChecker {
     for (const [batchId, batch] of this.acked) {
       const batchRange = this.stateChecker.batch(batchId);
       const isPresent = batchRange?.first === batch.first && batchRange.last === batch.last;
-      assertInvariant(isPresent, `I9: the acknowledged batch ${batchId} is missing from journal offset ${batch.first}`);
+      assertInvariant(
+        isPresent,
+        `I9: the acknowledged batch ${batchId} is missing from journal offset ${batch.first}`,
+      );
     }
   }
 }
