@@ -9,7 +9,7 @@ export function addSecurityCommands(program: Command): void {
   program
     .command('init')
     .description('create the configuration, certificates and admin token of a secured cluster')
-    .argument('<servers...>', 'servers as NAME=HOST:PORT, such as n0=10.0.0.1:17051')
+    .argument('<servers...>', 'servers as NAME=HOST:PORT, such as n0=10.0.0.1:7051')
     .requiredOption('--dir <dir>', 'directory to write to')
     .option('--name <name>', 'cluster name', 'gossip-raft')
     .addOption(certificateHostOption())
