@@ -22,11 +22,14 @@ export type DirectoryContent = {
   readonly state: ReplicatedState;
   /** Streams the journal batches. Called once per directory, as they may not fit in memory. */
   batches(): AsyncIterable<ArchivedBatch>;
-  /** Identifies this content. Only servers with the same origin bootstrap a cluster together. */
+  /**
+   * Identifies the backup or recovery that produced this state. Servers bootstrap a cluster
+   * together only if their origins are equal.
+   */
   readonly origin: string;
   /**
-   * Returns a membership that includes this directory. If omitted, the configured servers bootstrap
-   * the cluster when they start.
+   * Returns the new cluster's membership, given the ID of the new data directory. If omitted, the
+   * configured servers bootstrap the cluster when they start.
    */
   readonly createConfig?: (directoryId: DirectoryId) => Config;
 };

@@ -70,7 +70,9 @@ export async function replaceMember(
     );
   }
   if (replacement === name) {
-    throw new StartupError(`${name} cannot replace itself; omit --with to let it rejoin empty`);
+    throw new StartupError(
+      `${name} cannot replace itself; omit --with to let it rejoin with an empty data directory`,
+    );
   }
   await change(options, async client => {
     const member = await client.member(name, timeoutMs);
@@ -80,7 +82,7 @@ export async function replaceMember(
     }
     if (options.force !== true && (await client.hasDataDirectory(member))) {
       throw new StartupError(
-        `${name} is still running with the data directory that would be abandoned; stop ` +
+        `${name} is still running, and replacing it would discard its data; stop ` +
           `${name} first, or pass --force`,
       );
     }

@@ -16,8 +16,7 @@ type Options = { readonly config: string };
 const msPerSecond = 1000;
 const pageLimit = 1000;
 /**
- * Read options for lease queries. They must go to the leader, because only the leader tracks lease
- * deadlines.
+ * Read options that send a query to the leader, the only server that knows when each lease expires.
  */
 const leaseRead = { consistency: 'lease' } as const;
 
@@ -121,5 +120,6 @@ const formatLease = ({
   readonly isPrivate: boolean;
 }): string => {
   const remainingSuffix = remainingMs === undefined ? '' : `, ${formatSeconds(remainingMs)} left`;
-  return `lease ${lease} of ${formatSeconds(ttlMs)}${remainingSuffix}${isPrivate ? ', of one key or lock' : ''}`;
+  const privateSuffix = isPrivate ? ', private to one key or lock' : '';
+  return `lease ${lease} of ${formatSeconds(ttlMs)}${remainingSuffix}${privateSuffix}`;
 };

@@ -13,7 +13,10 @@ const checkIntervalMs = 2000;
 const missedChecksMax = 5;
 /** Number of liveness checks within which a new agent must send its first heartbeat. */
 const startupChecksMax = 30;
-/** Limits attempts at a clean shutdown, in case the agent cannot start at all. */
+/**
+ * Maximum number of times that `stop` tries to shut the agent down cleanly. Without a limit, an
+ * agent that crashes at startup would be restarted forever.
+ */
 const stopAttemptsMax = 3;
 
 /** Supervises the agent: a child process that runs a server's services and can outlive it. */

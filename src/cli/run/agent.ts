@@ -159,7 +159,10 @@ export async function sweepLogs(
   logs.sweep(new Set([...response.answer.instances.map(({ id }) => id), ...agent.instances]));
 }
 
-/** Wraps the drivers so that they record on disk each unit they run and the owner of each log. */
+/**
+ * Wraps the drivers so that starting a service instance writes two records to disk: its spec, for
+ * operators to inspect, and the deployment it belongs to, by which its logs are found.
+ */
 const withRecording = <Name>(
   drivers: ReadonlyMap<Name, Driver>,
   logs: InstanceLogs,

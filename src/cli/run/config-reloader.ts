@@ -14,7 +14,10 @@ import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import { watchConfiguration } from '../../config/watch-configuration.ts';
 
 const proposalTimeoutMs = 5000;
-/** Retry delays. A change rejected as unsafe waits longer, so that more servers can come up. */
+/**
+ * Delays before a failed membership change is retried. A change that was rejected as unsafe waits
+ * longer, to give more servers time to start.
+ */
 const pauseMs = 1000;
 const refusedPauseMs = 5000;
 

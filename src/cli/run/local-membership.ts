@@ -37,8 +37,9 @@ export async function reconcileLocal(options: { readonly config: string }): Prom
 }
 
 /**
- * Runs `LocalMembership` and returns the number of members. On a secured cluster it uses a server's
- * certificate, preferably that of one that has run before.
+ * Updates the cluster's membership to match the configuration, and returns the number of members.
+ * On a secured cluster it authenticates with a server's certificate, preferring a server that
+ * already has a data directory.
  */
 export async function reconcileAsServer(
   options: Omit<Options, 'client'> & { readonly configuration: LoadedConfiguration },
@@ -95,8 +96,8 @@ export class LocalMembership {
   }
 
   /**
-   * Runs one reconciliation step. Returns the reason to keep waiting, or undefined once the
-   * membership matches the configuration.
+   * Compares the membership with the configuration once, and proposes any missing changes. Returns
+   * the reason to keep waiting, or undefined if they match.
    */
   async #step(): Promise<string | undefined> {
     const { client, configuration } = this.#options;

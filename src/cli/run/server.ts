@@ -30,7 +30,10 @@ type ServeOptions = HttpFlags & {
   readonly sqlite?: boolean;
   /** Port of a gateway to run in the same process. By default there is none. */
   readonly http?: number;
-  /** Listen address of a member that runs only to take part in its own removal. */
+  /**
+   * Listen address of a member that the configuration no longer lists. It is started only because
+   * its removal needs a majority of the old membership.
+   */
   readonly unlistedAddress?: Endpoint;
 };
 

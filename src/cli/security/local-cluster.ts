@@ -35,7 +35,10 @@ export async function prepareSecureConfiguration(
   return path;
 }
 
-/** The curl flags for the CA and the admin token, without the token itself. */
+/**
+ * Formats the curl flags for a secured cluster. They read the admin token from its file, so the
+ * token is never printed.
+ */
 export function formatCurlFlags({ tls }: SecuritySettings): string {
   const tokenFile = quotePath(join(dirname(tls), 'admin.token'));
   return `--cacert ${quotePath(caFile(tls))} -H "authorization: Bearer $(cat ${tokenFile})"`;

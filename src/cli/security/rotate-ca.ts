@@ -104,7 +104,10 @@ async function chooseNextCa(clusterName: string, file: string | undefined) {
   return { chain, key: undefined };
 }
 
-/** The configured servers, and every holder of a certificate in the TLS directory. */
+/**
+ * Lists the configured servers, and every server, gateway and user that has a certificate in the
+ * TLS directory.
+ */
 function listIdentities({ nodes, security: { tls } }: SecuredConfiguration): Identity[] {
   const listNames = (folder: string): string[] =>
     (existsSync(join(tls, folder)) ? readdirSync(join(tls, folder)) : [])

@@ -4,7 +4,7 @@ import { parseToken } from '../../security/token.ts';
 import { takeEnvironmentToken, tokenVariable } from './environment-token.ts';
 import { readBytes } from './read-text.ts';
 
-/** The flags that `addAccessOptions` adds. Both are paths. */
+/** The values of `--token-file` and `--ca`. Both are file paths. */
 export type AccessOptions = { readonly tokenFile?: string; readonly ca?: string };
 export type ClientOptions = AccessOptions & { readonly config: string };
 

@@ -93,13 +93,16 @@ const settingFlags = [
   [
     '--workloads',
     'GOSSIP_RAFT_WORKLOADS',
-    'enable services; allows node, sleep and python3 unless "workloads" is configured',
+    'enable services; they may run only node, sleep and python3 unless "workloads" is configured',
   ],
   ['--debug', 'DEBUG', 'log every protocol event'],
-  ['--time', 'TIME', 'record the duration of each phase of a service request'],
+  ['--time', 'TIME', 'record the duration of each phase of a deployment request'],
 ] as const;
 
-/** Adds `settingFlags`. Their values are copied to `process.env`, so child processes see them. */
+/**
+ * Adds the flags that override environment variables. Their values are copied to `process.env`, so
+ * that child processes inherit them.
+ */
 export function addSettingFlags(command: Command): Command {
   const names = new Map<string, string>();
   for (const [flag, variable, text] of settingFlags) {

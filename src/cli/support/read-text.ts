@@ -17,5 +17,8 @@ export function decodeUtf8(bytes: Uint8Array, name: string): string {
   throw new StartupError(`${name} is not valid UTF-8; save it as UTF-8`);
 }
 
-/** Like `readBytes`, as text; invalid UTF-8 becomes U+FFFD. */
+/**
+ * Reads a file as text, replacing invalid UTF-8 with U+FFFD. Throws a StartupError if the file
+ * cannot be read.
+ */
 export const readText = (file: string): string => readBytes(file).toString();

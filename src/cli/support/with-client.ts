@@ -9,7 +9,7 @@ import { type LoadedConfiguration, loadConfiguration } from '../../config/load-c
 import type { Identity } from '../../security/identity.ts';
 import { type ClientOptions, readAccess } from './access.ts';
 
-/** Time for which a CLI command tries to reach the cluster. */
+/** Timeout for each cluster request of a CLI command, including retries. */
 export const commandTimeoutMs = 5000;
 
 /**

@@ -39,7 +39,7 @@ export type BackupStream = {
 
 type Replies = AsyncIterator<Reply>;
 
-/** Opens the stream at the leader. Rejects with a ClusterError. */
+/** Starts streaming a backup from the leader. Rejects with a ClusterError. */
 export async function openBackup(
   calls: ServerCalls,
   directory: ServerDirectory,
@@ -60,7 +60,7 @@ export async function openBackup(
     });
   });
   if (!header || replies === undefined || leader === undefined) {
-    throw new ClusterError('refused', 'the cluster does not support backups');
+    throw new ClusterError('refused', 'the cluster does not support backups; upgrade its servers');
   }
   const { clusterId, keys, firstSeq, lastSeq } = header;
   const metadata = {
@@ -142,7 +142,10 @@ function unreadableError(
   );
 }
 
-/** Yields parts up to the next end marker. Throws if they do not match the marker's totals. */
+/**
+ * Yields backup items until the server ends the section. Throws if they do not match the totals
+ * that the server reports at the end.
+ */
 async function* readSection(replies: Replies): AsyncGenerator<BackupItem> {
   const assembler = new ChunkAssembler();
   const counter = new BackupCounter();

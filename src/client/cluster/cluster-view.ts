@@ -25,7 +25,7 @@ export type ClusterView = HealthReport & {
    */
   readonly queues: ServerDescription['queues'];
   readonly staleJobTokens: number;
-  /** Number of queues left out of `queues` because of the reporting limit. */
+  /** Number of queues missing from `queues`, because a server reports only a limited number. */
   readonly omittedQueues: number;
   /** Whether reads and writes fail until an upgrade completes. */
   readonly hasUpgradeOutage: boolean;

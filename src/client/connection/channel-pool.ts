@@ -27,7 +27,10 @@ export class ChannelPool {
   readonly #dial: Dial | undefined;
   readonly #calls = new Set<Call>();
   readonly #unsubscribe: (() => void) | undefined;
-  /** The channels that carry work and backup streams, starting with the main channel. */
+  /**
+   * The gRPC channels for job claim streams and backup streams. The first also carries ordinary
+   * requests.
+   */
   #channels: [Channel, ...Channel[]];
   #watchChannels: Channel[] = [];
   #tlsFailure: string | undefined;

@@ -9,10 +9,14 @@ import type { ServerDirectory } from './server-directory.ts';
 /** Timeout of the first search, which does not wait for an election. */
 const probeTimeoutMs = 300;
 /**
- * Extra wait after a server claims leadership, in case it is deposed and its successor responds.
+ * How long to keep waiting after a server reports that it is the leader, in case it has been
+ * deposed and a leader with a higher term responds.
  */
 const successorWaitMs = 20;
-/** Minimum time for which a server holds a repeated probe open, in case it wins an election. */
+/**
+ * Minimum duration of a long poll for the leader. The server delays its response for this long,
+ * unless it wins an election first.
+ */
 const electionWaitMs = 500;
 /**
  * Extra time for a probe's response to arrive after the server has stopped waiting for an election.

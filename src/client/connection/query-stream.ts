@@ -85,7 +85,7 @@ export class QueryStream {
   #settle({ id, reply, failure }: NumberedReply): void {
     const pending = this.#takePending(id);
     if (reply !== null) pending?.resolve(reply);
-    else pending?.reject(new Error(failure ?? 'no reply'));
+    else pending?.reject(new Error(failure ?? 'the server sent an empty reply to the query'));
   }
 
   #takePending(id: number): PendingQuery | undefined {

@@ -11,7 +11,7 @@ import type { ServerDirectory } from './server-directory.ts';
 
 const attemptTimeoutMs = 1000;
 const retryDelayMs = 50;
-/** An unresponsive server is tried last for this long. */
+/** How long a server that failed to respond stays at the end of the round-robin order. */
 const deprioritizeMs = 10_000;
 
 /** Sends a request to one server, or with retries to any server or to the leader. */
@@ -25,7 +25,7 @@ export class ServerCalls {
   /** For each unresponsive server, the time until which it is tried last. */
   readonly #unresponsiveUntil = new Map<string, number>();
 
-  /** `hint` returns the presumed leader, if one is known. */
+  /** `hint` returns the ID of the last known leader, which is tried before searching for one. */
   constructor(
     directory: ServerDirectory,
     finder = new LeaderFinder(directory),

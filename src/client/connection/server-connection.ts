@@ -214,7 +214,8 @@ export class ServerConnection {
       start({ deadline: Date.now() + timeoutMs }, (error, reply) => {
         const refused = readAccessStatus(error);
         if (refused !== undefined) resolve({ refused } as Reply);
-        else if (error !== null || reply === undefined) reject(error ?? new Error('no reply'));
+        else if (error !== null || reply === undefined)
+          reject(error ?? new Error('the server sent no reply'));
         else resolve(reply);
       });
     });

@@ -43,7 +43,7 @@ export type ServerDescription = {
   /** Job activity per queue since the server started. Empty unless `wantsQueues` was set. */
   readonly queues: readonly QueueActivity[];
   readonly staleJobTokens: number;
-  /** Number of queues left out of `queues` because of the reporting limit. */
+  /** Number of queues missing from `queues`, because a server reports only a limited number. */
   readonly omittedQueues?: number;
   /** Why the server rejects reads and writes until an upgrade completes. */
   readonly upgradeOutage?: string | undefined;

@@ -46,7 +46,7 @@ export class WorkStream {
   #isClosed = false;
   #timer: NodeJS.Timeout | undefined;
 
-  /** `leader` is tried first, if it is known. */
+  /** Connects to `leader` if it is given, and otherwise searches for the leader. */
   constructor(
     {
       directory,

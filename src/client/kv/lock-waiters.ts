@@ -16,9 +16,9 @@ export type LockTicket = {
   readonly ticket: number;
   readonly lease: number;
   readonly ttlMs: number;
-  /** The lease was created for this ticket, so the waiter has to renew it. */
+  /** The lease was created for this wait queue entry alone, so the waiter has to renew it. */
   readonly isPrivate: boolean;
-  /** The revision at which the ticket was issued. */
+  /** The revision at which the entry joined the wait queue. */
   readonly revision: number;
 };
 
@@ -31,8 +31,8 @@ export type HeldLock = {
 };
 
 /**
- * The result of waiting for a lock. `late`: the wait timed out or was aborted. `lost`: the ticket
- * is gone, because its lease expired or another request of the same holder withdrew it.
+ * The result of waiting for a lock. `late`: the wait timed out or was aborted. `lost`: the wait
+ * queue entry is gone, because its lease expired or another request of the same holder removed it.
  */
 export type LockWaitResult = HeldLock | { readonly type: 'late' } | { readonly type: 'lost' };
 
@@ -72,8 +72,8 @@ export class LockWaiters {
   }
 
   /**
-   * Waits until the lock is granted to the ticket, and leaves the wait queue if it is not. A lock
-   * that is granted after `signal` aborted is released. Rejects with a ClusterError.
+   * Waits until the lock is granted to `entry`, and leaves the wait queue if it is not. A lock that
+   * is granted after `signal` aborted is released. Rejects with a ClusterError.
    */
   wait(entry: LockTicket, options: WaitOptions): Promise<LockWaitResult> {
     const { client = this.#client } = options;
@@ -121,7 +121,8 @@ class LockWaitGroup {
       finished.abort();
       waiter.end();
     }
-    // A caller that lost its rights cannot leave the queue. Its ticket expires with the lease.
+    // A caller that lost its permissions cannot leave the wait queue. Its entry is removed when the
+    // entry's lease expires.
     if (isAccessError(failure)) throw failure;
     if (result.type !== 'held') result = (await this.#leaveQueue(entry)) ?? result;
     if (result.type === 'held' && signal.aborted) {
@@ -219,7 +220,10 @@ class LockWaitGroup {
     this.#watch = undefined;
   }
 
-  /** Polls the ticket's lease until it expires (`lost`) or `signal` aborts (`late`). */
+  /**
+   * Polls the lease of a wait queue entry. Returns `lost` if the lease expires, or `late` if
+   * `signal` aborts.
+   */
   async #monitorLease(entry: LockTicket, signal: AbortSignal): Promise<LockWaitResult> {
     const pollIntervalMs = Math.min(tickMaxMs, Math.max(tickMinMs, entry.ttlMs / 3));
     while (!signal.aborted) {
@@ -252,7 +256,7 @@ class LockWaitGroup {
     return answer.leases.some(renewed => renewed.lease === lease && renewed.ttlMs > 0);
   }
 
-  /** Checks with a linearizable read whether the ticket's holder has the lock. */
+  /** Returns the lock if `holder` has acquired it, using a linearizable read. */
   async #readHeldLock({ lock, holder }: LockTicket): Promise<HeldLock | undefined> {
     const options = { consistency: 'lease' } as const;
     const query = { lock, limit: 1 };

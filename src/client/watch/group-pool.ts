@@ -1,4 +1,7 @@
-/** Shares one group of waiters per key, for as long as a caller is using it. */
+/**
+ * A reference-counted cache. Callers with the same key share one group of waiters, which is dropped
+ * when the last caller finishes.
+ */
 export class GroupPool<Group> {
   readonly #entries = new Map<string, { readonly group: Group; userCount: number }>();
 

@@ -12,8 +12,8 @@ export type FeedSubscriber = {
 };
 
 /**
- * Maximum number of idle subscribers that get a progress report at a time. They take turns, so the
- * cost does not grow with their number.
+ * Maximum number of subscribers that are sent the current revision in one progress report.
+ * Subscribers are served round-robin, so the cost does not grow with their number.
  */
 const progressBatchMax = 1000;
 

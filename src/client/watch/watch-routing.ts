@@ -13,10 +13,16 @@ import type { WatchChange, WatchFilter, WatchName } from '../../machines/runtime
 export type WatchRouting<Name extends WatchName> = {
   /** Returns the filter of the shared stream that can serve this filter. */
   widen(filter: WatchFilter<Name>): WatchFilter<Name>;
-  /** Every change that matches the filter has a topic with this prefix. */
+  /**
+   * Returns the routing key prefix of a filter. Every change that matches the filter has a routing
+   * key (see `topics`) with this prefix.
+   */
   topicPrefix(filter: WatchFilter<Name>): string;
   topics(change: WatchChange<Name>): readonly string[];
-  /** Must agree with the filtering in the state machine's `changes` rule. */
+  /**
+   * Whether the change passes the filter. Must agree with the server's filtering, in the state
+   * machine's `changes` rule.
+   */
   matches(filter: WatchFilter<Name>, change: WatchChange<Name>): boolean;
   revision(change: WatchChange<Name>): number;
   /** Approximate size in memory. */

@@ -50,7 +50,10 @@ export class LeaderStreams {
     this.#writer = new CountedWriter(puts);
   }
 
-  /** Resolves with the streams, or with the refusal when the server does not lead. */
+  /**
+   * Opens the streams to a server. Resolves with the server's refusal instead if it is not the
+   * leader.
+   */
   static async open(
     connection: ServerConnection,
     { session, gateway, timeoutMs, closed }: OpeningOptions,
@@ -60,7 +63,7 @@ export class LeaderStreams {
     if (ended !== undefined) return ended;
     if (closed.aborted) {
       acks.cancel();
-      throw new Error('closed');
+      throw new Error('the client was closed while connecting to the leader');
     }
     return new LeaderStreams(connection.id, acks, connection.openPuts());
   }

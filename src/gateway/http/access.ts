@@ -9,7 +9,10 @@ import { type Exchange, isHttps } from './exchange.ts';
  * servers check it against the keys, locks or queues that the request names.
  */
 
-/** The main grant that a route requires. With `perOperation`, it depends entirely on the body. */
+/**
+ * The main permission that a route requires. `perOperation` means that each operation in the body
+ * has its own.
+ */
 export type RoutePermission =
   | 'public'
   | 'authenticated'

@@ -117,7 +117,10 @@ export function route<
   return { ...declaration, run: withAdmission(declaration, run) };
 }
 
-/** Adds the caller's identity, the deadline and the concurrency limit. The fast path runs it too. */
+/**
+ * Wraps a route handler to identify and authorize the caller, set the deadline and apply the write
+ * concurrency limit. Koa and the fast path both run the wrapped handler.
+ */
 function withAdmission(
   { permission, isWrite }: Omit<Route, 'run'>,
   run: Route['run'],

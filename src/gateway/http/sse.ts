@@ -29,7 +29,9 @@ type EventStream<Name extends WatchName> = {
   readonly initialEvents?: string;
 };
 
-/** A read that requires the same grant as a watch. */
+/**
+ * A read that requires the same permission as a watch. It checks access before the stream starts.
+ */
 export type AccessProbe = (
   caller: ClusterClient,
   options: ReadOptions,

@@ -26,7 +26,7 @@ export const toDeploymentBody = (
   instances: readonly Instance[],
 ) => ({
   name,
-  // Services that are placed together (a unit) share their instances.
+  // Services that must run on the same node form a `unit` and share its instances.
   services: plan.units.flatMap(({ unit: { name: unit, replicas, services } }) =>
     services.map(service => ({
       ...{ name: service, replicas },

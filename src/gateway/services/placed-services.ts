@@ -16,8 +16,8 @@ export type PlacedService = {
 };
 
 /**
- * Lists the placement of each service. Services that are placed together (a unit) share an
- * instance.
+ * Lists the instance and node of each service. Services that must run on the same node form a
+ * `Unit` and share its instances.
  */
 export const listPlacedServices = (
   units: readonly Unit[],
@@ -37,7 +37,10 @@ export const listPlacedServices = (
 export const formatPlacement = ({ node, level, message }: PlacedService): string =>
   node === null ? `waits: ${message.replaceAll('\n', ' ')}` : `${node} (load ${level})`;
 
-/** Collects fresh load reports from a majority of servers if the placement mode is `ballot`. */
+/**
+ * Collects fresh load reports from a majority of servers before placing services. Does nothing
+ * unless `workloads.placement` is `ballot`.
+ */
 export async function collectLoadReports(
   client: ClusterClient,
   workloads: Pick<Workloads, 'placement'> | undefined,

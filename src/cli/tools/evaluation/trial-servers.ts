@@ -26,7 +26,10 @@ export class TrialServers {
   readonly #httpPorts = new Map<string, number>();
   /** Message counters of each process, keyed by server name and start time. */
   readonly #messageCounters = new Map<string, MessageCounters>();
-  /** The kill in progress. Concurrent kills would restart the same server twice. */
+  /**
+   * The pending kill and restart of the leader. Callers share it, because concurrent kills would
+   * restart the same server twice.
+   */
   #killing: Promise<void> | undefined;
   #isStopping = false;
 

@@ -27,7 +27,7 @@ export class JobMetrics {
       new RemoteHistogram(registry, `gossip_raft_${name}`, help, boundsSeconds);
     this.#omittedQueues = gauge(
       'queues_omitted',
-      'Queues without series because of the reporting limit',
+      'Queues missing from the per-queue metrics because there are too many',
     );
     this.#queueDepth = gauge('queue_jobs', 'Jobs in each state', ['queue', 'state']);
     this.#oldestReadyAge = gauge(

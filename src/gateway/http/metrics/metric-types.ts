@@ -3,7 +3,10 @@ import { collectDefaultMetrics, type Metric, type Registry } from 'prom-client';
 type Labels = Readonly<Record<string, string>>;
 type Sample = { readonly metricName: string; readonly labels: Labels; readonly value: number };
 
-/** A histogram whose buckets a server has counted. prom-client only accepts single observations. */
+/**
+ * A histogram built from bucket counts that a server reports. The Histogram of prom-client accepts
+ * only individual observations.
+ */
 export class RemoteHistogram {
   readonly #name: string;
   readonly #bounds: readonly number[];

@@ -62,7 +62,7 @@ export class GatewayMetrics {
       if (labelNames.includes('server')) this.#perServer.push(metric);
       return metric;
     };
-    this.#health = gauge('health', '2 green, 1 yellow, 0 red');
+    this.#health = gauge('health', 'Cluster health: 2 green, 1 yellow, 0 red');
     this.#faultTolerance = gauge(
       'survives',
       'Number of additional voter failures the cluster tolerates',

@@ -17,7 +17,10 @@ type Reader<Schema extends z.ZodObject> = (ctx: Exchange) => z.output<Schema>;
 const cacheKeyMaxLength = 200;
 const cacheEntriesMax = 100;
 
-/** Caches parse results, because clients repeat a few strings. Requests share the results. */
+/**
+ * Caches parse results, because clients send the same few strings repeatedly. Results are shared
+ * between requests and must not be modified.
+ */
 function memoize<Value>(
   getKey: (ctx: Exchange) => string,
   read: (ctx: Exchange) => Value,
@@ -132,7 +135,7 @@ const hasHeader = (ctx: Exchange, { key }: Header): boolean => (ctx.req.headers[
 export const idempotencyHeader = 'Idempotency-Key';
 const idempotencyKeyMaxLength = 200;
 
-/** Headers that request a guarantee for a write. They must never be silently ignored. */
+/** Headers that make a write conditional or idempotent. They must never be silently ignored. */
 const guaranteeHeaders = [
   'If-Match',
   'If-None-Match',
@@ -141,7 +144,10 @@ const guaranteeHeaders = [
   'X-Fencing-Token',
 ].map(toHeader);
 
-/** Creates a header parser. On writes, it rejects guarantee headers the route does not support. */
+/**
+ * Creates a header parser. On writes, it rejects headers such as If-Match if the route does not
+ * support them.
+ */
 export function headersReader<Schema extends z.ZodObject>(
   schema: Schema,
   { takesIdempotencyKey }: { readonly takesIdempotencyKey: boolean },
