@@ -82,7 +82,7 @@ export async function replaceMember(
     }
     if (options.force !== true && (await client.hasDataDirectory(member))) {
       throw new StartupError(
-        `${name} is still running, and replacing it would discard its data; stop ` +
+        `${name} is still running and would lose its data if it were replaced; stop ` +
           `${name} first, or pass --force`,
       );
     }
