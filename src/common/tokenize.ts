@@ -34,7 +34,7 @@ const unescapeToken = (text: string): string =>
       : String.fromCharCode(Number.parseInt(name.slice(1), 16)),
   );
 
-/** Escaping takes dozens of bytes of heap per match, so long words are escaped in chunks. */
+/** Escaping takes dozens of bytes of heap per match, so long tokens are escaped in chunks. */
 const chunkLength = 64 * 1024;
 
 /** Quotes and escapes a token if necessary, so that `tokenize` reads it back from a single line. */

@@ -3,6 +3,9 @@
  * read its state through `view`. Other modules may also import types, the invariants and the pure
  * helpers for positions, quorums, cluster identity and incarnations. An architecture test enforces
  * this.
+ *
+ * Comments in this module cite the numbered safety rules and invariants (I1, I2, ...) of
+ * docs/internals/protocol.md.
  */
 
 export { createReplica, emptyMetadata, type ReplicaOptions } from './create-replica.ts';

@@ -59,7 +59,10 @@ export type View = {
   /** The time of the last clock jump. Durations that started earlier may be underestimated. */
   readonly clockTrustedSince: MonotonicMs;
   readonly horizon: Horizon | undefined;
-  /** Returns the maximum staleness of a read at `horizon.upTo`, allowing for clock drift. */
+  /**
+   * Returns the maximum staleness of a read at the commit position `horizon.upTo`, allowing for
+   * clock drift.
+   */
   staleMs(horizon: Horizon, now: MonotonicMs): number;
   leaseRemainingMs(now: MonotonicMs): number;
   /**

@@ -66,7 +66,9 @@ export type CreatedHost = HostContext & {
   readonly persistCommit: () => void;
   /** Cancels all timers and background tasks, and waits for work in flight to end. */
   stop(): Promise<void>;
-  /** Compacts the log up to `index`. Returns false unless snapshot and archive cover it. */
+  /**
+   * Compacts the log up to `index`. Returns false unless the snapshot and journal archive cover it.
+   */
   readonly dropLogBefore: (index: LogIndex) => Promise<boolean>;
 };
 

@@ -37,7 +37,10 @@ export type QueryReply<Name extends QueryName> =
     }
   | { readonly answer: undefined; readonly refused: ReadRejection };
 
-/** Thrown when a result depends on an entry that is in flight or lost. The client retries. */
+/**
+ * Thrown when a lease keep-alive cannot be answered, because the log entry that extends or expires
+ * the lease is not known to be committed. The client retries.
+ */
 class UndecidedError extends Error {
   override readonly name = 'UndecidedError';
 }
@@ -170,8 +173,8 @@ export class QueryExecutor {
       }
       for (const { lease, endsAt } of expired) {
         const isApplied = endsAt === undefined || (await this.#hasApplied(endsAt));
-        // A lease that is no longer tracked but still in the replicated state has an unknown
-        // outcome.
+        // A lease that is still in the replicated state has not expired for certain: a new leader
+        // could keep it alive.
         if (!isApplied || !this.#context.leases.hasEnded(lease)) {
           throw new UndecidedError(`the expiry of lease ${lease} is not committed yet; try again`);
         }
@@ -181,8 +184,8 @@ export class QueryExecutor {
   }
 
   /**
-   * Reads a node's assignments and its lease together, so that a newer lease cannot keep an
-   * instance running that has since been reassigned.
+   * Reads the service instances assigned to a node together with its lease to run them, so that a
+   * newer lease cannot keep an instance running that has since been reassigned.
    */
   #readAssignments({
     node,
@@ -231,7 +234,7 @@ export class QueryExecutor {
  * deadlines, so a keep-alive confirmed by any other server would promise time that does not count.
  */
 function effectiveConsistency(name: QueryName, options: ConsistencyOptions): ConsistencyOptions {
-  // The quorum round is the purpose of this query: its responses carry each member's load.
+  // This query exists to force a heartbeat to a quorum: the replies carry each member's load.
   if (name === 'services.ballot') return { ...options, consistency: 'quorum' };
   const provesLeadership = options.consistency === 'lease' || options.consistency === 'quorum';
   if (name !== 'leases.keepAlive' || provesLeadership) return options;

@@ -2,7 +2,7 @@ const c1 = 0x239b961b;
 const c2 = 0xab0e9789;
 const c3 = 0x38b34ae5;
 const c4 = 0xa1e38b93;
-/** UTF-16 units in a block of 16 bytes. */
+/** UTF-16 code units in a block of 16 bytes. */
 const blockUnits = 8;
 
 const rotateLeft = (word: number, bits: number): number => (word << bits) | (word >>> (32 - bits));

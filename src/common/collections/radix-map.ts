@@ -19,7 +19,7 @@ const mapBytes = 1000;
 
 /** The slots of a leaf hold items; those of other nodes hold child nodes. */
 type Node = {
-  /** Copy-on-write token. The node is mutable only while this matches the map's token. */
+  /** Copy-on-write token. The node may be changed in place only while this is the map's token. */
   owner: object;
   readonly slots: unknown[];
   /** Number of occupied slots. */

@@ -14,9 +14,9 @@ import { considerPreVote, isEligibleCandidate, isYielding, preVoteForSelf } from
 import { startRound } from './rounds.ts';
 
 /*
- * Leader election. Candidacies (role, term, last position) and votes are part of gossip facts;
- * RequestVote only delivers them without delay. Facts can be relayed, so a server can be elected by
- * voters that it cannot reach directly.
+ * Leader election. Candidacies (role, term, last position) and votes are part of the state that
+ * each server gossips; RequestVote only delivers them without delay. Gossip can be relayed, so a
+ * server can be elected by voters that it cannot reach directly.
  */
 
 /** The longest a candidate waits for votes, in election timeouts. */
@@ -120,8 +120,9 @@ export function considerCandidacy(
 }
 
 /**
- * Grants at most one vote per term and persists it before any message reveals it (rule 2). A vote
- * lost in a crash could be granted again to another candidate, electing two leaders in one term.
+ * Grants at most one vote per term and persists it before any message reveals it (safety rule 2). A
+ * vote lost in a crash could be granted again to another candidate, electing two leaders in one
+ * term.
  */
 function considerVote(replica: Replica, step: StepContext, candidate: Fact): void {
   // The caller has already adopted a higher term. A stale candidate learns our term from the reply.

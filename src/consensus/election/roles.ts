@@ -6,8 +6,8 @@ import type { Term } from '../state/types.ts';
 
 /**
  * Steps down and adopts `term` if it is higher than ours. The term is persisted before any message
- * is sent in it (rule 2). A server that lost the term in a crash could follow the old leader again
- * after helping to elect its successor.
+ * is sent in it (safety rule 2). A server that lost the term in a crash could follow the old leader
+ * again after helping to elect its successor.
  */
 export function observeTerm(replica: Replica, step: StepContext, term: Term): void {
   if (term <= replica.term) return;

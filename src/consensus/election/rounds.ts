@@ -69,9 +69,9 @@ const isLeaderSuspected = ({ evidence }: Replica): boolean =>
   evidence.suspectedAt >= evidence.seenAt;
 
 /**
- * Returns how long to wait for the leader's next round. The wait is short if the leader refuses
- * connections or has stepped down. It is not zero, because a firewall may refuse on behalf of a
- * healthy leader whose next round is about to arrive.
+ * Returns how long to wait for the leader's next heartbeat round. The wait is short if the leader
+ * refuses connections or has stepped down. It is not zero, because a firewall may refuse on behalf
+ * of a healthy leader whose next round is about to arrive.
  */
 const leaderTimeoutMs = (replica: Replica): number =>
   isLeaderSuspected(replica)
@@ -79,8 +79,8 @@ const leaderTimeoutMs = (replica: Replica): number =>
     : replica.timings.electionTimeoutMs;
 
 /**
- * Sets the election deadline from the start of the newest round. Unlike in Raft §5.2, this timeout
- * is not randomized: pre-vote ranking prevents split votes.
+ * Sets the election deadline from the start of the leader's newest heartbeat round. Unlike in Raft
+ * §5.2, this timeout is not randomized: pre-vote ranking prevents split votes.
  */
 function resetLeaderTimeout(replica: Replica): void {
   replica.election.deadline = addMs(replica.evidence.seenAt, leaderTimeoutMs(replica));
@@ -112,14 +112,15 @@ function getAckedRound(replica: Replica, voter: Member): number {
   if (fact === undefined || fact.directoryId !== voter.directoryId) return 0;
   const isCurrentTerm = fact.term === replica.term && fact.seen.term === replica.term;
   const { round } = fact.seen;
-  // Ignore an acknowledgement of a round that has not started.
+  // Ignore an acknowledgement of a heartbeat round that has not started.
   return isCurrentTerm && round <= (replica.leadership?.round ?? 0) ? round : 0;
 }
 
 /**
- * Records the newest round that a quorum has seen, directly or through relays. The lease runs from
- * the start of that round (rule 11). If it ran from now and the acknowledgements took 500 ms to
- * arrive, the leader could serve lease reads for 500 ms after a new leader began to commit.
+ * Records the newest heartbeat round that a quorum has seen, directly or through relays. The lease
+ * runs from the start of that round (safety rule 11). If it ran from now and the acknowledgements
+ * took 500 ms to arrive, the leader could serve lease reads for 500 ms after a new leader began to
+ * commit.
  */
 export function confirmRounds(replica: Replica): void {
   const leadership = replica.leadership;
@@ -139,8 +140,8 @@ function pruneConfirmedRounds(leadership: Leadership): void {
 }
 
 /**
- * Check-quorum: steps down if no round has been confirmed for both the lease duration and an
- * election timeout. Relayed acknowledgements count.
+ * Check-quorum: steps down if a quorum has acknowledged no heartbeat for both the lease duration
+ * and an election timeout. Relayed acknowledgements count.
  */
 export function checkQuorum(replica: Replica, step: StepContext): void {
   const { leadership, timings } = replica;

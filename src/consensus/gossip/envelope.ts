@@ -42,7 +42,9 @@ export type SenderTrust =
   | 'outsider'
   | 'member';
 
-/** Validates a message and processes its envelope (configuration, term, facts) before its body. */
+/**
+ * Validates a message and processes its envelope (configuration, term and gossip) before its body.
+ */
 export function onEnvelope(replica: Replica, step: StepContext, message: Message): SenderTrust {
   const { envelope } = message;
   if (envelope.to !== replica.identity.id) return 'stranger';
@@ -116,7 +118,7 @@ function receiveFact(replica: Replica, step: StepContext, entry: GossipEntry, fr
   // will detect the rollback from our messages.
   if (!isAccepted || isFromSupersededBoot(replica, fact)) return;
   if (!mergeFact(replica, entry, step.now, fact.owner === from)) return;
-  // A joining server's fact is only relayed to the leader. It affects no election or commit.
+  // A joining server's gossip is only relayed to the leader. It affects no election or commit.
   if (replica.role === 'fresh' || fact.role === 'fresh') return;
   recordIncarnation(replica, step, fact);
   const peerGossip = replica.facts.get(fact.owner);
@@ -198,8 +200,9 @@ function updateRollbackCheck(
 }
 
 /**
- * Builds an envelope with the facts that the receiver has not been sent yet. A non-member gets all
- * facts and the configuration, so that it can decide whether to wait to be added or to shut down.
+ * Builds a message header with the gossip that the receiver has not been sent yet. A non-member
+ * gets all gossip and the configuration, so that it can decide whether to wait to be added or to
+ * shut down.
  */
 export function buildEnvelope(
   replica: Replica,

@@ -30,10 +30,12 @@ export function isNewer(fact: FactVersion, known: FactVersion | undefined): bool
 }
 
 /**
- * Stores a fact in the gossip map if it is newer than the known one, and returns whether it was.
+ * Stores a server's gossiped state (a fact) if it is newer than the known one, and returns whether
+ * it was.
  *
- * Facts are replaced as a unit (rule 1). Merging fields would describe a state that the owner was
- * never in; for example, the larger log position may be an entry that it has since truncated.
+ * Facts are replaced as a unit (safety rule 1). Merging fields would describe a state that the
+ * server was never in; for example, the larger log position may be an entry that it has since
+ * truncated.
  */
 export function mergeFact(
   replica: Replica,
@@ -170,7 +172,8 @@ export function allFacts({ facts, identity }: Replica, now: MonotonicMs): Gossip
 }
 
 /**
- * Returns our own fact and the facts not yet sent to the peer, and marks them as sent.
+ * Returns the gossiped server states (facts) to send to the peer: ours, and all that it has not
+ * been sent yet. Marks them as sent.
  *
  * Also includes the peer's own fact (after our restart, its persisted incarnation) until the peer
  * shows that it is at least that recent. This lets a peer with a rolled-back data directory detect
@@ -207,7 +210,8 @@ export function buildDigest(replica: Replica): DigestEntry[] {
 }
 
 /**
- * Anti-entropy: marks facts missing from the peer's digest as unsent, so that they are sent again.
+ * Anti-entropy: compares the versions in the peer's digest with the gossip that we have, and marks
+ * anything the peer lacks to be sent again.
  */
 export function applyDigest(replica: Replica, peer: Peer, digest: readonly DigestEntry[]): void {
   const peerVersions = new Map(digest.map(entry => [entry.owner, entry]));

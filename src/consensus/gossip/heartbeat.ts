@@ -8,7 +8,7 @@ import type { Heartbeat, HeartbeatReply, NodeId } from '../state/types.ts';
 /** Weight of a new sample in the moving average of the round-trip time. */
 const rttSmoothingFactor = 0.2;
 
-/** Sends a heartbeat. Its envelope carries the gossip. */
+/** Sends a heartbeat. The gossip is attached later, as it is to every message. */
 export function sendHeartbeat(step: StepContext, peer: NodeId): void {
   send(step, peer, { type: 'heartbeat', probeMs: step.now });
 }

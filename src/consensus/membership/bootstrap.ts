@@ -5,9 +5,9 @@ import { adoptConfig } from './configuration.ts';
 import { bootstrapConfigId, chooseBootstrapServer } from './join.ts';
 
 /**
- * Bootstraps the cluster once every listed server reports that it is fresh, has the same server
- * list and accepts this server as the bootstrap server. A majority is not enough: servers added to
- * the configuration file of a running cluster could then bootstrap a second one.
+ * Bootstraps the cluster once every listed server reports that it is in no cluster, has the same
+ * server list and accepts this server as the bootstrap server. A majority is not enough: servers
+ * added to the configuration file of a running cluster could then bootstrap a second one.
  */
 export function tryBootstrap(replica: Replica, step: StepContext): void {
   const clusterExists =

@@ -24,7 +24,7 @@ export function adoptConfig(
   if (!verifyConfig(replica, step, config, sender)) return;
   if (current === undefined && !mayJoin(replica, step, config, sender.id)) return;
 
-  // Adopt the configuration's term (rule 3). Otherwise we could use the new voter set in an
+  // Adopt the configuration's term (safety rule 3). Otherwise we could use the new voter set in an
   // election for an older term, where its quorum might not overlap with another candidate's.
   observeTerm(replica, step, config.id.term);
   // End any campaign: its votes were cast under the old configuration, whose quorum may differ.

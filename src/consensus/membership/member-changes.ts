@@ -3,7 +3,7 @@ import type { Config, Member, MemberChange, NodeId } from '../state/types.ts';
 
 /* Applies requested changes to a member list. Quorum checks are in reconfigure.ts. */
 
-/** Every server gossips every member's fact, which becomes too expensive in larger clusters. */
+/** Every server gossips every member's state, which becomes too expensive in larger clusters. */
 const membersMax = 31;
 
 export type MemberChangeResult =
@@ -35,7 +35,7 @@ function checkReplacement(
   const [first] = replacements;
   if (first === undefined) return undefined;
   if (changes.length > 1)
-    return 'a replacement removes a voter and cannot be combined with other changes';
+    return 'replacing a data directory cannot be combined with other changes; request it separately';
   if (!members.some(({ id }) => id === first.id)) return `there is no member ${first.id}`;
   return first.id === leader
     ? `cannot replace ${leader}: it is the leader, so its data directory is not lost`
@@ -78,7 +78,8 @@ function putMember(
 
 function checkMemberList(members: readonly Member[]): string | undefined {
   if (members.length > membersMax) return `a cluster has at most ${membersMax} members`;
-  if (members.every(({ isLeaving }) => isLeaving)) return 'no member would be left';
+  if (members.every(({ isLeaving }) => isLeaving))
+    return 'cannot remove every server: no member would be left';
   const idsByAddress = new Map<string, NodeId>();
   for (const { id, address } of members) {
     const other = idsByAddress.get(address);

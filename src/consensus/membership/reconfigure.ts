@@ -147,8 +147,8 @@ function checkMajority(
   const formatIds = (list: readonly Member[]): string =>
     list.map(({ id }) => id).join(', ') || 'none';
   return (
-    `there would be no majority: of ${formatIds(remainingMembers)}, only ${formatIds(liveMembers.filter(isVoterNow))} ` +
-    'can be reached; start the others first'
+    `there would be no majority after this change (members: ${formatIds(remainingMembers)}; ` +
+    `reachable voters: ${formatIds(liveMembers.filter(isVoterNow))}); start the other servers first`
   );
 }
 
@@ -172,8 +172,8 @@ function reconcileMembers(replica: Replica, step: StepContext, config: Config): 
 }
 
 /**
- * Makes an added server a learner once it appears, by recording its data directory. Its fact must
- * refer to the current configuration, or a stale fact could bring back a directory that has since
+ * Makes an added server a learner once it appears, by recording its data directory. Its gossip must
+ * refer to the current configuration, or stale gossip could bring back a directory that has since
  * been replaced. A server that does not support the cluster's feature level must be upgraded first.
  */
 function admitLearner(replica: Replica, step: StepContext, config: Config): boolean {

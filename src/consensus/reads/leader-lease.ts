@@ -4,8 +4,8 @@ import { addMs } from '../state/time.ts';
 import type { LogIndex, MonotonicMs, Term, Timings } from '../state/types.ts';
 
 /*
- * Leader leases, modelled on YugabyteDB's. For a limited time after starting a round that a quorum
- * has seen, the leader can serve reads without contacting other servers.
+ * Leader leases, modelled on YugabyteDB's. For a limited time after starting a heartbeat round that
+ * a quorum has seen, the leader can serve reads without contacting other servers.
  *
  * Voters do not promise to withhold votes. Instead, each vote reports how long an earlier leader
  * may still hold a lease, and the new leader commits nothing until then, so the old leader's reads
@@ -30,7 +30,8 @@ export function leaseRemainingMs(replica: Replica, now: MonotonicMs): number {
   if (leadership.confirmedRound < leadership.leaseFromRound) return 0;
   // Until an entry of our term commits, our commit index may lag behind an earlier leader's.
   if (replica.commit.term !== replica.term) return 0;
-  // The lease runs from the start of the round, which is before any voter saw it (rule 11).
+  // The lease runs from the start of the heartbeat round, which is before any voter saw it (rule
+  // 11).
   const endsAt = addMs(leadership.confirmedAt, shortenForDrift(timings, timings.leaseMs));
   return Math.max(0, endsAt - now);
 }
@@ -63,7 +64,8 @@ export function invalidateLease({ leadership }: Replica): void {
 }
 
 /**
- * Records the lease implied by a round just seen. This server must honour it even after a restart.
+ * Records the lease that the leader may hold because we have just seen its heartbeat. This server
+ * must honour it even after a restart.
  *
  * The duration is the leader's setting, not ours. Otherwise, during a rolling change of settings, a
  * leader with a 5 s lease could serve reads for 4 s after voters configured with 1 s had let a new

@@ -9,7 +9,8 @@ const waitingReadsMax = 10_000;
 
 /**
  * Queues a linearizable read (ReadIndex, Raft dissertation §6.4). The read waits until a quorum has
- * seen a round started after it arrived, which proves that this server was still the leader.
+ * seen a heartbeat round started after it arrived, which proves that this server was still the
+ * leader.
  */
 export function onRead(replica: Replica, step: StepContext, id: number): void {
   const { leadership } = replica;
@@ -21,8 +22,8 @@ export function onRead(replica: Replica, step: StepContext, id: number): void {
 }
 
 /**
- * Starts a round for pending reads unless one is in flight. Reads that arrive in the meantime share
- * the next round, so the message count does not grow with the number of reads.
+ * Starts a heartbeat round for pending reads unless one is in flight. Reads that arrive in the
+ * meantime share the next round, so the message count does not grow with the number of reads.
  */
 export function startReadRound(replica: Replica, step: StepContext): void {
   const { leadership } = replica;

@@ -17,7 +17,7 @@ import type { Fact, HeartbeatReply, LogIndex, NodeId, Position, Term } from '../
  * leader confirmed after this boot. It cannot determine by itself how much it lost.
  */
 
-/** Enters recovery because a peer knows that our log once reached `heldBefore`. */
+/** Enters recovery because a peer knows that our log was once longer, up to `heldBefore`. */
 export function beginRecovery(replica: Replica, step: StepContext, heldBefore: Position): void {
   if (replica.recovery.isRecovering) return;
   if (replica.role !== 'fresh') becomeFollower(replica, step, 'recovering');
@@ -49,7 +49,10 @@ export function learnRecoveryTarget(
   if (isConfirmed && probeMs >= replica.bootedAt) replica.recovery.target = fact.commit;
 }
 
-/** Ends recovery once the target is durable here. The server then counts toward quorums again. */
+/**
+ * Ends recovery from log loss once the leader's commit position (the target) is durable here. The
+ * server then counts toward quorums again.
+ */
 export function advanceRecovery(replica: Replica, step: StepContext): void {
   const { log } = replica;
   const { target } = replica.recovery;

@@ -16,8 +16,8 @@ export function append(replica: Replica, step: StepContext, received: readonly E
   const entries = compactPayloads(received);
   const lastTerm = entries.at(-1)?.term;
   if (lastTerm === undefined) return;
-  // Rule 3: if our term were below our last entry's, we could be elected in an older term and
-  // append entries whose terms go backward.
+  // Safety rule 3: if our term were below our last entry's, we could be elected in an older term
+  // and append entries whose terms go backward.
   assert(lastTerm <= replica.term, 'an appended entry must not have a term above the current term');
 
   const { log } = replica;
@@ -77,12 +77,15 @@ export function truncate(
   dropPullers(replica, step, fromIndex);
 }
 
-/** Closes every pull stream that has been sent entries at or after `fromIndex`. */
+/**
+ * Closes the replication stream of every follower that has been sent entries at or after
+ * `fromIndex`.
+ */
 export function dropPullers(replica: Replica, step: StepContext, fromIndex: number): void {
   const { log } = replica;
   for (const puller of replica.pullers.values()) {
     if (puller.sent.index < fromIndex) continue;
-    // The puller has entries that we no longer hold, so it must find the common entry again.
+    // The follower has entries that we no longer hold, so it must find the common entry again.
     replica.pullers.delete(puller.id);
     step.outbox.push({
       to: puller.id,
@@ -100,9 +103,10 @@ export function dropPullers(replica: Replica, step: StepContext, fromIndex: numb
 }
 
 /**
- * Advances the durable index after a disk write. Ignores writes from an older log generation (rule
- * 7): if entry 7 is written, truncated and replaced, the first write's completion would mark the
- * replacement durable too early, and a power failure could lose an acknowledged entry.
+ * Advances the durable index after a disk write. Ignores writes from an older log generation
+ * (safety rule 7): if entry 7 is written, truncated and replaced, the first write's completion
+ * would mark the replacement durable too early, and a power failure could lose an acknowledged
+ * entry.
  */
 export function onPersisted(replica: Replica, event: PersistedEvent): void {
   if (event.logGeneration !== replica.log.generation) return;

@@ -9,9 +9,9 @@ import type { LogIndex, Member, Position } from '../state/types.ts';
 /**
  * Returns the index up to which a voter durably holds our log (Raft's matchIndex), or 0 if unknown.
  *
- * Both terms must equal ours (rule 9; Raft, figure 8). A voter with a later `fact.term` may have
- * elected a leader without the entry. If `durable.term` is ours, the voter holds our entire log up
- * to that entry, because only we write entries of this term.
+ * Both terms must equal ours (safety rule 9; Raft, figure 8). A voter with a later `fact.term` may
+ * have elected a leader without the entry. If `durable.term` is ours, the voter holds our entire
+ * log up to that entry, because only we write entries of this term.
  */
 export function getMatchIndex(replica: Replica, voter: Member): number {
   if (voter.id === replica.identity.id) {
@@ -56,7 +56,7 @@ function releaseUncommitted(replica: Replica): void {
 }
 
 /**
- * Adopts a commit position received from a peer (rule 10).
+ * Adopts a commit position received from a peer (safety rule 10).
  *
  * This is safe if we hold that exact entry, or if our log is shorter and ends in the same term,
  * which makes it a prefix of that leader's log. The index alone is not enough: a server with entry

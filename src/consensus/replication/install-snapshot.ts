@@ -61,7 +61,7 @@ export function onSnapshotFetched(
  */
 function installSnapshot(replica: Replica, step: StepContext, position: Position): void {
   const { log } = replica;
-  // Rule 3: the snapshot contains entries of that term.
+  // Safety rule 3: the snapshot contains entries of that term.
   observeTerm(replica, step, position.term);
   // End any campaign, because the log position that it advertised is about to change.
   const isCandidacy = replica.role === 'candidate' || replica.role === 'preCandidate';

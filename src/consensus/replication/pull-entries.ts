@@ -122,7 +122,8 @@ export function onPullBatch(
     dropSource(replica, step, 'sourceBehind');
     return;
   }
-  // Rule 4: appending after a different entry than the source has would break log matching (I2).
+  // Safety rule 4: appending after a different entry than the source has would break log matching
+  // (I2).
   if (!hasPosition(replica.log, batch.prev)) {
     pull.hasGap = true;
     reopenAfterGap(replica, step, pull);
@@ -163,8 +164,8 @@ function acceptBatch(
  * Truncates entries that conflict with the source's log, and returns whether the batch can be
  * appended.
  *
- * Rule 5: only a source with a later last term is sure to hold all of our committed entries, and
- * entries known to be committed are never truncated. Length is not enough: a stale server with
+ * Safety rule 5: only a source with a later last term is sure to hold all of our committed entries,
+ * and entries known to be committed are never truncated. Length is not enough: a stale server with
  * eight entries of term 1 would make us remove an entry 3 that was committed in term 2.
  */
 function truncateConflicts(
@@ -207,7 +208,7 @@ function appendPulled(replica: Replica, step: StepContext, entries: readonly Ent
   const last = entries.at(-1);
   const pull = replica.pulling.stream;
   if (last === undefined || pull === undefined) return;
-  // Rule 3: a server that holds an entry of a term is in that term or in a later one.
+  // Safety rule 3: a server that holds an entry of a term is in that term or in a later one.
   observeTerm(replica, step, last.term);
   append(replica, step, entries);
   pull.stalledAt = undefined;
@@ -220,9 +221,9 @@ function appendPulled(replica: Replica, step: StepContext, entries: readonly Ent
 }
 
 /**
- * Handles a refused pull. A refusal applies only to the log state that sent the request (rule 6).
- * If our log has since been truncated and refilled, a late refusal refers to entries that are gone
- * and could halt this server by mistake.
+ * Handles a refused pull. A refusal applies only to the log state that sent the request (safety
+ * rule 6). If our log has since been truncated and refilled, a late refusal refers to entries that
+ * are gone and could halt this server by mistake.
  */
 export function onPullRefused(
   replica: Replica,

@@ -113,9 +113,9 @@ export function refusePull(
 }
 
 /**
- * Sends new entries to every puller, up to its flow-control window. Entries are served before they
- * are durable, so all disks on a path write in parallel. This is safe because only durable entries
- * are acknowledged (rule 8).
+ * Sends new entries to every follower that pulls from us, up to its flow-control window. Entries
+ * are served before they are durable, so all disks on a path write in parallel. This is safe
+ * because only durable entries are acknowledged (safety rule 8).
  */
 export function servePullers(replica: Replica, step: StepContext): void {
   serveDeferredPulls(replica, step);
@@ -148,7 +148,7 @@ function servePuller(replica: Replica, step: StepContext, puller: Puller): void 
   if (isCommitUpdateDue || isKeepaliveDue) sendBatch(replica, step, puller, []);
 }
 
-/** Returns when the puller must be sent the new commit position, even without new entries. */
+/** Returns when the follower must be sent the new commit position, even without new entries. */
 function commitUpdateDeadline(
   { commit, timings }: Replica,
   { sentCommitIndex, sentAt }: Puller,

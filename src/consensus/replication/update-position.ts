@@ -7,8 +7,8 @@ import type { MonotonicMs, NodeId, UpdatePosition } from '../state/types.ts';
 
 /**
  * Sends UpdatePosition to report new durable positions, ours and relayed ones, to the leader. They
- * travel as facts in the envelope, so any route works: the direct link, or the sync source if that
- * link is down.
+ * travel as gossip in the message header, so any route works: the direct link, or the sync source
+ * if that link is down.
  */
 export function reportPositions(replica: Replica, step: StepContext): void {
   if (!replica.isReportDue || replica.role === 'leader') return;
@@ -51,8 +51,8 @@ function reportTarget(replica: Replica, now: MonotonicMs): NodeId | undefined {
 }
 
 /**
- * Handles UpdatePosition after its facts have been merged. A non-leader forwards them to the
- * leader.
+ * Handles UpdatePosition after its gossip has been merged. A non-leader forwards the positions to
+ * the leader.
  */
 export function onUpdatePosition(
   replica: Replica,

@@ -60,16 +60,17 @@ export type Role =
 export type Round = { readonly term: Term; readonly round: number };
 
 /**
- * A server's gossiped statement of its own state. Votes and acknowledgements are counted only from
- * facts.
+ * The state that one server, `owner`, gossips about itself. Votes and acknowledgements are counted
+ * only from facts.
  *
- * 1. Only the owner writes a fact. Any server may relay it, unchanged (rule 1).
- * 2. `term`, `vote` and `durable` are on the owner's disk before the fact is sent.
- * 3. Incarnation and sequence uniquely identify and totally order one owner's facts.
+ * 1. A server writes only its own fact. Any other server may relay it, unchanged (safety rule 1).
+ * 2. `term`, `vote` and `durable` are on the server's disk before the fact is sent.
+ * 3. Incarnation and sequence uniquely identify and totally order one server's facts.
  * 4. A fact may be stale, and the log it describes may have been truncated since. The term, the
  * vote within a term and, within one boot, the commit position never go back.
  */
 export type Fact = {
+  /** The ID of the server that this state describes. */
   readonly owner: NodeId;
   readonly directoryId: DirectoryId;
   /** Identifies a boot of the server. It increases at each start and is persisted before use. */
@@ -77,13 +78,13 @@ export type Fact = {
   /** The version of this gossiped state. It increases with each update and resets on restart. */
   readonly sequence: number;
 
-  /** The owner's current term. Persisted before the fact is sent. */
+  /** The server's current term. Persisted before it is gossiped. */
   readonly term: Term;
   readonly role: Role;
   readonly leader: NodeId | undefined;
-  /** The candidate that the owner voted for in `term`. Persisted before the fact is sent. */
+  /** The candidate that the server voted for in `term`. Persisted before it is gossiped. */
   readonly vote: NodeId | undefined;
-  /** The owner's pre-vote: the server it would vote for in `term + 1`. Not binding. */
+  /** The server's pre-vote: the candidate it would vote for in `term + 1`. Not binding. */
   readonly support: NodeId | undefined;
 
   /** The latest leader heartbeat round that the server has seen or, as the leader, started. */
@@ -116,13 +117,13 @@ export type Fact = {
   readonly pullerCount: number;
   readonly isDiskStalled: boolean;
   /**
-   * Whether the owner has lost part of its log. If so, it neither votes nor acknowledges entries.
+   * Whether the server has lost part of its log. If so, it neither votes nor acknowledges entries.
    */
   readonly isRecovering: boolean;
-  /** The owner's timing settings, used to warn operators about mismatches. */
+  /** The server's heartbeat, election and lease settings. Peers log a warning if theirs differ. */
   readonly timing: Timing;
 
-  /** How long a leader of an older term may still hold its lease, as far as the owner knows. */
+  /** How long a leader of an older term may still hold its lease, as far as the server knows. */
   readonly olderLeaseMs: number;
   /**
    * The target of a leadership transfer. The leader sets it after releasing its lease, to make the

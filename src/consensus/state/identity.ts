@@ -37,9 +37,9 @@ export type Timings = Timing & {
 export type Limits = {
   /** The maximum size of a pull batch. A larger entry is sent in a batch of its own. */
   readonly batchMaxBytes: number;
-  /** The flow-control window: the maximum bytes in flight to one puller. */
+  /** The flow-control window: the maximum bytes in flight to one follower. */
   readonly pullWindowBytes: number;
-  /** The size of the log tail that is cached in memory for pullers. */
+  /** The size of the log tail that is cached in memory to send to followers. */
   readonly tailMaxBytes: number;
   /** The maximum uncommitted bytes on the leader. Further proposals are refused (backpressure). */
   readonly uncommittedMaxBytes: number;

@@ -3,8 +3,8 @@ import type { Replica } from './replica.ts';
 import type { Fact, MonotonicMs } from './types.ts';
 
 /**
- * Returns the facts of the other voters that could elect a leader and commit: they were heard from
- * recently, have a working disk and an intact log, and do not need a snapshot.
+ * Returns the gossiped state of the other voters that could elect a leader and commit: they were
+ * heard from recently, have a working disk and an intact log, and do not need a snapshot.
  */
 export function getLiveVoters(replica: Replica, now: MonotonicMs): Fact[] {
   const { config, facts, identity, timings, log } = replica;

@@ -8,7 +8,7 @@ export const entryOverheadBytes = 48;
 
 /**
  * The in-memory log: the term of every entry, run-length encoded, and a cache of the newest entries
- * for pullers.
+ * to send to followers.
  *
  * 1. Entries are contiguous from after `base` to `lastIndex`, and their terms never decrease.
  * 2. `base` is committed and applied, so no protocol rule needs an earlier entry.

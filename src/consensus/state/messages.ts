@@ -15,7 +15,10 @@ export type Envelope = {
   readonly term: Term;
   /** Gossip: the sender's own state, then other servers' states not yet sent to the receiver. */
   readonly facts: readonly GossipEntry[];
-  /** Present on heartbeats: the versions of all facts that the sender has, for anti-entropy. */
+  /**
+   * Present on heartbeats: the version of each server's gossip that the sender has, for
+   * anti-entropy.
+   */
   readonly digest: readonly DigestEntry[] | undefined;
   /** Present when the receiver's configuration is older than the sender's. */
   readonly config: Config | undefined;
@@ -42,15 +45,15 @@ export type RequestVoteReply = { readonly type: 'requestVoteReply' };
 export type PullEntries = {
   readonly type: 'pullEntries';
   /**
-   * Identifies the stream. The puller increases it for each new stream and drops replies to older
-   * ones.
+   * Identifies the stream. The requester increases it for each new stream and drops replies to
+   * older ones.
    */
   readonly pullId: number;
-  /** The entry after which a new stream starts; on an open stream, the puller's last entry. */
+  /** The entry after which a new stream starts; on an open stream, the requester's last entry. */
   readonly prev: Position;
   /**
    * The requester's log truncation counter. A refusal echoes it, so that the requester can ignore
-   * refusals that predate a truncation (rule 6).
+   * refusals that predate a truncation (safety rule 6).
    */
   readonly logGeneration: number;
   /**
@@ -66,13 +69,13 @@ export type PullEntries = {
  *
  * 1. The entries follow `prev` without a gap, and their terms never decrease.
  * 2. `prev` and the entries were in the source's log when it sent them.
- * 3. They need not be durable there, or committed (rule 8).
+ * 3. They need not be durable there, or committed (safety rule 8).
  * 4. A batch can be lost, duplicated or delayed. `pullId` identifies its stream.
  */
 export type PullBatch = {
   readonly type: 'pullBatch';
   readonly pullId: number;
-  /** The position just before `entries`, for the log-matching check (rule 4). */
+  /** The position just before `entries`, for the log-matching check (safety rule 4). */
   readonly prev: Position;
   readonly entries: readonly Entry[];
   readonly sourceLast: Position;
@@ -92,8 +95,8 @@ export type PullRefused = {
   readonly type: 'pullRefused';
   readonly pullId: number;
   /**
-   * Echoed from the request, so that the puller can ignore the refusal if its log has changed (rule
-   * 6).
+   * Echoed from the request, so that the requester can ignore the refusal if its log has changed
+   * (safety rule 6).
    */
   readonly prev: Position;
   readonly logGeneration: number;

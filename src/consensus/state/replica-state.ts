@@ -61,11 +61,11 @@ export type Puller = {
   sentBytes: number;
   consumedBytes: number;
   windowBytes: number;
-  /** The commit index last sent to the puller. */
+  /** The commit index last sent to the follower. */
   sentCommitIndex: LogIndex;
   sentAt: MonotonicMs;
   heardAt: MonotonicMs;
-  /** Whether a disk read for this puller is in progress. */
+  /** Whether a disk read for this follower is in progress. */
   isReading: boolean;
 };
 
@@ -75,7 +75,7 @@ export type PullStream = {
   readonly pullId: number;
   /**
    * The position we asked to pull from, and our log's state when we asked. If our log has changed
-   * since, a refusal from the source is ignored (rule 6).
+   * since, a refusal from the source is ignored (safety rule 6).
    */
   readonly requestedPrev: Position;
   readonly lastAtRequest: Position;
@@ -176,7 +176,7 @@ export type ElectionState = {
 export type LeaderEvidence = {
   /** The latest heartbeat round received from the leader, directly or through other servers. */
   seen: Round;
-  /** The estimated local time at which the round `seen` started. */
+  /** The estimated local time at which the heartbeat round `seen` started. */
   seenAt: MonotonicMs;
   /** When the leader last refused a connection or reported that it had stepped down. */
   suspectedAt: MonotonicMs;
@@ -284,7 +284,8 @@ export type JoinState = {
 /** The progress of this server's removal from the cluster (see removal.ts). */
 export type RemovalState = {
   /**
-   * `awaited` means that the configuration excludes this server, but the cluster may still need it.
+   * `awaited`: the configuration excludes this server, but the cluster may still need it. `done`: a
+   * majority has confirmed the removal, so the server can stop.
    */
   state: 'none' | 'awaited' | 'done';
   /**

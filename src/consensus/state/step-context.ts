@@ -2,7 +2,7 @@ import type { ClusterEvent } from '../../common/events/cluster-event.ts';
 import type { Effect, MessageBody, MonotonicMs, NodeId, RequestResult } from './types.ts';
 
 /**
- * The current time and the collected output of one call to `step`.
+ * The current time and the collected output of one call to `step`, which handles one event.
  *
  * Envelopes are built at the end of the step, so that every message carries the final state and
  * follows the step's durable writes.

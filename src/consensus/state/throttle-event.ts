@@ -3,7 +3,7 @@ import type { Replica } from './replica.ts';
 import { emit, type StepContext } from './step-context.ts';
 
 /**
- * A faulty peer can trigger the same event with every message, so these events are rate-limited.
+ * Minimum time between two events of one type. A faulty peer can trigger one with every message.
  */
 const intervalMs = 60_000;
 

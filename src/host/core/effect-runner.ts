@@ -73,7 +73,9 @@ export function createEffectRunner({
   };
 }
 
-/** Runs a metadata write and rethrows on failure: later effects of the step depend on it. */
+/**
+ * Runs a metadata write and rethrows on failure: the effects that follow rely on it being durable.
+ */
 function persistOrFail(write: () => void, listener: HostListener): void {
   try {
     write();

@@ -10,8 +10,8 @@ const pollIntervalMs = 1000;
 
 /**
  * On the leader, raises the cluster's feature level once every member is known to support a higher
- * one. A member that has never reported its level blocks the raise. A new cluster starts at the
- * level of its first leader.
+ * one. The level is not raised while any member has yet to report its own. A new cluster starts at
+ * the level of its first leader.
  */
 export class FeatureLevelManager {
   readonly #context: HostContext;

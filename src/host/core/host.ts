@@ -3,7 +3,7 @@ import type { Replica } from '../../consensus/state/replica.ts';
 import type { Effect, Event, MonotonicMs, WallMs } from '../../consensus/state/types.ts';
 import type { Clock, Timers } from './environment.ts';
 
-/** Executes the effects of one consensus step, in order. */
+/** Executes, in order, the effects that the consensus core returned for one event. */
 export type StepRunner = (effects: readonly Effect[]) => void;
 
 /** Maximum timer delay, after which the next deadline is recomputed. */
@@ -26,8 +26,8 @@ export class Host {
   readonly #timers: Timers;
   readonly #inbox: Event[] = [];
   /**
-   * Executes the effects of each consensus step. Undefined until `start` is called; events before
-   * that are queued.
+   * Executes the effects that the consensus core returns. Undefined until `start` is called; events
+   * before that are queued.
    */
   #stepRunner: StepRunner | undefined;
   #isBusy = false;
@@ -102,9 +102,9 @@ export class Host {
   }
 
   /**
-   * Stops the host after a step threw, because the replica may be inconsistent. The caller of
-   * `dispatch` might swallow the error, so it is also thrown from a timer, where nothing catches
-   * it.
+   * Stops the host after handling an event threw, because the replica may be inconsistent. The
+   * caller of `dispatch` might swallow the error, so it is also thrown from a timer, where nothing
+   * catches it.
    */
   #fail(error: unknown): never {
     this.stop();

@@ -19,7 +19,7 @@ export function describeUpgrade({
   const reason =
     outdatedIds === ''
       ? 'try again in a moment'
-      : `waiting for ${outdatedIds}, not known to run this version yet`;
+      : `waiting for ${outdatedIds} to start with the new version`;
   return `the cluster is being upgraded: ${reason}`;
 }
 

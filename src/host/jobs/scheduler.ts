@@ -10,7 +10,10 @@ import { nextOccurrence, occurrencesBetween } from '../../machines/schedules/occ
 import type { ScheduleRecord } from '../../machines/schedules/schedule.ts';
 import type { HostContext } from '../core/host-context.ts';
 
-/** A run that is later than this counts as missed, as after an outage or a clock jump. */
+/**
+ * A scheduled run that is overdue by more than this counts as missed, as after an outage or a clock
+ * jump.
+ */
 const missedAfterMs = 10_000;
 /** Delay before retrying when the proposal is rejected or the queue is full. */
 const retryMs = 1000;

@@ -15,11 +15,11 @@ const agentTimeoutMs = 5000;
 /**
  * Computes how long this server may keep running services before it must stop them (fencing).
  *
- * The leader records each server's latest gossiped status (its fact) in the log. The lease starts
- * at the time when this server produced its newest recorded fact. The services are reassigned only
- * after no newer fact has been recorded for longer than the lease. This holds regardless of leader
- * changes, apply lag and partitions: an entry applied an hour late refers to a fact that is an hour
- * old.
+ * The leader records each server's latest gossip update in the log. The lease starts at the time
+ * when this server produced its newest recorded update. The services are reassigned only after no
+ * newer update has been recorded for longer than the lease. This holds regardless of leader
+ * changes, apply lag and partitions: an entry applied an hour late refers to an update that is an
+ * hour old.
  */
 export class NodeLease {
   readonly #context: HostContext;

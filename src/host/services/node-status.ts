@@ -1,7 +1,7 @@
 import { decode, encode } from '../../common/codec/codec.ts';
 import { type NodeStatus, nodeStatusCodec } from '../../machines/services/node.ts';
 
-/* Encodes a node's status for the `note` field of its gossip fact. */
+/* Encodes a node's status for `note`, the application data field of its gossip. */
 
 export const encodeNodeStatus = (status: NodeStatus): string =>
   encode(nodeStatusCodec, status).toString('latin1');

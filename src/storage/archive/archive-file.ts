@@ -30,7 +30,9 @@ export async function* readArchiveFile(
     for (let frame = await reader.next(); frame !== undefined; frame = await reader.next()) {
       const batch = decodeBatch(frame);
       if (batch.firstSeq !== nextSeq)
-        throw new CorruptFileError(`${path} has unexpected sequence numbers`);
+        throw new CorruptFileError(
+          `${path} has unexpected sequence numbers: expected entry ${nextSeq}, found ${batch.firstSeq}`,
+        );
       yield batch;
       nextSeq += batch.count;
     }

@@ -7,15 +7,18 @@ import { type FileLock, tryLock } from '../../common/platform/flock.ts';
 
 /*
  * Mutual exclusion comes from flock(2) on the directory itself, which needs no free space and
- * cannot be deleted by mistake. The owner also keeps a PID file, `lock`. It names the owner in
- * errors, and it is the only lock that releases up to 0.3.0 take and respect.
+ * cannot be deleted by mistake. The process that holds the lock also keeps a PID file, `lock`. It
+ * identifies that process in errors, and it is the only lock that releases up to 0.3.0 take and
+ * respect.
  */
 export type DirectoryLock = FileLock;
 
 type Owner = {
   readonly pid: number;
   readonly startedAt: string;
-  /** The owner's host name. Releases up to 0.3.0 omit it; later ones also flock the PID file. */
+  /**
+   * The lock holder's host name. Releases up to 0.3.0 omit it; later ones also flock the PID file.
+   */
   readonly host?: string;
 };
 
@@ -117,8 +120,8 @@ function createPidFile(directory: string): FileLock {
 }
 
 /**
- * Whether the owner named in the PID file still holds the lock. Tests the file's flock, which works
- * across PID namespaces. Releases up to 0.3.0 take no flock, so their PID is checked instead.
+ * Whether the process named in the PID file still holds the lock. Tests the file's flock, which
+ * works across PID namespaces. Releases up to 0.3.0 take no flock, so their PID is checked instead.
  */
 function isHeldBy(owner: Owner, path: string): boolean {
   if (owner.host === undefined) return isAlive(owner);
@@ -162,7 +165,7 @@ function removeIfDead(directory: string, path: string): void {
     renameSync(path, movedPath);
     if (readIfPresent(movedPath) !== text) linkSync(movedPath, path);
   } catch {
-    // Another process won the race. The next attempt sees the new owner.
+    // Another process won the race. The next attempt sees the new lock holder.
   }
   rmSync(movedPath, { force: true });
 }

@@ -175,7 +175,9 @@ async function* readItems(reader: FrameReader, path: string): AsyncGenerator<Bac
 function decodeKind(frameTag: string): BackupItem['type'] {
   if (frameTag === kinds.record) return 'record';
   if (frameTag === kinds.batch) return 'batch';
-  throw new CorruptBackupError('a frame has an unknown kind');
+  throw new CorruptBackupError(
+    `a frame (data block) has the unknown type ${JSON.stringify(frameTag)}`,
+  );
 }
 
 function verifyTrailer(frame: Buffer, reader: FrameReader, actual: BackupTotals): void {
@@ -184,7 +186,9 @@ function verifyTrailer(frame: Buffer, reader: FrameReader, actual: BackupTotals)
     readonly totals?: BackupTotals;
   };
   if (frames !== reader.frameCount - 1)
-    throw new CorruptBackupError('the frame count does not match');
+    throw new CorruptBackupError(
+      `the trailer lists ${frames} frames (data blocks), but the file has ${reader.frameCount - 1}`,
+    );
   assertTotalsMatch(actual, totals);
 }
 

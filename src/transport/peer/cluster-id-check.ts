@@ -7,7 +7,7 @@ import { MalformedMessage, requirePresent } from '../wire/validate.ts';
 import type { PeerSecurity } from './peer-identity.ts';
 
 export type AdmissionContext = {
-  /** Returns this server's cluster, which changes when a fresh server joins one. */
+  /** Returns this server's cluster, which changes when a new server joins one. */
   readonly cluster: () => ClusterReference;
   readonly self: NodeId;
   /** Whether the server is a member, by ID and data directory. */
@@ -48,7 +48,7 @@ export function admit(
   return { envelope: readEnvelope(envelope), body: readBody() };
 }
 
-/** Throws a MalformedMessage when the envelope is not for us. */
+/** Throws a MalformedMessage if the message header names another cluster or recipient. */
 export function admitEnvelope(
   { cluster, self }: AdmissionContext,
   wire: WireEnvelope | null,

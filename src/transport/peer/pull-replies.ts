@@ -47,7 +47,7 @@ export class PullReplyQueue {
     this.#pump();
   }
 
-  /** Discards the queued replies because the puller has opened a new stream. */
+  /** Discards the queued replies because the follower has opened a new stream. */
   #reset(pullId: number): void {
     this.#pullId = pullId;
     this.#queuedReplies = [];

@@ -23,12 +23,14 @@ export function requireCount<T extends number>(value: number, field: string): T 
 
 export function requireDuration(value: number, field: string): number {
   if (Number.isFinite(value) && value >= 0 && value <= countMax) return value;
-  throw new MalformedMessage(`${field} is ${value}, not a duration`);
+  throw new MalformedMessage(`${field} is ${value}, not a duration from 0 to 2^52 ms`);
 }
 
 export function requireName<T extends string>(value: string, field: string): T {
   if (value.length > 0 && value.length <= namesMaxLength) return value as T;
-  throw new MalformedMessage(`${field} is empty or too long`);
+  throw new MalformedMessage(
+    `${field} is empty or too long: expected 1 to ${namesMaxLength} characters, got ${value.length}`,
+  );
 }
 
 export const optionalName = <T extends string>(
