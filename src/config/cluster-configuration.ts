@@ -6,7 +6,7 @@ import { expandAddress, hostSchema } from './address-schemas.ts';
 import { objectError } from './object-error.ts';
 import { securitySchema } from './security-settings.ts';
 
-/** Schema of cluster-configuration.json. Only `nodes` is required. */
+/* Schema of cluster-configuration.json. Only `nodes` is required. */
 
 const port = z
   .number({ error: 'expected a port number' })
@@ -366,7 +366,7 @@ export function parseConfiguration(value: unknown): ParsedConfiguration {
     type: 'invalid',
     field: issue?.path.join('.') ?? '',
     path: getIssuePath(issue),
-    problem: detail ?? issue?.message ?? 'not a configuration',
+    problem: detail ?? issue?.message ?? 'expected a cluster configuration object',
   };
 }
 

@@ -219,7 +219,10 @@ export function joinXmlConfigurations(configs: readonly XmlConfiguration[]): {
       const knownAddress = nodes.get(id);
       // A single file describes the entire cluster. With several files, every peer needs one.
       if (knownAddress === undefined && others.length > 0) {
-        throw conflictError(config, 'Peers', `no file was given for ${id}`);
+        throw new StartupError(
+          `${config.file}: the element Peers lists ${id}, but no file has that MyID; ` +
+            'pass one XML file per server',
+        );
       }
       if (knownAddress !== undefined && !isReachableAt(knownAddress, { host, port })) {
         const listedAddress = formatAddress({ host, port });

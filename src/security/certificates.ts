@@ -16,7 +16,7 @@ export type CertificateInfo = {
   readonly expiresAtMs: number;
 };
 
-/** How long before its issue a certificate becomes valid, to tolerate clock skew. */
+/** New certificates are valid from this long before they are issued, to tolerate clock skew. */
 export const backdateMs = 24 * 60 * 60 * 1000;
 
 export const describeCertificate = (certificate: X509Certificate): CertificateInfo => ({

@@ -42,7 +42,8 @@ export class CredentialStore {
     this.#options = options;
     this.#settings = security ?? { mode: options.ca === undefined ? 'off' : 'require', tls: 'tls' };
     this.#fileVersions = this.#readFileVersions();
-    // The caller's copy may be old, as in a restarted agent.
+    // Reread the file: the settings that were passed in may be outdated, for example after an agent
+    // restart.
     this.#readSettings();
     const { mode, adminTokenHash } = this.#settings;
     const tls = mode === 'off' ? undefined : loadTlsMaterial(this.#settings, options);
@@ -79,7 +80,8 @@ export class CredentialStore {
       const result = tls ? 'the previous certificates stay in use' : withoutTls;
       this.#report(`${error.message}; ${result}`);
     }
-    // The modes below `require` admit anonymous callers anyway, so they can wait for valid files.
+    // Without valid TLS files, `accept` and `connect` stay `off`. That is safe because they admit
+    // anonymous callers anyway. Mode `require` must take effect regardless.
     const isOff = tls === undefined && mode !== 'require';
     const current: Credentials = { mode: isOff ? 'off' : mode, adminTokenHash, tls };
     if (isDeepStrictEqual(current, previous)) return;
@@ -114,12 +116,15 @@ export class CredentialStore {
       if (!(cause instanceof StartupError)) throw cause;
       error = cause.message;
     }
-    // Restoring an old configuration file must not open the cluster.
+    // Keep the current mode: restoring an old configuration file must not disable security.
     const { mode } = this.#settings;
     return this.#hasSection && mode !== 'off' ? `${error}; the mode stays "${mode}"` : undefined;
   }
 
-  /** Warns on the second failure in a row, since a certificate and its key arrive one by one. */
+  /**
+   * Warns when a reload fails twice in a row with the same message. A single failure is normal,
+   * because a certificate and its key are replaced one after the other.
+   */
   #report(message: string | undefined): void {
     if (message !== this.#failure?.message) {
       this.#failure = message === undefined ? undefined : { message, count: 0 };

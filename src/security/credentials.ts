@@ -31,14 +31,20 @@ export type TlsMaterial = {
   readonly ca: string;
   readonly authorities: readonly CertificateInfo[];
   readonly own: OwnCertificate | undefined;
-  /** The pair named by `security.https`. */
+  /** The certificate and key configured in `security.https`. */
   readonly https: KeyPair | undefined;
 };
 
-/** Fails every handshake. An empty `ca` would make Node.js trust the public root CAs. */
+/**
+ * TLS settings with which every handshake fails. `ca` is a placeholder, because an empty value
+ * would make Node.js trust the public root CAs.
+ */
 const trustNothing: TlsMaterial = { ca: 'none', authorities: [], own: undefined, https: undefined };
 
-/** Returns the material for outgoing connections, which never use plaintext in mode `require`. */
+/**
+ * Returns the CAs and certificate for outgoing connections. Always defined in mode `require`, so
+ * that invalid TLS files never cause a fallback to plaintext.
+ */
 export const getDialMaterial = ({ mode, tls }: Credentials): TlsMaterial | undefined =>
   tls ?? (mode === 'require' ? trustNothing : undefined);
 

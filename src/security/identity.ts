@@ -3,7 +3,9 @@ export type IdentityKind = (typeof identityKinds)[number];
 
 /** The holder of a certificate, from its subject alternative name `gossip-raft://KIND/NAME`. */
 export type Identity = { readonly kind: IdentityKind; readonly name: string };
-/** Without a name, any identity of the kind matches. */
+/**
+ * The identity that a certificate must have. If `name` is omitted, any name of that kind matches.
+ */
 export type ExpectedIdentity = { readonly kind: IdentityKind; readonly name?: string | undefined };
 
 const scheme = 'gossip-raft://';

@@ -12,7 +12,7 @@ const invitationSchema = z.object({
   ca: z.string(),
   secret: z.string(),
 });
-/** The content of the string that an operator carries to a new machine. */
+/** The decoded output of `gossip-raft member invite`, with which a new server joins the cluster. */
 export type Invitation = z.infer<typeof invitationSchema>;
 
 const joinFilesSchema = z.object({
@@ -32,7 +32,10 @@ const tagBytes = 16;
 
 export const createInvitationSecret = (): string => randomBytes(32).toString('base64url');
 
-/** The checksum of the zlib format detects a string that was copied incorrectly. */
+/**
+ * Encodes an invitation as one line of text. The zlib checksum detects a line that was copied
+ * incorrectly.
+ */
 export const formatInvitation = (invitation: Invitation): string =>
   prefix + deflateSync(JSON.stringify(invitation)).toString('base64url');
 
@@ -49,7 +52,10 @@ export function parseInvitation(text: string): Invitation {
   }
 }
 
-/** The value under which the cluster stores an invitation. It does not reveal the encryption key. */
+/**
+ * Derives the value by which the cluster looks up an invitation. It does not reveal the encryption
+ * key.
+ */
 export const deriveProof = (secret: string): string => deriveKey(secret, 'proof').toString('hex');
 
 /** Encrypts the files. The result is the nonce, the ciphertext and the authentication tag. */

@@ -66,7 +66,10 @@ export class TlsAcceptor {
   readonly #store: CredentialStore;
   readonly #options: TlsAcceptorOptions;
   readonly #admitted = new Map<Socket, AdmittedConnection>();
-  /** By `endpointsKey`, which a TLS socket shares with the TCP socket that it wraps. */
+  /**
+   * Unfinished handshakes, keyed by local and remote address and port. A TLS socket has the same
+   * key as the TCP socket that it wraps.
+   */
   readonly #pending = new Map<string, PendingHandshake>();
   readonly #servers = new WeakMap<TlsMaterial, Server>();
   readonly #unsubscribe: () => void;

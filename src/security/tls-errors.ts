@@ -1,4 +1,7 @@
-/** Patterns match both codes and messages, because grpc-js passes on only the message. */
+/**
+ * Explanations of TLS errors. The patterns match both error codes and messages, because grpc-js
+ * passes on only the message.
+ */
 const causes: readonly (readonly [RegExp, string])[] = [
   [
     /cert(?:ificate)? has expired/,

@@ -8,7 +8,7 @@ import type { ExpectedIdentity } from './identity.ts';
 export type KeyPairFiles = { readonly cert: string; readonly key: string };
 
 export const caFile = (directory: string): string => join(directory, 'ca.pem');
-/** The new CA. This file exists from the start of a rotation until its end. */
+/** Path of the new CA's certificate. The file exists only during a CA rotation. */
 export const nextCaFile = (directory: string): string => join(directory, 'ca.next.pem');
 export const caKeyFile = (directory: string): string => join(directory, 'ca.key');
 

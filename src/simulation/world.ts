@@ -25,7 +25,7 @@ import { ServiceWorkload } from './workloads/services.ts';
 import { SimulatedStoreReader } from './workloads/store-reader.ts';
 import { SimulatedWatcher } from './workloads/watcher.ts';
 
-/** A run that takes more steps than this is considered livelocked. */
+/** A run in which the servers process more events than this is considered livelocked. */
 const stepsMax = 400_000;
 
 /** The constructor signature shared by all workloads. */

@@ -96,7 +96,7 @@ test('the XML importer rejects a set of files with a duplicate server ID, a miss
       { MyID: '1', Peers: '<Peers/>' },
       /config2\.xml: the element MyID: config1\.xml has the same ID/,
     ],
-    [{}, {}, /config1\.xml: the element Peers: no file was given for n3/],
+    [{}, {}, /config1\.xml: the element Peers lists n3, but no file has that MyID/],
     [{}, { ElectionTimeout: '2000000000' }, /config2\.xml: the element ElectionTimeout: 2000 ms/],
     [
       { Peers: peersXml(peer(2, 'elsewhere:1')) },

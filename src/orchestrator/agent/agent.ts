@@ -46,7 +46,7 @@ export type AgentState = {
   readonly boot: string;
   /** Monotonic time until which services may run. */
   readonly leaseEndsAtMs: number;
-  /** Keys of the tasks that may keep running after the lease expires. */
+  /** Instance runs (`ID epoch`) that may keep running after the node's lease expires. */
   readonly overlapping: readonly string[];
 };
 
@@ -72,7 +72,10 @@ export type AgentStateStore = {
 const pollIntervalMs = 500;
 /** How long a newly started instance takes to show up in the measured CPU and memory load. */
 const loadDelayMs = 2000;
-/** Caps each shutdown phase, even if a service has a longer stop grace period. */
+/**
+ * Time limit for each phase of agent shutdown (stop, then kill), even if a service has a longer
+ * stop grace period.
+ */
 const closeMaxMs = 15_000;
 const closePollMs = 50;
 const registerTimeoutMs = 5000;

@@ -16,7 +16,10 @@ const conditions = {
 const shell = ['/bin/sh', '-c'];
 const unique = <Value>(values: Iterable<Value>): Value[] => [...new Set(values)];
 
-/** Builds a self-contained unit spec. Dependencies on services outside the group are dropped. */
+/**
+ * Builds the specification from which a driver runs a group of services. Dependencies on services
+ * outside the group are dropped.
+ */
 export function toUnitSpec(
   group: readonly NamedService[],
   document: ComposeDocument,

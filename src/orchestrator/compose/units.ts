@@ -74,7 +74,7 @@ function toUnit(group: Group, document: ComposeDocument, reject: Reject): Unit {
 }
 
 /**
- * Resolves the settings that all services of a unit must share, since they run and stop together.
+ * Resolves the settings that all services in a group must share, since they run and stop together.
  */
 function resolveSharedSettings(
   group: Group,
@@ -102,7 +102,7 @@ function resolveSharedSettings(
   return {
     replicas: withDefault('replicas', 1, ({ deploy, scale }) => deploy?.replicas ?? scale),
     restart,
-    // A one-off service must not overlap with its replacement.
+    // A service that runs to completion must not run at the same time as its replacement.
     order: explicit('order', getUpdateOrder) ?? (restart === 'always' ? 'startFirst' : 'stopFirst'),
     drainMs: explicit('x-drain', service => service['x-drain']) ?? defaultDrainMs,
     mayOverlap: withDefault('x-fence', false, service => service['x-fence'] === 'keep'),

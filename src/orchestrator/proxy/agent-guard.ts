@@ -24,17 +24,24 @@ const plaintextResponse =
   'HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\nthis agent requires TLS\n';
 
 /**
- * Access control of the agent's listener. Tunnels need a server certificate and logs need a user's
- * token. Below mode `require`, the shared token opens both.
+ * Access control for the agent's HTTP server. Tunnels need a server certificate and logs need a
+ * user's token. Unless the security mode is `require`, the agent's shared token also grants access
+ * to both.
  */
 export class AgentGuard {
-  /** Published in the node's status, so every client that may list nodes knows it. */
+  /**
+   * The agent's own bearer token. It is published in the node's status, so every client that may
+   * list nodes can read it.
+   */
   readonly sharedToken = randomBytes(18).toString('base64url');
   readonly #security: AgentSecurity;
   readonly #recheckMs: number;
   readonly #acceptor: TlsAcceptor;
   readonly #sharedTokenSockets = new WeakSet<Socket>();
-  /** Undefined until a server has responded. Never shrinks, because a server may lag. */
+  /**
+   * Serial numbers of revoked certificates, or undefined until a server has responded. Serials are
+   * never removed, because a lagging server may return an outdated list.
+   */
   #revokedSerials: ReadonlySet<string> | undefined;
   readonly #timer: NodeJS.Timeout;
   readonly #unsubscribe: () => void;
@@ -44,7 +51,7 @@ export class AgentGuard {
     this.#recheckMs = security.recheckMs ?? defaultRecheckMs;
     this.#acceptor = new TlsAcceptor(security.credentials, {
       admit: ({ socket }) => admit(socket),
-      // The caller reports the failure.
+      // Log nothing here: the connecting side reports its failed connection.
       rejected: () => undefined,
       requestsCertificate: true,
       plaintextResponse,

@@ -23,7 +23,7 @@ export type ServiceLogs = {
   readonly count: number;
   /** Nodes that did not respond, whose logs are therefore missing. */
   readonly silent: readonly string[];
-  /** For each of those nodes, its name and the cause. */
+  /** The name and failure reason of each node that did not respond. */
   readonly failures: readonly string[];
 };
 

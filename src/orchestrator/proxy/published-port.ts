@@ -83,7 +83,10 @@ export class PublishedPort {
     return undefined;
   }
 
-  /** Logs certificate problems, which need an operator. Other failures are routine during moves. */
+  /**
+   * Logs certificate problems, which an operator must fix. Other connection failures are normal
+   * while instances move between nodes.
+   */
   #warn({ door: agent }: Target, error: unknown): undefined {
     const reason = describeTlsError(error);
     if (reason === undefined || performance.now() < this.#nextWarningAtMs) return;

@@ -8,6 +8,7 @@ export type RunId = { readonly instance: string; readonly epoch: number };
 /** Everything a driver needs to start an instance. */
 export type InstanceSpec = RunId & {
   readonly deployment: string;
+  /** Name of the group of services that run together in this instance. */
   readonly unit: string;
   readonly replica: number;
   /** The specification of the instance's services, as JSON. Only the driver parses it. */

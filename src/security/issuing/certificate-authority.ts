@@ -36,7 +36,10 @@ import { type Identity, identityUri } from '../identity.ts';
 import { importSigningKey, type Signer } from './signing-key.ts';
 
 export type IssueOptions = {
-  /** Host names and IP addresses for HTTPS clients, besides loopback. Users have none. */
+  /**
+   * Host names and IP addresses at which HTTPS clients reach the holder, besides loopback. Ignored
+   * for user certificates.
+   */
   readonly hosts?: readonly string[] | undefined;
   /** Days until expiry, capped at the CA's own expiry. Defaults to 3650. */
   readonly days?: number | undefined;
@@ -84,7 +87,10 @@ export class CertificateAuthority {
     return new CertificateAuthority(chain, privateKey, signer);
   }
 
-  /** Loads the CA of the bundle that the key belongs to. `labels` name both in errors. */
+  /**
+   * Loads the CA in the bundle whose certificate matches the key. `labels` are the names of the
+   * bundle and the key in error messages.
+   */
   static async load(
     bundlePem: string,
     keyPem: string,
@@ -109,7 +115,7 @@ export class CertificateAuthority {
     return new CertificateAuthority(chain, key, await importSigningKey(key, labels.key));
   }
 
-  /** `chain` in PEM format. */
+  /** The CA's certificate and its issuers in PEM format. */
   get pem(): string {
     return formatCertificates(this.chain);
   }

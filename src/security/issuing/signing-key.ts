@@ -7,7 +7,7 @@ export type Signer = {
   readonly signingAlgorithm: Algorithm;
 };
 
-/** By OpenSSL's name of the curve or key type. */
+/** WebCrypto signing algorithms, keyed by OpenSSL's name for the curve or key type. */
 const algorithms: Readonly<Record<string, Algorithm>> = {
   rsa: { name: 'RSASSA-PKCS1-v1_5', hash: 'SHA-256' },
   prime256v1: { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' },

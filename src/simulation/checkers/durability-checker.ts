@@ -9,7 +9,8 @@ export type DurableState = {
 };
 
 /**
- * Asserts that the log position, term and vote a server gossips are on its disk (rules 1 and 2).
+ * Asserts that the log position, term and vote that a server gossips are on its disk (rules 1 and 2
+ * in docs/internals/protocol.md).
  */
 export function assertDurable(disk: DurableState, fact: Fact): void {
   const { durableVote } = disk;

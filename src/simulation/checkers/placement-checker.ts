@@ -29,7 +29,9 @@ function checkInstance(
     return 'replaces an instance that does not exist';
   if (!mayBeRunning(instance)) return undefined;
   if (instance.epoch === 0) return 'runs without an epoch';
-  return nodes.get(node)?.isLost === false ? undefined : `runs on ${node}, which is lost`;
+  return nodes.get(node)?.isLost === false
+    ? undefined
+    : `runs on ${node}, which the cluster has marked as lost`;
 }
 
 /** Checks that a service replica has one instance, or two if one is replacing the other. */

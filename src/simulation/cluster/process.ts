@@ -33,9 +33,9 @@ export type ProcessOptions = {
 };
 
 export type ProcessOwner = {
-  /** Called before the effects of a step run. */
+  /** Called after the consensus core has processed an event, before the resulting effects run. */
   beforeEffects(): void;
-  /** Called after the effects of a step have run or a simulated power loss has interrupted them. */
+  /** Called after an event's effects have run or a simulated power loss has interrupted them. */
   afterEffects(wasInterrupted: boolean): void;
   appended(entries: readonly Entry[]): void;
   onSend(message: Message): void;

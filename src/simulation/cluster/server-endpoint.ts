@@ -31,7 +31,7 @@ import type {
  */
 const readStallProbability = 0.02;
 
-/** These limits are tiny so that simulated watches reach them. */
+/** Watch size limits, kept tiny so that simulated watches reach them. */
 const watchLimits: WatchLimits = { messageMaxBytes: 40, backlogMaxBytes: 60 };
 
 /** The part of a simulated server that its endpoint uses. */

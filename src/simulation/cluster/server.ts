@@ -193,7 +193,7 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
     this.#env.trace?.(`${this.id} crashes${hasPower ? '' : ' (power loss)'}`);
   }
 
-  /** Schedules a crash between two effects of a step. See `SimulatedProcess.scheduleCrash`. */
+  /** Schedules a crash between two effects of one event. See `SimulatedProcess.scheduleCrash`. */
   scheduleCrash(chance: number | undefined): void {
     this.#process?.scheduleCrash(chance);
   }

@@ -51,6 +51,7 @@ export class ModelDraft {
     this.states = { ...this.states, [name]: { ...this.states[name], ...patch } };
   }
 
+  /** Aborts the transaction with `reason` unless the condition is true. */
   demand(holds: boolean, reason: string): void {
     if (!holds) throw new ModelAborted(truncateUtf8(reason, reasonMaxBytes));
   }

@@ -110,7 +110,7 @@ export class ServicesDraft {
     };
   }
 
-  /** Scores the candidate nodes for a unit and returns all scores and the best node. */
+  /** Scores the candidate nodes for a group of services. Returns all scores and the best node. */
   chooseNode(
     { of, unit }: DesiredUnit,
     replica: number,
@@ -148,7 +148,10 @@ export class ServicesDraft {
     );
   }
 
-  /** Returns an outdated instance that still runs one of the unit's services. */
+  /**
+   * Returns an instance that still runs one of these services as part of an earlier grouping. It
+   * must stop before the new group may start.
+   */
   findBlocker({ of, unit }: DesiredUnit): Instance | undefined {
     return this.instances
       .filter(

@@ -44,7 +44,7 @@ export function randomDeployment(
 ): Op<'services.deploy'> {
   const units = unitNames.filter(() => random.chance(0.8));
   const [first] = units;
-  // Sometimes group all services into a single unit.
+  // Sometimes put all services in one group, so that they are placed together.
   const isGrouped = first !== undefined && random.chance(0.2);
   const grouped = isGrouped
     ? [{ ...randomUnit(random, first, ttlMs), services: [...unitNames] }]

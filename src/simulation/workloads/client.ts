@@ -306,7 +306,10 @@ export class SimulatedClient {
 
   #server(): SimulatedServer {
     const server = this.#servers[this.#target];
-    if (server === undefined) throw new SimulationFailure('no such server');
+    if (server === undefined)
+      throw new SimulationFailure(
+        `the client targets server ${this.#target}, which does not exist`,
+      );
     return server;
   }
 

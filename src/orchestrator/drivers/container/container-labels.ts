@@ -5,7 +5,10 @@ import { type ServiceSpec, serviceSpecSchema } from '../../spec/unit-spec.ts';
 
 /* Labels record who owns a container. The engine stores them, so they survive agent restarts. */
 
-/** Identifies the owning agent. Servers of several clusters may share one engine. */
+/**
+ * Identifies the agent that created a container, network or volume. Servers of several clusters may
+ * share one container engine.
+ */
 export type ResourceOwner = {
   readonly cluster: string;
   readonly node: string;

@@ -23,15 +23,18 @@ export type ContainerAllowList = {
 };
 
 export type UnitStartContext = {
+  /** The cluster, node and agent directory with which the containers are labelled. */
   readonly home: ResourceOwner;
   readonly allow: ContainerAllowList;
   readonly work: InstanceSpec;
+  /** The instance's networks and volumes. */
   readonly room: UnitResources;
-  /** Number of services in the unit. */
+  /** Number of services in the instance. */
   readonly serviceCount: number;
 };
 type ContainerStartContext = UnitStartContext & {
   readonly engine: ContainerEngine;
+  /** Aborted if the instance is stopped while it is starting. */
   readonly isUnwanted: AbortSignal;
 };
 

@@ -19,7 +19,7 @@ export class ContainerUnit implements RunId, RunningInstance {
   readonly #logFile: string;
   #isStopping = false;
 
-  /** `remove` is called after exit to delete the unit's containers and networks. */
+  /** `remove` is called after all containers have exited, to delete them and their networks. */
   constructor(
     { instance, epoch }: RunId,
     containers: readonly ServiceContainer[],

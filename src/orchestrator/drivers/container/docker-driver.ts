@@ -24,7 +24,8 @@ export class DockerDriver implements Driver {
   }
 
   async checkAvailability(): Promise<string | undefined> {
-    if (this.#options.allow.images.length === 0) return 'no image is allowed';
+    if (this.#options.allow.images.length === 0)
+      return 'no image is allowed: workloads.allow.images is empty';
     const backend = await this.#findBackend();
     return typeof backend === 'string' ? backend : undefined;
   }

@@ -51,7 +51,9 @@ export class EngineDriver implements Driver {
   }
 
   async checkAvailability(): Promise<string | undefined> {
-    return this.#options.allow.images.length === 0 ? 'no image is allowed' : undefined;
+    return this.#options.allow.images.length === 0
+      ? 'no image is allowed: workloads.allow.images is empty'
+      : undefined;
   }
 
   async version(): Promise<string> {

@@ -49,7 +49,8 @@ export class KubernetesDriver implements Driver {
   }
 
   async checkAvailability(): Promise<string | undefined> {
-    if (this.#options.images.length === 0) return 'no image is allowed';
+    if (this.#options.images.length === 0)
+      return 'no image is allowed: workloads.allow.images is empty';
     try {
       await this.#deployments();
       return undefined;

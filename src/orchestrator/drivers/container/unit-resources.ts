@@ -42,8 +42,8 @@ export class UnitResources {
   }
 
   /**
-   * Returns the networks a service joins. A single-service unit gets none, because it has no peers
-   * and an engine supports only a few dozen networks.
+   * Returns the networks a service joins. An instance with only one service gets none, because that
+   * service has no peers and a container engine supports only a few dozen networks.
    */
   getNetworks({ networks }: ServiceSpec): readonly string[] {
     if (this.#unit.services.length === 1) return [];
@@ -57,7 +57,8 @@ export class UnitResources {
    * replicas on the same server do not: two databases must never write to one volume.
    */
   getVolumeName(volume: string): string {
-    if (!this.#unit.volumes.includes(volume)) throw new Error(`the unit has no volume ${volume}`);
+    if (!this.#unit.volumes.includes(volume))
+      throw new Error(`the volume ${volume} is not declared in the instance specification`);
     const { deployment, replica } = this.#spec;
     return resourceName(this.#owner, deployment, volume, ...(replica === 0 ? [] : [replica]));
   }

@@ -45,7 +45,9 @@ export class ProcessDriver implements Driver {
 
   async checkAvailability(): Promise<string | undefined> {
     if (!existsSync('/proc/self/stat')) return 'the process driver requires the /proc file system';
-    return this.#options.commands.length === 0 ? 'no command is allowed' : undefined;
+    return this.#options.commands.length === 0
+      ? 'no command is allowed: workloads.allow.commands is empty'
+      : undefined;
   }
 
   async version(): Promise<string> {
@@ -108,7 +110,8 @@ export class ProcessDriver implements Driver {
     [first, ...others]: readonly ServiceSpec[],
     unit: PlannedUnit,
   ): Promise<ProcessUnit> {
-    if (first === undefined) throw new Error('the unit has no services');
+    if (first === undefined)
+      throw new Error('the instance specification lists no services; expected at least one');
     const { spec, addresses, lasting: mainServices } = unit;
     const start = (service: ServiceSpec) => this.#startService(service, unit);
     const process = await start(first);

@@ -75,8 +75,8 @@ export function readRecords(folder: string): readonly ProcessRecord[] {
 }
 
 /**
- * Returns a process's start time, or undefined if it does not exist or is a zombie. Like the
- * functions below, it throws if /proc cannot be read.
+ * Returns a process's start time, or undefined if it does not exist or is a zombie. Throws if /proc
+ * cannot be read, as do `isAlive`, `isGroupAlive`, `findStrayPids` and `signalGroup`.
  */
 export function readStartTime(pid: number): string | undefined {
   const fields = statFields(tryReadText(`/proc/${pid}/stat`) ?? '');

@@ -44,6 +44,7 @@ async function freePort(): Promise<number> {
   const address = server.address();
   server.close();
   await once(server, 'close');
-  if (address === null || typeof address === 'string') throw new Error('no port is free');
+  if (address === null || typeof address === 'string')
+    throw new Error(`the operating system assigned no TCP port on ${host}`);
   return address.port;
 }
