@@ -380,7 +380,7 @@ async function close(
   context.host.stop();
   const scrubberStopped = scrubber.stop();
   cancelFetches();
-  // Close the network first: a client that connected to the stopped host would get no response.
+  // Close the network first: a client that connected after consensus stopped would get no response.
   await context.transport.close();
   await grpc?.close();
   await scrubberStopped;

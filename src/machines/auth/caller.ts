@@ -11,7 +11,10 @@ export type AuthContext = { readonly states: States; readonly wallMs: number };
 export type Caller = {
   readonly principal: Principal;
   readonly rights: Rights;
-  /** The ID under which the caller owns leases, sessions and idempotency keys. See `ownerOf`. */
+  /**
+   * Identifies the user, server or gateway to which the caller's leases, sessions and idempotency
+   * keys belong. Undefined for an anonymous caller.
+   */
   readonly owner: string | undefined;
 };
 
@@ -98,8 +101,8 @@ function findUser(states: States, principal: Principal): User | undefined {
 const formatOwner = ({ number }: User): string => `u${number}`;
 
 /**
- * Returns the owner of a principal's leases, sessions and idempotency keys. All tokens of a user
- * have the same owner. Undefined for an anonymous caller or an unknown user.
+ * Returns the ID recorded on a principal's leases, sessions and idempotency keys to show who owns
+ * them. All tokens of a user share one ID. Undefined for an anonymous caller or an unknown user.
  */
 export function ownerOf(states: States, principal: Principal): string | undefined {
   if (principal.kind === 'server' || principal.kind === 'gateway') {

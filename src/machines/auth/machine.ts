@@ -70,7 +70,7 @@ export const auth = machine(authSlot, {
       restore: rows => rows.includes(true),
     }),
   },
-  /** The feed carries only the revision. Watchers then query the state they need. */
+  /** Watchers receive only the new revision number, and then query the state they need. */
   changes: changeFeed({
     input: {},
     output: { revision: count() },

@@ -3,7 +3,7 @@ import type { Action, Resource } from '../contract/permission.ts';
 import { type KeyRange, lockKey, toKeyRange } from '../kv/reserved.ts';
 import type { Grant } from './grant.ts';
 
-/** Using a lock, queue or service involves reading it, so every grant on one includes `read`. */
+/** Resources on which any grant also allows reading, because using them involves reading them. */
 const resourcesImplyingRead: ReadonlySet<Resource> = new Set([
   'locks',
   'queues',

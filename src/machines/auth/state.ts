@@ -102,7 +102,7 @@ export const auditRecordCodec = fields({
 });
 export type AuditRecord = ValueOf<typeof auditRecordCodec>;
 
-/** Identifies the owner of a lease, session or idempotency key. */
+/** The ID of the user, server or gateway that created a lease, session or idempotency key. */
 export const ownerCodec = text({ min: 1, max: 300 });
 export const leaseOwnerCodec = fields({ lease: count(), owner: ownerCodec });
 
@@ -119,11 +119,11 @@ export type AuthState = {
   readonly certificates: PersistentMap<CertificateRecord>;
   readonly invitations: PersistentMap<InvitationRecord>;
   /**
-   * The owner of each lease, keyed by `leaseKey`. Leases created implicitly for one key or lock,
-   * and leases granted without credentials, have no owner.
+   * The user who created each lease, keyed by `leaseKey`. Leases created implicitly for one key or
+   * lock, and leases granted without credentials, have no entry.
    */
   readonly leaseOwners: PersistentMap<ValueOf<typeof leaseOwnerCodec>>;
-  /** The most recent admin actions, by `auditKey`. */
+  /** The audit trail: the most recent admin actions, keyed by record number (`auditKey`). */
   readonly audit: PersistentMap<AuditRecord>;
   /** The number of the latest audit record. Every change of rights increases it. */
   readonly revision: number;

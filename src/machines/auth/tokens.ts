@@ -26,7 +26,7 @@ export const createToken = operation({
     ...tokenDigestFields,
     user: nameCodec,
     label: tokenFields.label,
-    /** Omit it for a token that never expires. */
+    /** Lifetime of the token. If omitted, the token never expires. */
     ttlMs: optional(count({ min: 1, max: authLimits.tokenTtlMs })),
   },
   output: { expiresAtMs: optional(count()) },

@@ -76,20 +76,20 @@ export type QueryRule<State, Input extends FieldCodecs, Output extends FieldCode
   /** Formats the query for logging. Defaults to the query's name. */
   text?(query: ValuesOf<Input>): string;
   /**
-   * Runs the query; may throw `QueryRefused`. Omitted for queries that the host serves itself, from
-   * files or from leader-only state.
+   * Runs the query; may throw `QueryRefused`. Omitted for queries that the server handles outside
+   * the state machine, because they read files or leader-only state.
    */
   execute?(state: State, query: ValuesOf<Input>, view: QueryContext): ValuesOf<Output>;
 };
 
-/** Defines a machine's timers: work that becomes due as log time advances. */
+/** Defines a machine's timers: work that becomes due as the replicated clock advances. */
 export type TimerRule<State> = {
   /**
-   * Returns the log time of the next timer, or undefined if there is none. `clock` gives the log
-   * time and wall time of one instant, for converting calendar dates to log time.
+   * Returns when the next timer is due on the replicated clock, or undefined if there is none.
+   * `clock` gives one instant on both the replicated and the wall clock, to convert between them.
    */
   nextMs(state: State, clock: Pick<ApplyPoint, 'nowMs' | 'wallMs'>): number | undefined;
-  /** Fires at most `limit` timers that are due at the draft's time. Returns how many fired. */
+  /** Fires at most `limit` timers that are due at `draft.at`. Returns how many fired. */
   fire(draft: Draft, limit: number): number;
 };
 

@@ -1,10 +1,10 @@
 /*
  * Memory estimates decide whether a transaction commits, so all of them are part of the replicated
  * protocol. They may depend only on the logical state, never on object identity or on how a replica
- * reached that state. Changing a weight requires a new feature level.
+ * reached that state. Changing a size constant requires a new feature level.
  *
- * The weights model 64-bit V8; test/machines/memory-calibration.extended.test.ts compares them with
- * real heap use.
+ * The constants model 64-bit V8; test/machines/memory-calibration.extended.test.ts compares them
+ * with real heap use.
  */
 
 /** The feature level that introduces the memory quota. */

@@ -28,7 +28,7 @@ export type Permission =
        * undefined accepts a grant on any name.
        */
       readonly name: string | undefined;
-      /** Keeps `name` out of a denial, because the caller did not supply it. */
+      /** Omits `name` from the error message, which would reveal a name the caller never sent. */
       readonly isNameHidden?: true;
     }
   | {

@@ -102,7 +102,8 @@ const batch = query({
 });
 
 /**
- * Reads entries from a sequence number. The host serves this query from the log and the archive.
+ * Reads journal entries, starting at a sequence number. The server reads them from the Raft log and
+ * the archive files, so the query has no `execute`.
  */
 const entries = query({
   input: { from: count({ min: 1 }), limit: count({ max: pageMaxEntries }) },

@@ -36,7 +36,10 @@ export function currentRevision(draft: Draft): number {
   return changes.length > 0 ? revision : revision - 1;
 }
 
-/** Maximum keys that a transaction may scan or delete, because apply blocks every server. */
+/**
+ * Maximum number of keys that a transaction may scan or delete. Applying it blocks the event loop
+ * of every server.
+ */
 export const scanLimit = 100_000;
 
 /** Counts scanned keys, and aborts the transaction if they exceed the limit. */
@@ -55,7 +58,8 @@ function recordChange(
 ): VersionLink {
   const { revision, firstIndex, changes } = getPending(draft);
   if (current?.modRevision === revision) {
-    // This transaction already changed the key, so keep the original `before` version.
+    // This transaction already changed the key. Keep the version from before the transaction as the
+    // previous version.
     const recordedChange = changes[current.place - firstIndex];
     if (recordedChange !== undefined)
       changes[current.place - firstIndex] = { ...recordedChange, isDelete };

@@ -12,7 +12,7 @@ export type Change = {
 
 /** The changes of one revision, made by a transaction or by lease expiry. */
 export type ChangeSet = {
-  /** Log time at which the revision was created. */
+  /** Time on the replicated clock at which the revision was created. */
   readonly nowMs: number;
   /** Exclusive end index of the revision's changes in `History.changes`. */
   readonly end: number;
@@ -127,7 +127,7 @@ export function versionAt(
 export type HistoryLimits = {
   readonly setsMax: number;
   readonly bytesMax: number;
-  /** Maximum age of a revision in log time, or 0 for no limit. */
+  /** Maximum age of a revision on the replicated clock, or 0 for no limit. */
   readonly ageMs: number;
 };
 
@@ -157,7 +157,10 @@ export function findCompactionRevision(
 const getRevisionBytes = ({ sets }: History, revision: number): number =>
   sets.get(revision)?.bytes ?? 0;
 
-/** Drops change sets up to and including `oldest`. Also returns the deletions they contained. */
+/**
+ * Drops the revisions up to and including `oldest`. Also returns the key deletions they contained,
+ * so that the caller can drop the tombstones.
+ */
 export function compactHistory(
   history: History,
   oldest: number,
@@ -176,7 +179,10 @@ export function compactHistory(
   return { history: rest, deletes };
 }
 
-/** Returns the newest revision created at or before `nowMs`, among the oldest `max` revisions. */
+/**
+ * Returns the newest revision created at or before `nowMs`, or undefined if there is none. Examines
+ * only the oldest `max` revisions.
+ */
 export function revisionBefore({ sets }: History, nowMs: number, max: number): number | undefined {
   let revision = sets.first - 1;
   for (const set of sets.items()) {

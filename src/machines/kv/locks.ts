@@ -23,7 +23,8 @@ import { keysSlot } from './state.ts';
 
 /*
  * A lock is a reserved key with a lease and a fencing token. Its value names the holder, which owns
- * the lock until the lease ends. A waiter is stored the same way, with a ticket instead of a token.
+ * the lock until the lease ends. A waiting client is stored the same way, with a ticket (its
+ * arrival number in the wait queue) instead of a token.
  */
 
 /** Maximum number of waiters per lock. */
@@ -52,7 +53,10 @@ export const acquire = operation({
     revision,
     /** The fencing token. Undefined while another client holds the lock. */
     token: optional(token),
-    /** Identifies the entry in the wait queue. `ahead` is the number of waiters before it. */
+    /**
+     * The client's arrival number in the wait queue; undefined if it acquired the lock. `ahead` is
+     * the number of waiters before it.
+     */
     ticket: optional(count()),
     ahead: count(),
     lease: count(),
@@ -208,7 +212,7 @@ export const leave = operation({
   input: { lock: nameCodec, ticket: count() },
   output: {
     revision,
-    /** False if the ticket is no longer queued. The waiter may have acquired the lock. */
+    /** False if the waiter was no longer in the queue. It may have acquired the lock. */
     hasLeft: flag,
   },
   permission: ({ lock }) => needs.lock('write', lock),

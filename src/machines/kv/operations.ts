@@ -124,7 +124,10 @@ function scanRange(draft: Draft, range: KeyRange): KeyEntry[] {
   return matches;
 }
 
-/** Builds result items and counts their size. For the first item only the value counts. */
+/**
+ * Builds the result items and counts them towards the result size limit. The first item counts only
+ * with its value; the others also with their key and a fixed overhead.
+ */
 const toResultItems = (draft: Draft, matches: readonly KeyEntry[], withValue: boolean): Item[] =>
   matches.map((entry, index) => {
     if (index > 0) draft.addResultBytes(entry[0].length + itemOverheadBytes);
@@ -181,7 +184,7 @@ export const add = operation({
 
 const historyBoundsFields = { ...revisionFields, oldest: revisionCodec };
 
-/** Discards the versions that are visible only before this revision. */
+/** Compacts the key history, so that `revision` becomes the oldest readable revision. */
 export const compact = operation({
   code: 5,
   input: { revision: revisionCodec },

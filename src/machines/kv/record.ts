@@ -21,7 +21,7 @@ export type KeyRecord = VersionLink & {
   readonly value: ByteString;
   /** The content type of the value, as supplied by the client. */
   readonly type: string;
-  /** Writes since the key was created, the first included. */
+  /** Number of writes to the key, starting at 1 when it is created. */
   readonly version: number;
   readonly createRevision: number;
   /** ID of the lease that the key is attached to, or 0 for none. */

@@ -58,7 +58,10 @@ function waitQueuePrefix(name: string): ByteString {
   return `${waiterPrefix}${hex(bytes.length, 4)}${bytes}` as ByteString;
 }
 
-/** Returns the reserved key of a waiter. The keys sort by ticket, which is arrival order. */
+/**
+ * Returns the reserved key of a client waiting for a lock. `ticket` is its arrival number, so the
+ * keys sort in FIFO order.
+ */
 export const waiterKey = (name: string, ticket: number): ByteString =>
   `${waitQueuePrefix(name)}${hex(ticket, ticketDigits)}` as ByteString;
 export const waitQueueRange = (name: string): KeyRange => prefixRange(waitQueuePrefix(name));

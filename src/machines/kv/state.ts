@@ -27,8 +27,9 @@ export type KeysState = {
 };
 
 /**
- * The defaults let a client paginate or resume a watch after a short outage, and cost little
- * compared with a million keys. The leader's configuration can override them.
+ * Default limits of the key history; the leader's configuration can override them. They let a
+ * client paginate or resume a watch after a short outage, and use little memory compared with a
+ * million keys.
  */
 export const defaultHistoryLimits: HistoryLimits = {
   setsMax: 100_000,

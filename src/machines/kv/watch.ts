@@ -24,7 +24,10 @@ type WatchedChange = {
   readonly previous: Item | undefined;
 };
 
-/** The change feed for key watches. The cursor is a revision, which is always delivered whole. */
+/**
+ * The change feed for key watches. The cursor is a revision, and the changes of one revision are
+ * always delivered together.
+ */
 export const changes = changeFeed({
   input: { start: boundCodec, end: boundCodec, puts: flag, deletes: flag, withPrevious: flag },
   output: {

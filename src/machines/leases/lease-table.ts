@@ -62,7 +62,10 @@ export const parseLeaseKey = (key: string): number => Number.parseInt(key, 16);
 export const getLease = (draft: Draft, lease: number): Lease | undefined =>
   draft.get(leasesSlot).granted.get(leaseKey(lease));
 
-/** The replicated deadline in log time; undefined before the first checkpoint. */
+/**
+ * Returns a lease's deadline on the replicated clock; undefined until the leader has committed its
+ * first `checkpoint` operation.
+ */
 export function readDeadlineMs(state: LeasesState, lease: number): number | undefined {
   const { granted, deadlines, firstCheckpointMs } = state;
   if (firstCheckpointMs === undefined) return undefined;

@@ -82,7 +82,7 @@ const expire = operation({
   text: ({ leases }) => `EXPIRE ${leases.map(({ lease }) => lease).join(' ')}`,
 });
 
-/** Advances log time, and records the keep-alives that a later leader must honour. */
+/** Advances the replicated clock, and records the keep-alives that a later leader must honour. */
 const checkpoint = operation({
   code: 4,
   since: checkpointLevel,

@@ -65,8 +65,8 @@ type DeploymentSpec = {
 };
 
 /**
- * Sets a deployment's desired state, and returns whether it changed. Unchanged units keep running.
- * May throw `Aborted`.
+ * Sets a deployment's desired state, and returns whether it changed. Instances whose specification
+ * is unchanged keep running. May throw `Aborted`.
  */
 export function applyDeployment(
   fleet: Fleet,
@@ -78,7 +78,7 @@ export function applyDeployment(
   if (otherDeployments.length >= deploymentsMax) throw new Aborted('tooManyDeployments');
   requirePortsAvailable(fleet, name, units);
   for (const { driver } of units) requireDriver(fleet, driver);
-  // Also match the previous plan, because on a rollback its instances may still be running.
+  // Also reuse versions from the previous plan: on a rollback, its instances may still be running.
   const knownUnits = [existing?.plan, existing?.before].flatMap(plan => plan?.units ?? []);
   const plan: Plan = {
     source,
@@ -119,7 +119,7 @@ function enforceInstanceLimit(fleet: Fleet, name: string, plan: Plan): void {
 const countReplicas = ({ units }: Plan): number =>
   units.reduce((sum, { unit: { replicas } }) => sum + replicas, 0);
 
-/** Whether two units are equal apart from their replica count. */
+/** Whether two units (groups of co-located services) are equal apart from their replica count. */
 function isSameUnitSpec(unit: Unit, other: Unit): boolean {
   const normalized = { ...other, replicas: unit.replicas };
   return encode(unitCodec, unit).equals(encode(unitCodec, normalized));
@@ -167,7 +167,10 @@ function requireDeployment(fleet: Fleet, name: string): Deployment {
   return existing;
 }
 
-/** Updates the units that contain `service`, or all units if it is undefined. */
+/**
+ * Updates the deployment's unit (group of co-located services) that contains `service`, or all its
+ * units if `service` is undefined.
+ */
 function changeUnits(
   draft: Draft,
   { name, service, by: requestedBy }: { name: string; service: string | undefined; by: string },
@@ -217,7 +220,7 @@ const scale = operation({
     `SCALE ${quoteToken(name)} ${quoteToken(service)} ${replicas} BY ${quoteToken(requestedBy)}`,
 });
 
-/** Performs a rolling restart by giving the units a new version. */
+/** Performs a rolling restart by assigning a new version, which replaces the instances. */
 const restart = operation({
   code: 4,
   input: { name: serviceName, service: optional(serviceName), by: requester },

@@ -121,8 +121,8 @@ export class Fleet {
   }
 
   /**
-   * Finds an obsolete instance that may still run one of the unit's services. Starting the unit
-   * before it stops would run that service twice on the same volume.
+   * Finds an instance of an outdated service grouping that may still run one of the given services.
+   * Starting a new instance before it stops would run that service twice on the same volume.
    */
   findConflictingInstance({ deployment, unit }: DesiredUnit): Instance | undefined {
     const all = this.#listObsolete(deployment).map(id => this.instance(id));
@@ -142,7 +142,7 @@ export class Fleet {
     return found;
   }
 
-  /** Whether the instance's unit has been removed or now contains different services. */
+  /** Whether the deployment no longer has a unit (service group) with this instance's services. */
   isObsolete(instance: Instance): boolean {
     const plannedUnit = this.plannedFor(instance);
     return plannedUnit === undefined || !hasSameServices(instance, plannedUnit.unit);
@@ -211,7 +211,7 @@ export class Fleet {
     return this.instance(this.#successors.get(id) ?? '');
   }
 
-  /** Creates a pending instance of a unit, without storing or placing it. */
+  /** Creates a pending instance for one replica, without storing or placing it. */
   createInstance(
     { deployment, unit, version }: DesiredUnit,
     replica: number,
@@ -310,7 +310,8 @@ export class Fleet {
     }
     const epoch = this.#nextToken();
     const dueAtMs = this.at.nowMs + unit.startMaxMs;
-    // Clear the reason for pending, but keep the message of an earlier failure.
+    // Clear the message that explains why the instance was pending, but keep that of an earlier
+    // failure.
     const retainedMessage = instance.state === 'pending' ? encodeUtf8('') : message;
     const placedInstance = {
       ...idleInstance,
@@ -352,7 +353,10 @@ export class Fleet {
     };
   }
 
-  /** Returns the desired unit and version for an instance, or undefined if the unit was removed. */
+  /**
+   * Returns the specification and version that the instance should run, or undefined if its
+   * services were removed from the deployment.
+   */
   plannedFor({ deployment, unit: name }: Pick<Instance, 'deployment' | 'unit'>) {
     const units = this.deployment(deployment)?.plan.units;
     return units?.find(({ unit }) => unit.name === name);

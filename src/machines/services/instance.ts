@@ -54,11 +54,11 @@ export const instanceCodec = fields({
   id: serviceName,
   deployment: serviceName,
   unit: serviceName,
-  /** Zero-based replica index within the unit. */
+  /** Zero-based index among the replicas of the instance's services. */
   replica: count(),
-  /** The unit version that the instance runs. */
+  /** The version of the specification that the instance runs. */
   version: count(),
-  /** The services that the instance runs. A later plan may group them into different units. */
+  /** The services that the instance runs. A later deployment may group them differently. */
   services: list(serviceName, { max: unitsMax }),
   state: enumeration(...instanceStates),
   /** Undefined while the instance is not assigned to a node. */

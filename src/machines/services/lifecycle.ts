@@ -18,7 +18,10 @@ const failuresPerNode = 3;
 const reconnectGraceMs = 2000;
 const reasonMaxBytes = 200;
 
-/** Returns the desired unit for an instance, or undefined if the unit was removed. */
+/**
+ * Returns the specification that the instance should run, or undefined if its services were removed
+ * from the deployment.
+ */
 export function getDesiredUnit(fleet: Fleet, instance: Instance): DesiredUnit | undefined {
   const plannedUnit = fleet.plannedFor(instance);
   return plannedUnit && { deployment: instance.deployment, ...plannedUnit };
@@ -184,8 +187,8 @@ export function evictInstance(fleet: Fleet, instance: Instance, why: string): vo
 /** Restarts an instance immediately, or waits briefly for its node if it may have data there. */
 function reschedule(fleet: Fleet, desired: DesiredUnit, instance: Instance, why: string): void {
   const { agentEpoch = 0, isLost = true } = fleet.node(instance.node ?? '') ?? {};
-  // A newly started agent can run the instance again right away. The agent that stopped the
-  // instance cannot.
+  // If the node's agent has restarted, it can run the instance again right away. An agent that is
+  // still shutting down or has lost its lease cannot.
   const hasAgentRestarted = agentEpoch > instance.epoch;
   if (hasAgentRestarted || isLost || desired.unit.order === 'startFirst') {
     fleet.place(

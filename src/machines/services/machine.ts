@@ -63,7 +63,7 @@ export const services = machine(servicesSlot, {
       earliestDueMs(Array.from(instances.entries(), ([, value]) => value)),
     ),
   },
-  /** The feed carries only a change counter. Watchers then query the state they need. */
+  /** Watchers receive only a change counter, and then query the state they need. */
   changes: changeFeed({
     input: {},
     output: { changes: count() },

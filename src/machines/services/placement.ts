@@ -13,7 +13,7 @@ export const weightsCodec = fields({
   level: weight,
   /** Penalty per recently placed instance that the reported load does not include yet. */
   recent: weight,
-  /** Penalty per instance of the same unit on the node. */
+  /** Penalty per replica of the same services that is already on the node. */
   same: weight,
 });
 export type Weights = ValueOf<typeof weightsCodec>;

@@ -76,7 +76,7 @@ const decisions = query({
 
 const assignmentCodec = fields({
   instance: instanceCodec,
-  /** Undefined if the instance's unit has changed or been removed. */
+  /** Undefined if the instance's specification has changed or been removed. */
   driver: optional(serviceName),
   /** The input for the driver. Set only if the agent should start the instance. */
   run: optional(fields({ content: byteString(), mayOverlap: flag })),
@@ -105,8 +105,8 @@ export function listAssignments(
 
 /**
  * An agent reports its node's status, and receives the instances to run and a lease for running
- * them. The host serves this query, because the lease depends on when this server produced its
- * gossip updates, which is not replicated.
+ * them. The server handles this query outside the state machine, because the lease depends on when
+ * this server produced its gossip updates, which is not replicated.
  */
 const assignments = query({
   input: { node: nodeName, standing: nodeStatusCodec },
@@ -121,7 +121,7 @@ const assignments = query({
 
 /**
  * Makes the leader collect load reports from a majority and commit them, so that the next placement
- * uses fresh data. The host responds once they are in the log.
+ * uses fresh data. The leader responds once they are in the log.
  */
 const refreshLoads = query({
   input: {},

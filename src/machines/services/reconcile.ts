@@ -18,15 +18,15 @@ const servingStates: readonly InstanceState[] = ['healthy', 'unhealthy'];
  * of capacity does not show that the new version is faulty.
  */
 const failingStates: readonly InstanceState[] = ['failed', 'unhealthy'];
-/** The fraction of a unit's replicas that a rollout replaces concurrently (at least one). */
+/** The fraction of replicas that a rolling update replaces concurrently (at least one). */
 const rolloutFraction = 0.1;
 const transitionalStates: readonly InstanceState[] = [
   ...(['starting', 'running', 'overdue', 'draining', 'stopping'] as const),
 ];
 
 /**
- * Moves each unit one step towards its desired state. It is level-triggered: it reads only the
- * current state, so it is safe to call at any time.
+ * Starts, replaces or stops instances to bring each deployment closer to its desired state. It is
+ * level-triggered: it reads only the current state, so it is safe to call at any time.
  *
  * Two instances of one replica never run at once, unless one is replacing the other.
  */
@@ -178,13 +178,13 @@ function findReplacementReason(
   return isDraining ? `${instance.node} drains` : undefined;
 }
 
-/** Prefers the current node for a stop-first unit, because its volume may be there. */
+/** With `stopFirst` update order, prefers the current node, which may hold the volume. */
 const localityHints = ({ unit }: DesiredUnit, instance: Instance): PlacementHints =>
   unit.order === 'stopFirst' ? { prefers: instance.node, after: instance } : {};
 
 /**
  * Starts replacing a serving instance, and returns false if that is not possible yet. The old
- * instance stops once the new one is healthy or, for a stop-first unit, before the new one starts.
+ * instance stops once the new one is healthy or, with `stopFirst` order, before the new one starts.
  */
 export function replaceInstance(
   fleet: Fleet,

@@ -12,10 +12,10 @@ const dayMs = 24 * 60 * 60 * 1000;
 export const sourceMaxBytes = 1024 * 1024;
 export const reasonMaxBytes = 500;
 
-/** A deployment's desired units, and the source file that defined them. */
+/** A deployment's desired units (groups of co-located services), and their source file. */
 export const planCodec = fields({
   units: list(
-    // A new version causes the unit's instances to be replaced.
+    // Changing `version` replaces the running instances.
     fields({ version: count(), unit: unitCodec }),
     { max: unitsMax },
   ),
@@ -66,7 +66,7 @@ const balancingCodec = fields({
   quietMs: delayCodec,
 });
 
-/** The start of the current imbalance and the last move, in log time. */
+/** When the current load imbalance began and the last rebalancing move, on the replicated clock. */
 export const balanceCodec = fields({
   unevenSinceMs: optional(count()),
   last: optional(fields({ from: nodeName, to: nodeName, atMs: count() })),
@@ -145,7 +145,7 @@ export type ServicesState = {
   readonly balance: Balance;
   /** Counts instance changes. Watchers use it as their cursor. */
   readonly changes: number;
-  /** Log time of the earliest instance timer. */
+  /** Time on the replicated clock at which the earliest instance timer is due. */
   readonly nextDueMs: number | undefined;
 };
 
@@ -170,7 +170,7 @@ export const leaderHistoryMax = 1000;
 /** Encodes a number as a string that sorts in numeric order. */
 export const numberKey = (number: number): string => number.toString(16).padStart(14, '0');
 
-/** Returns the log time of the earliest instance timer, if any. */
+/** Returns when the earliest instance timer is due on the replicated clock, if there is one. */
 export function earliestDueMs(instances: readonly Instance[]): number | undefined {
   let firstMs = Number.POSITIVE_INFINITY;
   for (const { dueAtMs } of instances) {

@@ -38,7 +38,7 @@ export type PublishedPort = ValueOf<typeof publishedPortCodec>;
 
 /** One or more services that are always scheduled together on one node, like a Kubernetes pod. */
 export const unitCodec = fields({
-  /** Unique within the deployment. */
+  /** The unit's name, unique within the deployment. */
   name: serviceName,
   /** The names of the services in the unit. */
   services: list(serviceName, { max: unitsMax }),

@@ -12,7 +12,7 @@ import { parseTokenDigest } from '../../security/token.ts';
 import type { Refused } from '../../transport/generated/gossipraft/Refused.ts';
 import type { RpcCaller } from './rpc-caller.ts';
 
-/** What a request requires of its caller. */
+/** The authorization check that a request must pass. */
 export type AccessRule = {
   authorize(at: AuthContext, principal: Principal | undefined): Denial | undefined;
   /**
@@ -62,8 +62,8 @@ export class AccessControl {
   }
 
   /**
-   * Starts rechecking the permissions of open streams. Call it before the host starts, so that the
-   * recheck runs before a stream receives new entries.
+   * Starts rechecking the permissions of open streams. Call it before any log entry is applied, so
+   * that the recheck runs before a stream receives new entries.
    */
   start(): void {
     const { requests, credentials } = this.#context;

@@ -30,8 +30,8 @@ type Phase =
   | 'TransfertReq';
 
 /**
- * Measures the phases of service requests on this server and writes them to CSV files. A request is
- * identified by its log index, which is the same on all servers.
+ * Measures the phases of deployment requests on this server and writes them to CSV files. A request
+ * is identified by its log index, which is the same on all servers.
  */
 export class RequestTimes {
   readonly #server: string;

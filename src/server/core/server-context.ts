@@ -41,7 +41,7 @@ export type ServerContext = CreatedHost & {
   openChanges: readonly string[];
   /** True after part of the log was lost, until this server has caught up with a leader. */
   readonly isRecovering: () => boolean;
-  /** Returns the names of corrupt files, and descriptions of missing data that has no file. */
+  /** Returns the names of corrupt files, and name patterns for missing journal files. */
   readonly damagedFiles: () => readonly string[];
   /** True while the disk has no space for new writes. */
   readonly isDiskFull: () => boolean;

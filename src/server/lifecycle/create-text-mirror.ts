@@ -28,6 +28,7 @@ export function createTextMirror(
       commitIndex: view.commit.index,
       vote: view.vote,
     }),
-    onFailure: ({ message }) => eventLog.log('warn', `stopped writing text records: ${message}`),
+    onFailure: ({ message }) =>
+      eventLog.log('warn', `stopped writing logs.txt and dump.txt (--text-records): ${message}`),
   });
 }

@@ -11,9 +11,9 @@ import type { TextMirror } from '../mirrors/text-mirror.ts';
 import type { ServiceReporter } from '../services/service-reporter.ts';
 import { formatDiskError } from './disk-error-message.ts';
 
-/* Callbacks that connect the host and the transport to the rest of the server. */
+/* Callbacks that connect the Raft runtime (`Host`) and the transport to the rest of the server. */
 
-/** Creates the observer that forwards host events to the server log and the mirrors. */
+/** Creates the observer that forwards Raft events to the server log and the text mirror. */
 export const createObserver = (
   view: View,
   eventLog: EventLog,
@@ -62,7 +62,7 @@ export const createTransportListener = (
   tlsFailed: (peer, reason) => eventLog.log('warn', `cannot connect to ${peer}: ${reason}`),
 });
 
-/** Creates the listener for membership changes and fatal errors of the host. */
+/** Creates the listener for membership changes and fatal errors of the Raft runtime. */
 export const createHostListener = (
   options: ServerOptions,
   updateAddresses: () => void,

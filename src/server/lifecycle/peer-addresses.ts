@@ -19,7 +19,7 @@ export function peerAddresses({ peers, newestConfig, identity }: View): PeerAddr
   });
 }
 
-/** Returns the address that a membership change has moved this server to, if any. */
+/** Returns this server's new address if a membership change has moved it, or else undefined. */
 export function movedAddress({ newestConfig, identity }: View, self: NodeId): string | undefined {
   const member = findMember(newestConfig, self);
   const hasMoved = member?.directoryId === identity.directoryId && member.hasMoved;

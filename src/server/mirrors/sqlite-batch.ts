@@ -35,7 +35,7 @@ export type EntryRow = {
   readonly payload: Uint8Array | undefined;
 };
 
-/** The rows that are written just before a transaction commits. */
+/** The Raft state, log entries and queue counts that end each SQLite transaction. */
 export type SqliteCommit = {
   readonly meta: {
     readonly term: number;

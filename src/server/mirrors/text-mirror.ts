@@ -34,7 +34,7 @@ const dumpMaxBytes = 10 * mebibyte;
 /** Size at which logs.txt is rotated, because every start scans it. */
 const logMaxBytes = 256 * mebibyte;
 
-/** Starts a line that stands for entries covered by a snapshot or a rotated file. */
+/** First word of a logs.txt line that replaces entries covered by a snapshot or a rotated file. */
 export const snapshotMarker = 'SNAPSHOT';
 
 /** Operations are truncated to this length in dump.txt. logs.txt has them in full. */

@@ -34,8 +34,8 @@ export const ackEntries =
     });
     const unsubscribe = requests.subscribe(sessionId, {
       acknowledged: ({ sequence, position, result }) => {
-        // Check ownership for every result, because a session opened anonymously can acquire an
-        // owner with its next write.
+        // Check for every result that the subscriber owns the session. A session opened anonymously
+        // passes to the first authenticated client that writes to it.
         if (!isOwner(context, subscriber, sessionId)) return;
         acks.push({ sequence, position, result: encodeOrEmpty(context, result) });
       },
@@ -54,7 +54,8 @@ export const ackEntries =
       address: call.getPeer(),
       door: isUser ? null : validateEndpoint(context, endpoint),
     };
-    // A gateway forwards tokens over a second session, which advertises no address.
+    // A gateway opens a second session for the tokens it forwards. That session advertises no
+    // address; skip it so that the gateway is listed once.
     if (kind !== 'gateway' || endpoint) callers.add(caller);
     const stop = (): void => {
       callers.delete(caller);

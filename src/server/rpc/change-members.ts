@@ -33,7 +33,12 @@ export function changeMembers(
       return;
     }
     if (changes.length > changesMax) {
-      reply({ refused: refused('REFUSAL_INVALID', `expected at most ${changesMax} changes`) });
+      reply({
+        refused: refused(
+          'REFUSAL_INVALID',
+          `expected at most ${changesMax} membership changes, got ${changes.length}`,
+        ),
+      });
       return;
     }
     const idsWithType = (type: MemberChange['type']) =>

@@ -102,8 +102,8 @@ function put(context: ServerContext, request: PutRequest, stream: PutStream): vo
 }
 
 /**
- * Decodes, validates and authorizes a request. Returns an empty object while chunks are missing, or
- * if it sends a denial itself.
+ * Decodes, validates and authorizes a request. Returns an empty object if more chunks are expected,
+ * or if authorization failed, in which case this function sends the refusal later.
  */
 function readPut(
   context: ServerContext,
@@ -127,7 +127,10 @@ function readPut(
     const batch = new WriteBatch(context, sender, request, decoded);
     if (batch.check(false) === undefined) return admitPut(context, batch.attribute(commands));
     context.access.whenCurrent(isCurrent => {
-      const retry = refused('REFUSAL_TRANSFERRING', 'the leader has just caught up; try again');
+      const retry = refused(
+        'REFUSAL_TRANSFERRING',
+        'the leader checked permissions against outdated state; retry the request',
+      );
       write({ requestId: request.requestId, refused: batch.check(isCurrent) ?? retry });
     });
     return {};

@@ -114,7 +114,8 @@ class ResponseBatcher {
       if (deadlineMs <= nowMs) continue;
       const reply = encode();
       const replyBytes = replyOverheadBytes + (reply.answer?.fields?.length ?? 0);
-      // A large response travels alone: together with others it could exceed the gRPC limit.
+      // Send a large response in its own message: together with others it could exceed the gRPC
+      // size limit.
       if (replyBytes > messageMaxBytes) {
         this.#write([{ id, reply }], replyBytes);
         break;

@@ -31,7 +31,7 @@ const wireReasons = {
   denied: 'REFUSAL_PERMISSION_DENIED',
 } as const satisfies Readonly<Record<ReadRejection['reason'], Refusal>>;
 
-/** Converts a read rejection of the host to its wire form. */
+/** Converts the rejection of a read to its wire form. */
 export const refusedByHost = ({ reason, detail, leader, oldest }: ReadRejection): Refused => ({
   ...refused(wireReasons[reason], detail, leader),
   ...(oldest === undefined ? {} : { oldest }),

@@ -41,7 +41,9 @@ export function readTransactions(commands: readonly Uint8Array[]): readonly Tran
   let itemCount = 0;
   const transactions = commands.map((bytes, commandIndex) => {
     if (isAttributed(bytes)) {
-      throw new MalformedMessage(`command ${commandIndex} names its callers; only the leader may`);
+      throw new MalformedMessage(
+        `command ${commandIndex} contains caller identities, which only the leader may add`,
+      );
     }
     const command = decodeOrThrow(bytes, commandIndex, itemCount);
     // Only servers may propose the other command types.

@@ -22,14 +22,17 @@ export const ownsSession = (context: ServerContext, session: number): AccessRule
 
 /**
  * Refuses a session whose opening entry this server has not applied yet, as can happen on a new
- * leader. The session's owner is unknown until then.
+ * leader. Until then the server cannot tell which client the session belongs to.
  */
 export const refuseUnappliedSession = (
   context: ServerContext,
   session: number,
 ): Refused | undefined =>
   context.access.isEnabled && session > context.applyLoop.state.appliedIndex
-    ? refused('REFUSAL_TRANSFERRING', `session ${session} is not applied yet; try again`)
+    ? refused(
+        'REFUSAL_TRANSFERRING',
+        `the leader has not yet applied the entry that opens session ${session}; retry the request`,
+      )
     : undefined;
 
 /** The transactions of one PutEntries message, each with its caller. */

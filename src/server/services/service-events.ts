@@ -29,7 +29,7 @@ export function toDecisionEvent(
   decision: Pick<Decision, 'unit' | 'from' | 'to' | 'why' | 'scores'>,
 ): ClusterEvent {
   const { unit: service, from, to, why, scores } = decision;
-  // A decision without scores did not search for a node: the instance stays where it is.
+  // A decision without node scores involved no placement: the instance stays where it is.
   if (scores.length === 0 && to !== undefined) return { type: 'serviceStays', service, why };
   if (to !== undefined) return { type: 'servicePlaced', service, from, to, why };
   const reasons = scores.map(({ node, why: nodeReason }) => `${node}: ${nodeReason}`);

@@ -73,7 +73,7 @@ export class ServiceReporter {
     return this.#lastSeen;
   }
 
-  /** Returns the mean age of the nodes' load reports, in log time. */
+  /** Returns the mean age of the nodes' load reports, measured on the replicated clock. */
   #loadAgeMs({ nodes }: ServicesState): number | undefined {
     if (this.times === undefined) return undefined;
     const { nowMs } = this.#state.clock;

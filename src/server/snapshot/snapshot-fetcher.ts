@@ -268,7 +268,7 @@ async function withReplies<Result>(
 async function* withIdleTimeout(call: ClientReadableStream<Reply>): AsyncGenerator<Reply> {
   const startTimer = (): NodeJS.Timeout =>
     setTimeout(
-      () => call.destroy(new Error(`the source sent nothing for ${idleTimeoutMs} ms`)),
+      () => call.destroy(new Error(`the peer sent no data for ${idleTimeoutMs} ms`)),
       idleTimeoutMs,
     );
   let timer = startTimer();

@@ -66,7 +66,7 @@ export class SnapshotSource {
       return;
     }
     const [path] = snapshotPaths(nodeFileSystem, this.#directory);
-    if (path === undefined) throw new Error('there is no snapshot yet');
+    if (path === undefined) throw new Error('this server has no snapshot to send yet');
     const position = await this.#sendFile(call, path, request);
     // Skip entries that retention has already dropped. The peer treats them as dropped too.
     const fromSeq = Math.max(afterSeq + 1, firstRetainedSeq(this.#sources));

@@ -8,8 +8,9 @@ import { invalidValue, type Violation, validateEach, validateJson } from './fiel
 import { validateRuntime } from './service.ts';
 
 /**
- * Checks that agents can read every unit. Allowed commands, images, mounts and addresses depend on
- * each server's configuration, so each agent enforces them itself.
+ * Checks that a deployment is well formed, so that every node's agent can parse it. Allowed
+ * commands, images, mounts and addresses depend on each server's configuration, so each agent
+ * enforces them itself.
  */
 export const validateDeployment = ({ name, units }: QueryFields<'services.plan'>): Violation =>
   validateNames('name', [name]) ?? validateEach('units', units, validateUnit);

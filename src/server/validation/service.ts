@@ -44,7 +44,7 @@ function validateMount({ kind, source, target }: ServiceSpec['mounts'][number]):
   const violation = validatePath('target', target);
   if (violation !== undefined || kind === 'volume') return violation;
   if (exposesEngineSocket(source))
-    return invalidValue('source', source, 'which exposes an engine socket');
+    return invalidValue('source', source, 'which exposes the container engine socket');
   return validatePath('source', source);
 }
 
