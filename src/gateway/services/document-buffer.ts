@@ -1,6 +1,6 @@
 import { sourceMaxBytes } from '../../machines/services/state.ts';
 
-const endMarker = /(?:^|\n)\.\.\.\r?\n/;
+const endMarker = /\n\.\.\.\r?\n/;
 const endMarkerMaxBytes = 6;
 /** Chunks are merged above this count, to bound the memory overhead of many tiny buffers. */
 const chunksMax = 1000;
@@ -8,7 +8,8 @@ const chunksMax = 1000;
 /** Buffers a YAML document up to its end marker, a line containing `...`. */
 export class DocumentBuffer {
   #chunks: Buffer[] = [];
-  #tail = '';
+  /** The latest chunk and the bytes just before it. The document starts at a line start. */
+  #tail = '\n';
   bytes = 0;
 
   add(chunk: Buffer): void {
@@ -21,8 +22,8 @@ export class DocumentBuffer {
   /** The document, without the end marker and anything after it. */
   get text(): Buffer {
     const text = Buffer.concat(this.#chunks);
-    const end = this.hasEnded ? endMarker.exec(text.toString('latin1')) : null;
-    return end === null ? text : text.subarray(0, end.index);
+    const end = this.hasEnded ? endMarker.exec(`\n${text.toString('latin1')}`) : null;
+    return end === null ? text : text.subarray(0, Math.max(0, end.index - 1));
   }
 
   get hasEnded(): boolean {
