@@ -145,6 +145,9 @@ test.serial(
     const replaceWithVoter = await send('POST', `/v1/members/${leader}/replace`, { with: other });
     t.is(replaceWithVoter.status, 409);
     t.regex(replaceWithVoter.detail, new RegExp(`${other} is already a voting member`));
+    await t.throwsAsync(cli(cluster, 'member', 'replace', leader, '--with', other), {
+      message: new RegExp(`${other} is already a voting member`),
+    });
     t.is((await send('PUT', '/v1/members/n9', { address: 'nowhere' })).status, 422);
     t.is((await send('PUT', '/v1/members/n9', { port: 1 })).status, 422);
     t.is((await send('PUT', '/v1/members/..%2Fetc', { address: 'localhost:1' })).status, 400);

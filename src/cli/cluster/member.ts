@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import { setTimeout as wait } from 'node:timers/promises';
 import { type ClusterView, fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
+import { canReplace } from '../../client/write/change-members.ts';
 import { encodeAddress, findAddressError } from '../../common/addresses.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { serverName, serverNameRule } from '../../common/server-name.ts';
@@ -77,6 +78,12 @@ export async function replaceMember(
   await change(options, async client => {
     const member = await client.member(name, timeoutMs);
     if (replacement !== undefined) {
+      if (!canReplace(await client.currentConfig(timeoutMs), member, replacement)) {
+        throw new StartupError(
+          `${replacement} is already a voting member and cannot replace ${name}; name a new ` +
+            `server, or use "gossip-raft member remove ${name}"`,
+        );
+      }
       const file = loadConfiguration(resolve(options.config));
       return [buildPutChange(file, replacement, address), { type: 'remove', id: member.id }];
     }

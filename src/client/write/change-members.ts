@@ -1,4 +1,5 @@
 import type { MemberChange } from '../../common/types.ts';
+import type { Config, Member } from '../../consensus/state/types.ts';
 import type { ForwardedToken } from '../../transport/wire/access.ts';
 import type { ServerCalls } from '../connection/server-calls.ts';
 
@@ -18,3 +19,10 @@ export async function changeMembers(
     { isChange: true },
   );
 }
+
+/**
+ * Whether a server can take the place of `member`. An existing voter cannot, because the cluster
+ * would only shrink. On a retry, `member` is already leaving and its replacement may be a voter.
+ */
+export const canReplace = ({ members }: Config, member: Member, replacement: string): boolean =>
+  member.isLeaving || !members.some(({ id, isVoter }) => id === replacement && isVoter);

@@ -2,6 +2,7 @@ import { z } from 'zod';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
+import { canReplace } from '../../client/write/change-members.ts';
 import { encodeAddress, findAddressError } from '../../common/addresses.ts';
 import { serverName, serverNameRule } from '../../common/server-name.ts';
 import type { DirectoryId, MemberChange, NodeId } from '../../common/types.ts';
@@ -94,15 +95,14 @@ export const memberRoutes: readonly Route[] = [
  */
 async function planServerReplacement(
   context: GatewayContext,
-  { id, isLeaving }: Member,
+  member: Member,
   other: { readonly id: NodeId; readonly address: string | undefined },
   deadlineMs: number,
 ): Promise<readonly MemberChange[]> {
+  const { id } = member;
   const put = toPutChange(context, id, other.id, other.address);
-  const { members } = await context.client.currentConfig(deadlineMs);
-  const isVoter = members.some(member => member.id === other.id && member.isVoter);
-  // On a retry, the member is already leaving and its replacement may have become a voter.
-  if (!isVoter || isLeaving) return [put, { type: 'remove', id }];
+  const config = await context.client.currentConfig(deadlineMs);
+  if (canReplace(config, member, other.id)) return [put, { type: 'remove', id }];
   const detail = `${other.id} is already a voting member and cannot replace ${id}`;
   const hint = `Specify a new server, or remove ${id} with DELETE /v1/members/${id}.`;
   throw new RequestProblem('alreadyMember', detail, hint);
