@@ -118,7 +118,7 @@ export class ClusterClient {
   /** Resolves if the caller has the permission, and rejects with a ClusterError otherwise. */
   async authorize(permission: PermissionName, timeoutMs: number): Promise<void> {
     this.#checks?.authorize(permission, timeoutMs);
-    await this.#link.calls.callAny(timeoutMs, (connection, attemptMs) =>
+    await this.#link.calls.callAny(capTimeout(timeoutMs), (connection, attemptMs) =>
       connection.authorize(permission, attemptMs, this.#token),
     );
   }
@@ -249,7 +249,7 @@ export class ClusterClient {
       previousLeader = connection.id;
       return connection.transferLeadership(to, attemptMs, this.#token);
     };
-    await this.#link.calls.callLeader(timeoutMs, transfer, { isChange: true });
+    await this.#link.calls.callLeader(capTimeout(timeoutMs), transfer, { isChange: true });
     while (Date.now() < deadline) {
       const leader = this.leader ?? previousLeader;
       if (leader !== previousLeader) return leader;
@@ -276,7 +276,7 @@ export class ClusterClient {
   /** Adds, moves, removes or replaces members. Resolves once a majority has the change. */
   async changeMembers(changes: readonly MemberChange[], timeoutMs: number): Promise<void> {
     this.#checks?.changeMembers(changes, timeoutMs);
-    return await changeMembers(this.#link.calls, changes, timeoutMs, this.#token);
+    return await changeMembers(this.#link.calls, changes, capTimeout(timeoutMs), this.#token);
   }
 
   /** Returns the newest membership configuration that any server knows. */
@@ -327,7 +327,7 @@ export class ClusterClient {
   ): Promise<ServerDescription> {
     this.#checks?.describe(server, timeoutMs, options);
     const { description } = await this.#link.calls.callServer(server, connection =>
-      connection.describe(timeoutMs, options, this.#token),
+      connection.describe(capTimeout(timeoutMs), options, this.#token),
     );
     if (description === undefined || description === null) throw unreachableError(server);
     try {

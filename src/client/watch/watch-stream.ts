@@ -59,6 +59,7 @@ export class GrpcWatchStream<Name extends WatchName> {
   #serverIndex: number;
   #stream: ClientReadableStream<WatchReply> | undefined;
   #timer: NodeJS.Timeout | undefined;
+  #isIdentified = false;
   #isClosed = false;
   #isPaused = false;
   /** Number of consecutive servers that turned out to belong to another cluster. */
@@ -68,7 +69,14 @@ export class GrpcWatchStream<Name extends WatchName> {
     this.#options = options;
     this.#deliveredRevision = options.after;
     this.#serverIndex = Math.floor(Math.random() * options.directory.connections.length);
-    this.#open();
+    // Without the cluster ID, a server of another cluster with the same name could serve the watch.
+    options.directory.identify().then(
+      () => {
+        this.#isIdentified = true;
+        this.#open();
+      },
+      () => this.close(),
+    );
   }
 
   close(): void {
@@ -97,6 +105,7 @@ export class GrpcWatchStream<Name extends WatchName> {
   }
 
   #open(): void {
+    if (!this.#isIdentified) return;
     const { directory, machine, filter, token } = this.#options;
     const { connections } = directory;
     const connection = connections[this.#serverIndex % connections.length];
