@@ -21,6 +21,10 @@ export const accessMutants: readonly Mutant[] = [
     ),
   ),
   accessMutant(
+    'RPC access: a system suspend does not count as time without a leader',
+    inFile('host/auth/state-freshness.ts', ' && this.#currentAtWallMs >= oldestWallMs', ''),
+  ),
+  accessMutant(
     'RPC access: streams are not rechecked when rights change',
     inFile('server/access/access-control.ts', 'revision !== this.#checkedRevision', 'false'),
   ),

@@ -2,6 +2,9 @@ import type { HostContext } from '../core/host-context.ts';
 
 type Context = Pick<HostContext, 'host' | 'applyLoop' | 'timers'>;
 
+/** A commit index, and when it was current on the monotonic clock and on the wall clock. */
+type Target = { readonly index: number; readonly atMs: number; readonly atWallMs: number };
+
 type Waiter = { readonly sinceMs: number; readonly done: (isCurrent: boolean) => void };
 
 /**
@@ -26,7 +29,9 @@ export class StateFreshness {
    * A commit index to catch up to, and the time at which it was current. It stays fixed until it is
    * applied, because under load the newest commit index is always ahead.
    */
-  #target: { readonly atMs: number; readonly index: number } | undefined;
+  #target: Target | undefined;
+  /** `#currentAtMs` on the wall clock. */
+  #currentAtWallMs = Number.NEGATIVE_INFINITY;
   #isPolling = false;
 
   /** `whenCurrent` also waits until `isReady` returns true. */
@@ -39,6 +44,17 @@ export class StateFreshness {
   isCurrentAt(atMs: number): boolean {
     if (this.#currentAtMs < atMs) this.update();
     return this.#currentAtMs >= atMs;
+  }
+
+  /**
+   * Whether the state was up to date within the last `maxAgeMs`. Both clocks must agree, because the
+   * monotonic clock can pause during a system suspend.
+   */
+  isFresherThan(maxAgeMs: number): boolean {
+    const { host } = this.#context;
+    const oldestWallMs = host.wallNow() - maxAgeMs;
+    if (this.#currentAtWallMs < oldestWallMs) this.update();
+    return this.isCurrentAt(host.now() - maxAgeMs) && this.#currentAtWallMs >= oldestWallMs;
   }
 
   update(): void {
@@ -81,16 +97,22 @@ export class StateFreshness {
   #checkTarget(): void {
     const target = this.#target;
     if (target === undefined || target.index > this.#context.applyLoop.state.appliedIndex) return;
-    this.#currentAtMs = Math.max(this.#currentAtMs, target.atMs);
+    if (target.atMs > this.#currentAtMs) {
+      this.#currentAtMs = target.atMs;
+      this.#currentAtWallMs = target.atWallMs;
+    }
     this.#target = undefined;
   }
 
-  #readCommitted() {
+  #readCommitted(): Target | undefined {
     const { host } = this.#context;
     const atMs = host.now();
+    const atWallMs = host.wallNow();
     const leaseRead = host.checkClock() ? host.view().beginLeaseRead(atMs) : undefined;
-    if (leaseRead !== undefined) return { atMs, index: leaseRead.index };
+    if (leaseRead !== undefined) return { index: leaseRead.index, atMs, atWallMs };
     const { horizon } = host.view();
-    return horizon && { atMs: horizon.asOf, index: horizon.upTo.index };
+    if (horizon === undefined) return undefined;
+    const { asOf, upTo } = horizon;
+    return { index: upTo.index, atMs: asOf, atWallMs: atWallMs - (atMs - asOf) };
   }
 }

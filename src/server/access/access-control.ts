@@ -167,9 +167,7 @@ export class AccessControl {
   }
 
   get #isIsolated(): boolean {
-    return (
-      this.#isRequired && !this.#freshness.isCurrentAt(this.#context.host.now() - isolationMaxMs)
-    );
+    return this.#isRequired && !this.#freshness.isFresherThan(isolationMaxMs);
   }
 
   #mayBeOutdated({ code, isUnknownToken }: Denial, principal: Principal | undefined): boolean {

@@ -18,9 +18,15 @@ function createFollower() {
   const view = { leader: 'n1', beginLeaseRead: () => undefined, horizon: undefined as unknown };
   const timers: (() => void)[] = [];
   let nowMs = 0;
+  let suspendedMs = 0;
   const access = new AccessControl({
     applyLoop: log,
-    host: { view: () => view, now: () => nowMs, wallNow: () => nowMs, checkClock: () => true },
+    host: {
+      view: () => view,
+      now: () => nowMs,
+      wallNow: () => nowMs + suspendedMs,
+      checkClock: () => true,
+    },
     requests: { onAdvance: (run: () => void) => applyEvents.on('entry', run) },
     timers: { after: (_: number, run: () => void) => void timers.push(run) },
     credentials: { current: { mode: 'require' }, onChange: () => undefined },
@@ -35,6 +41,10 @@ function createFollower() {
     record: (refusal?: { reason?: unknown }) => reasons.push(refusal?.reason),
     hearLeader: (index = log.state.appliedIndex) => {
       view.horizon = { asOf: nowMs, upTo: { index } };
+    },
+    suspend: (ms: number) => {
+      suspendedMs += ms;
+      view.horizon = undefined;
     },
     advance: (ms: number) => {
       nowMs += ms;
@@ -64,6 +74,19 @@ export const accessControlCases: readonly Case[] = [
       assert.deepEqual(reasons, ['REFUSAL_UNVERIFIED']);
       assert.equal(access.check(caller('user'), status), undefined);
       assert.equal(access.check(caller('admin'), data), undefined);
+      hearLeader();
+      assert.equal(access.check(caller('user'), data), undefined);
+    },
+  },
+  {
+    title: 'a system suspend counts towards the 60 s after which a server stops serving data',
+    run: () => {
+      const { access, hearLeader, advance, suspend } = createFollower();
+      hearLeader();
+      assert.equal(access.check(caller('user'), data), undefined);
+      suspend(60_001);
+      assert.equal(access.check(caller('user'), data)?.reason, 'REFUSAL_UNVERIFIED');
+      advance(1);
       hearLeader();
       assert.equal(access.check(caller('user'), data), undefined);
     },
