@@ -55,7 +55,11 @@ async function fill(cluster: TestCluster): Promise<void> {
   const transact = (key: string): Promise<unknown> =>
     cluster.send('POST', '/v1/txn', `{"compare":[{"key":"${key}","exists":true}],${branches}}`);
   await transact('name1');
-  await transact('nobody');
+  await transact('missing');
+  // The replay has no locks, but must not run a write that its fencing token condition prevented.
+  const fenced = '{"compare":[{"lock":"l","token":7}],"then":[{"op":"put","key":"k","value":"v"}]}';
+  const { body } = await cluster.send('POST', '/v1/txn', fenced);
+  if (JSON.parse(body).succeeded !== false) throw new Error(body);
 }
 
 test('restore --from-text rebuilds keys and journal entries from the text copy of the Raft log after the data directory is lost', async t => {

@@ -1,6 +1,7 @@
 import { quoteToken } from '../../common/tokenize.ts';
 import { isAuthOperation } from '../auth/state.ts';
 import type { Command } from './command.ts';
+import type { Result } from './result.ts';
 import { formatOperation, type Transaction } from './transaction.ts';
 
 /*
@@ -8,8 +9,14 @@ import { formatOperation, type Transaction } from './transaction.ts';
  * omitted, because they do not affect the stored data.
  */
 
-/** Formats a command as one line, or as one line per transaction in the entry. */
-export function formatCommand(command: Command): readonly string[] {
+/**
+ * Formats a command as one line, or as one line per transaction in the entry. With the `results` of
+ * the transactions, a line records that its conditions failed, which a replay cannot find out.
+ */
+export function formatCommand(
+  command: Command,
+  results: readonly Result[] = [],
+): readonly string[] {
   switch (command.type) {
     case 'openSession':
       return ['SESSION'];
@@ -20,11 +27,13 @@ export function formatCommand(command: Command): readonly string[] {
     case 'setQuota':
       return [`QUOTA ${command.quotaBytes}`];
     case 'transact':
-      return command.items.map(({ transaction }) => formatTransaction(transaction));
+      return command.items.map(({ transaction }, offset) =>
+        formatTransaction(transaction, results[offset]),
+      );
   }
 }
 
-export function formatTransaction(transaction: Transaction): string {
+export function formatTransaction(transaction: Transaction, result?: Result): string {
   const { compare, success, failure } = transaction;
   // The JSON form would include token hashes and invitations.
   if (success.some(isAuthOperation) || failure.some(isAuthOperation)) {
@@ -32,10 +41,15 @@ export function formatTransaction(transaction: Transaction): string {
   }
   const [operation] = success;
   const isPlain = compare.length === 0 && success.length === 1 && operation !== undefined;
-  return isPlain
-    ? formatOperation(operation)
-    : `TXN ${quoteToken(stringifyTransaction(transaction))}`;
+  if (isPlain) return formatOperation(operation);
+  const logged = tookFailureBranch(result) ? { ...transaction, succeeded: false } : transaction;
+  return `TXN ${quoteToken(stringifyTransaction(logged))}`;
 }
+
+const tookFailureBranch = (result: Result | undefined): boolean =>
+  result?.type === 'remembered'
+    ? tookFailureBranch(result.result)
+    : result?.type === 'done' && !result.succeeded;
 
 /** Serializes a transaction as JSON, with binary data in base64. */
 const stringifyTransaction = (transaction: Transaction): string =>

@@ -185,7 +185,10 @@ const remove = (start: ByteString, end: ByteString): Operation => ({
 function parseTxnArgument(text: string | undefined): Transaction {
   try {
     const parts = parseTransactionJson(text ?? '');
-    return convertLegacyTransaction(parts as LegacyTransaction) ?? (parts as Transaction);
+    const logged = parts as Transaction & { readonly succeeded?: boolean };
+    // The failed condition may concern a lock, lease or job, and would be stripped before replay.
+    if (logged.succeeded === false) return { compare: [], success: logged.failure, failure: [] };
+    return convertLegacyTransaction(parts as LegacyTransaction) ?? logged;
   } catch {
     throw new UnreadableLine('TXN must be followed by a transaction in JSON');
   }

@@ -3,11 +3,15 @@ import { decodeCommand } from '../../machines/runtime/command.ts';
 import { formatCommand } from '../../machines/runtime/command-text.ts';
 import { isLegacyCommand } from '../../machines/runtime/legacy/old-command.ts';
 import { formatLegacyCommand } from '../../machines/runtime/legacy/old-text.ts';
+import type { Result } from '../../machines/runtime/result.ts';
 
 /** Formats a log entry as text, with one line for each request batched in it. */
-export function formatEntry({ kind, payload }: Pick<Entry, 'kind' | 'payload'>): readonly string[] {
+export function formatEntry(
+  { kind, payload }: Pick<Entry, 'kind' | 'payload'>,
+  results?: readonly Result[],
+): readonly string[] {
   if (kind === 'noop') return ['NO-OP'];
   return isLegacyCommand(payload)
     ? [formatLegacyCommand(payload)]
-    : formatCommand(decodeCommand(payload));
+    : formatCommand(decodeCommand(payload), results);
 }

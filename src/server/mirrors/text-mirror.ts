@@ -120,7 +120,8 @@ export class TextMirror {
     this.#defer(() => {
       const { term, index } = entry;
       this.#last = { index, term };
-      for (const [offset, text] of formatEntry(entry).entries()) {
+      const results = items.map(({ result }) => result);
+      for (const [offset, text] of formatEntry(entry, results).entries()) {
         const mark = offset === 0 ? '' : `${sameEntryMark} `;
         this.#logLines.push(`${mark}${noEffectPrefix(items[offset])}${text} ${term}`);
         this.#dumpEvent({ type: 'entryApplied', operation: truncateOperation(text), isLeader });
