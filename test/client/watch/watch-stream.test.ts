@@ -1,4 +1,5 @@
 import test from 'ava';
+import { encodeUtf8 } from '../../../src/common/codec/byte-string.ts';
 import { connectToFakeServers } from '../../fixtures/fake-servers.ts';
 import { until } from '../../fixtures/until.ts';
 
@@ -15,7 +16,13 @@ test('a watch on a new client is opened only after the client has looked up the 
       Watch: () => void calls.push('watch'),
     },
   ]);
-  const filter = { start: 'a', end: 'b', puts: true, deletes: true, withPrevious: false };
+  const filter = {
+    start: encodeUtf8('a'),
+    end: encodeUtf8('b'),
+    puts: true,
+    deletes: true,
+    withPrevious: false,
+  };
   client.watch({ machine: 'keys', filter, after: 0, onChanges: () => undefined, onEnd: t.log });
   await until('the watch to open', () => calls.includes('watch'));
   t.is(calls[0], 'described');
