@@ -1,5 +1,6 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { ClusterError, isAccessError } from '../common/errors/cluster-error.ts';
+import { assertSecrets } from '../common/errors/invalid-argument.ts';
 import { type MemberChange, type NodeId, timerMaxMs } from '../common/types.ts';
 import { findMember } from '../consensus/state/quorum.ts';
 import type { Config, Member } from '../consensus/state/types.ts';
@@ -10,7 +11,7 @@ import type { CredentialStore } from '../security/credential-store.ts';
 import type { Door } from '../transport/generated/gossipraft/Door.ts';
 import type { ForwardedToken, PermissionName } from '../transport/wire/access.ts';
 import { getMalformedReason } from '../transport/wire/validate.ts';
-import { assertSecrets, clientChecks } from './arguments/client-arguments.ts';
+import { clientChecks } from './arguments/client-arguments.ts';
 import { type ClusterClientOptions, type ClusterLink, ClusterLinks } from './cluster-links.ts';
 import { unreachableError } from './connection/server-calls.ts';
 import type { ServerAddress, ServerConnection } from './connection/server-connection.ts';

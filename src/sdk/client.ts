@@ -13,10 +13,10 @@
  */
 
 import { resolve } from 'node:path';
-import { assertSecrets } from '../client/arguments/client-arguments.ts';
 import type { ClusterClient } from '../client/cluster-client.ts';
 import { createCheckedClient } from '../client/create-client.ts';
 import { assertArgument, optionsSchema, stringSchema } from '../common/errors/arguments.ts';
+import { assertSecrets } from '../common/errors/invalid-argument.ts';
 import { StartupError } from '../common/errors/startup-error.ts';
 import { loadClientConfiguration } from '../config/load-configuration.ts';
 

@@ -2,10 +2,10 @@ import { z } from 'zod';
 import {
   assertArgument,
   functionSchema,
-  InvalidArgumentError,
   optionsSchema,
   stringSchema,
 } from '../../common/errors/arguments.ts';
+import { assertSecrets } from '../../common/errors/invalid-argument.ts';
 import { idempotencyCodec } from '../../machines/runtime/command.ts';
 import { filterCodec, queryCodec, queryNames, watchNames } from '../../machines/runtime/query.ts';
 import { transactionCodec } from '../../machines/runtime/transaction.ts';
@@ -39,20 +39,6 @@ export function createArgumentCheck(call: string, parameters: Readonly<Record<st
       assertArgument(call, name, schema, values[index]);
     }
   };
-}
-
-/**
- * Validates the `token` and `ca` options. It uses no schema, because a schema's error message would
- * quote the secret.
- */
-export function assertSecrets(call: string, name: string, options: unknown): void {
-  if (typeof options !== 'object')
-    throw new InvalidArgumentError(`${call}: ${name}: expected an object`);
-  for (const [key, value] of Object.entries(options ?? {})) {
-    if ((key === 'token' || key === 'ca') && value !== undefined && typeof value !== 'string') {
-      throw new InvalidArgumentError(`${call}: ${name}.${key}: expected a string`);
-    }
-  }
 }
 
 const checkOptions = createArgumentCheck('new ClusterClient', {

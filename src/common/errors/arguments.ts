@@ -1,14 +1,9 @@
 import { z } from 'zod';
 import { timerMaxMs } from '../types.ts';
-import { nearestName } from './did-you-mean.ts';
-import { describeValue, validateValue } from './validation-message.ts';
+import { describeValue, InvalidArgumentError, suggestName } from './invalid-argument.ts';
+import { validateValue } from './validation-message.ts';
 
-/** An SDK call received an invalid argument or option. The call had no effect. */
-export class InvalidArgumentError extends TypeError {
-  override readonly name = 'InvalidArgumentError';
-  readonly code = 'invalidArgument';
-  readonly outcome = 'rejected';
-}
+export { InvalidArgumentError, suggestName };
 
 /** Throws an InvalidArgumentError unless `value`, the argument `name` of `call`, fits `schema`. */
 export function assertArgument(
@@ -41,20 +36,6 @@ export function optionsSchema<Fields extends z.ZodRawShape>(
       return `unknown option ${describeValue(name)}; ${hint}`;
     },
   });
-}
-
-/**
- * Returns a hint for an unknown name: the closest valid name (`ttlMs` for `ttl`), or the list of
- * valid names if none is close.
- */
-export function suggestName(name: string, knownNames: readonly string[]): string {
-  const normalized = name.toLowerCase().replaceAll(/[_-]/g, '');
-  const suggestion =
-    nearestName(name, knownNames) ??
-    knownNames.find(other => other.endsWith(`.${name}`)) ??
-    knownNames.find(other => normalized.length > 2 && other.toLowerCase().includes(normalized));
-  if (suggestion !== undefined) return `did you mean "${suggestion}"?`;
-  return knownNames.length === 0 ? 'expected none' : `expected one of ${knownNames.join(', ')}`;
 }
 
 export const stringSchema = z.string({ error: 'expected a string' });

@@ -1,10 +1,10 @@
 import { z } from 'zod';
 import { didYouMean } from './did-you-mean.ts';
+import { describeValue } from './invalid-argument.ts';
+
+export { describeValue };
 
 /* Converts zod validation issues into one-line error messages. */
-
-/** Longer values are truncated in messages. */
-const displayMaxLength = 60;
 
 type RawIssue = Parameters<z.core.$ZodErrorMap>[0];
 type Path = readonly PropertyKey[];
@@ -59,18 +59,6 @@ function findValueAt(value: unknown, path: Path): { readonly path: Path; readonl
     currentValue = (currentValue as Record<PropertyKey, unknown>)[name];
   }
   return { path, found: currentValue };
-}
-
-/** A short description of any value, for error messages. */
-export function describeValue(value: unknown): string {
-  if (value === undefined) return 'missing';
-  if (value === '') return 'empty';
-  if (Array.isArray(value)) return 'an array';
-  if (typeof value === 'object' && value !== null) return 'an object';
-  if (typeof value === 'function') return 'a function';
-  if (typeof value === 'bigint') return 'a BigInt';
-  const text = typeof value === 'string' ? JSON.stringify(value) : String(value);
-  return text.length <= displayMaxLength ? text : `${text.slice(0, displayMaxLength)}…`;
 }
 
 /** Describes the expected value in terms that need no knowledge of zod. */

@@ -5,7 +5,7 @@ import type { SettleRequest } from '../../api/jobs/settle-request.ts';
 import type { ClusterClientOptions } from '../../client/cluster-client.ts';
 import type { AdminAction } from '../../machines/jobs/admin-operations.ts';
 import type { JobState } from '../../machines/jobs/job.ts';
-import type { AccessOptions } from './access-options.ts';
+import type { AccessOptions } from '../http/access-options.ts';
 
 export type AddedJob = ReturnType<typeof toAddedJobs>[number];
 export type QueueBody = ReturnType<typeof toQueueBody>;

@@ -8,7 +8,10 @@ import type { SettleRequest } from '../../api/jobs/settle-request.ts';
 import { parseGatewayUrl } from '../../common/addresses.ts';
 import { ClusterError, type ClusterErrorCode } from '../../common/errors/cluster-error.ts';
 import type { AdminAction } from '../../machines/jobs/admin-operations.ts';
-import type { AccessOptions } from './access-options.ts';
+import type { AccessOptions } from '../http/access-options.ts';
+import { createGatewayFetch, type GatewayFetch } from '../http/gateway-fetch.ts';
+import { toError } from '../http/http-error.ts';
+import { exchange } from '../http/http-exchange.ts';
 import {
   type AddedJob,
   type BackendAddress,
@@ -23,10 +26,7 @@ import {
   type QueueBody,
   type SettleResult,
 } from './backend.ts';
-import { createGatewayFetch, type GatewayFetch } from './gateway-fetch.ts';
-import { toError } from './http-error.ts';
 import { HttpEvents } from './http-events.ts';
-import { exchange } from './http-exchange.ts';
 
 const retryMs = 200;
 /**

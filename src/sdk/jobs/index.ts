@@ -19,7 +19,7 @@ export type { JobBody } from '../../api/jobs/job-body.ts';
 export { InvalidArgumentError } from '../../common/errors/arguments.ts';
 export { ClusterError } from '../../common/errors/cluster-error.ts';
 export { connect } from '../client.ts';
-export type { AccessOptions } from './access-options.ts';
+export type { AccessOptions } from '../http/access-options.ts';
 export type {
   AddedJob,
   QueueBody,

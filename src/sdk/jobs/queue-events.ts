@@ -3,7 +3,7 @@ import { queueName } from '../../api/jobs/job-fields.ts';
 import { assertArgument } from '../../common/errors/arguments.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import type { JobState } from '../../machines/jobs/job.ts';
-import { type AccessOptions, resolveAccess } from './access-options.ts';
+import { type AccessOptions, resolveAccess } from '../http/access-options.ts';
 import { clusterSchema, queueEventsOptionsSchema } from './argument-schemas.ts';
 import type { QueueEvent } from './backend.ts';
 import { type Cluster, createBackend } from './create-backend.ts';

@@ -4,7 +4,7 @@ import type { JobInput } from '../../api/jobs/new-jobs.ts';
 import type { QueueSettingsInput } from '../../api/jobs/queue-settings.ts';
 import { assertArgument } from '../../common/errors/arguments.ts';
 import { isTerminal, type JobState } from '../../machines/jobs/job.ts';
-import { type AccessOptions, resolveAccess } from './access-options.ts';
+import { type AccessOptions, resolveAccess } from '../http/access-options.ts';
 import {
   assertJobId,
   assertQueueSettings,

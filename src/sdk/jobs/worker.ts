@@ -6,7 +6,7 @@ import { assertArgument, functionSchema } from '../../common/errors/arguments.ts
 import { ClusterError, clusterErrors } from '../../common/errors/cluster-error.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/worker-operations.ts';
-import { type AccessOptions, resolveAccess } from './access-options.ts';
+import { type AccessOptions, resolveAccess } from '../http/access-options.ts';
 import {
   closeOptionsSchema,
   clusterSchema,

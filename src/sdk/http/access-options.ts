@@ -1,5 +1,4 @@
-import { assertSecrets } from '../../client/arguments/client-arguments.ts';
-import { InvalidArgumentError } from '../../common/errors/arguments.ts';
+import { assertSecrets, InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
 import { parseCertificates } from '../../security/certificates.ts';
 import { parseToken } from '../../security/token.ts';
 

@@ -1,5 +1,5 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import type { GatewayFetch } from './gateway-fetch.ts';
+import type { GatewayFetch } from '../http/gateway-fetch.ts';
 
 export type HttpAttempt = {
   readonly method: string;

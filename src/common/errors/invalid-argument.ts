@@ -1,0 +1,53 @@
+import { nearestName } from './did-you-mean.ts';
+
+/* The parts of argument validation that need no zod, which takes 100 ms to import. */
+
+/** Longer values are truncated in messages. */
+const displayMaxLength = 60;
+
+/** An SDK call received an invalid argument or option. The call had no effect. */
+export class InvalidArgumentError extends TypeError {
+  override readonly name = 'InvalidArgumentError';
+  readonly code = 'invalidArgument';
+  readonly outcome = 'rejected';
+}
+
+/**
+ * Returns a hint for an unknown name: the closest valid name (`ttlMs` for `ttl`), or the list of
+ * valid names if none is close.
+ */
+export function suggestName(name: string, knownNames: readonly string[]): string {
+  const normalized = name.toLowerCase().replaceAll(/[_-]/g, '');
+  const suggestion =
+    nearestName(name, knownNames) ??
+    knownNames.find(other => other.endsWith(`.${name}`)) ??
+    knownNames.find(other => normalized.length > 2 && other.toLowerCase().includes(normalized));
+  if (suggestion !== undefined) return `did you mean "${suggestion}"?`;
+  return knownNames.length === 0 ? 'expected none' : `expected one of ${knownNames.join(', ')}`;
+}
+
+/** A short description of any value, for error messages. */
+export function describeValue(value: unknown): string {
+  if (value === undefined) return 'missing';
+  if (value === '') return 'empty';
+  if (Array.isArray(value)) return 'an array';
+  if (typeof value === 'object' && value !== null) return 'an object';
+  if (typeof value === 'function') return 'a function';
+  if (typeof value === 'bigint') return 'a BigInt';
+  const text = typeof value === 'string' ? JSON.stringify(value) : String(value);
+  return text.length <= displayMaxLength ? text : `${text.slice(0, displayMaxLength)}…`;
+}
+
+/**
+ * Validates the `token` and `ca` options. It uses no schema, because a schema's error message would
+ * quote the secret.
+ */
+export function assertSecrets(call: string, name: string, options: unknown): void {
+  if (typeof options !== 'object')
+    throw new InvalidArgumentError(`${call}: ${name}: expected an object`);
+  for (const [key, value] of Object.entries(options ?? {})) {
+    if ((key === 'token' || key === 'ca') && value !== undefined && typeof value !== 'string') {
+      throw new InvalidArgumentError(`${call}: ${name}.${key}: expected a string`);
+    }
+  }
+}

@@ -1,0 +1,57 @@
+import { createParser, type EventSourceMessage } from 'eventsource-parser';
+import { ClusterError } from '../../common/errors/cluster-error.ts';
+import type { GatewayFetch } from './gateway-fetch.ts';
+import { toError } from './http-error.ts';
+
+/** The gateway sends a keep-alive comment every 10 s. */
+const defaultIdleTimeoutMs = 25_000;
+
+export type EventStreamOptions = {
+  readonly send: GatewayFetch;
+  readonly signal: AbortSignal;
+  /** The stream resumes after this event. */
+  readonly lastEventId?: string | undefined;
+  /** The connection fails after this many milliseconds without data. Defaults to 25,000. */
+  readonly idleTimeoutMs?: number | undefined;
+};
+
+/**
+ * Reads the server-sent events of one connection. It reads from the socket only when the caller
+ * asks for an event, so a slow caller slows the gateway down instead of filling memory. Throws
+ * `serverUnreachable` if the gateway falls silent.
+ */
+export async function* readEventStream(
+  url: string,
+  { send, signal, lastEventId, idleTimeoutMs = defaultIdleTimeoutMs }: EventStreamOptions,
+): AsyncGenerator<EventSourceMessage, void> {
+  const connection = new AbortController();
+  const disconnect = (): void => connection.abort();
+  const startIdleTimer = (): NodeJS.Timeout =>
+    setTimeout(() => {
+      const message = `${url} sent nothing for ${idleTimeoutMs} ms`;
+      connection.abort(new ClusterError('serverUnreachable', message));
+    }, idleTimeoutMs);
+  signal.throwIfAborted();
+  signal.addEventListener('abort', disconnect);
+  let idleTimer = startIdleTimer();
+  try {
+    const headers = lastEventId === undefined ? {} : { 'last-event-id': lastEventId };
+    const response = await send(url, { headers, signal: connection.signal });
+    if (!response.ok || response.body === null)
+      throw toError(response.status, await response.text());
+    const events: EventSourceMessage[] = [];
+    const parser = createParser({ onEvent: event => events.push(event) });
+    const decoder = new TextDecoder();
+    for await (const chunk of response.body) {
+      // Time that the caller spends on an event is not silence of the gateway.
+      clearTimeout(idleTimer);
+      parser.feed(decoder.decode(chunk, { stream: true }));
+      yield* events.splice(0);
+      idleTimer = startIdleTimer();
+    }
+  } finally {
+    clearTimeout(idleTimer);
+    signal.removeEventListener('abort', disconnect);
+    disconnect();
+  }
+}
