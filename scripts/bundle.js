@@ -12,6 +12,19 @@ const threads = [
   'simulation/seed-worker',
 ];
 
+/**
+ * Replaces the SDK's lazy `require()` with an import. The CLI needs gRPC anyway, and esbuild would
+ * wrap each module that the `require()` reaches, the state machines included, in an initializer.
+ */
+const importGrpc = {
+  name: 'import-grpc',
+  setup({ onLoad }) {
+    onLoad({ filter: /sdk[\\/]load-grpc\.ts$/ }, () => ({
+      contents: "import * as grpc from './grpc.ts'; export const loadGrpc = () => grpc;",
+    }));
+  },
+};
+
 const { metafile } = await build({
   entryPoints: ['cli/main', ...threads].map(name => `src/${name}.ts`),
   entryNames: '[name]',
@@ -19,6 +32,7 @@ const { metafile } = await build({
   bundle: true,
   splitting: true,
   packages: 'external',
+  plugins: [importGrpc],
   platform: 'node',
   target: 'node20',
   format: 'esm',

@@ -51,7 +51,7 @@ test.serial(
     const installed = new InstalledPackage(t);
     const { folder } = installed;
     const allowedFiles =
-      /^(package\.json|README\.md|LICENSE|proto\/\w+\.proto|dist\/[\w-]+\.js|dist\/src\/.+\.(js|d\.ts))$/;
+      /^(package\.json|README\.md|LICENSE|proto\/\w+\.proto|dist\/[\w-]+\.js|dist\/src\/.+\.(c?js|d\.ts))$/;
     t.deepEqual(
       installed.files.filter(path => !allowedFiles.test(path)),
       [],

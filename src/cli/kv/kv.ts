@@ -1,9 +1,10 @@
 import { resolve } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { createCheckedClient } from '../../client/create-client.ts';
-import { KeyValueError, TextKeys } from '../../client/kv/text-keys.ts';
+import { TextKeys } from '../../client/kv/text-keys.ts';
 import { InvalidArgumentError } from '../../common/errors/arguments.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
+import { KeyValueError } from '../../common/errors/key-value-error.ts';
 import { escapeMultiline } from '../../common/events/control-characters.ts';
 import { TokenizeError, tokenize } from '../../common/tokenize.ts';
 import { loadConfiguration } from '../../config/load-configuration.ts';

@@ -4,6 +4,7 @@ import {
   endOfPrefix,
   toBuffer,
 } from '../../common/codec/byte-string.ts';
+import { KeyValueError } from '../../common/errors/key-value-error.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
 import { type KeyRangeQuery, keyRange } from '../../machines/kv/key-range.ts';
 import { endOfStoredKey, isLongMigratedKey } from '../../machines/kv/migrated-key.ts';
@@ -11,11 +12,6 @@ import type { Operation, OperationResult, QueryResult } from '../../machines/run
 import { singleOperation } from '../../machines/runtime/transaction.ts';
 import { keyChecks } from '../arguments/key-arguments.ts';
 import type { ClusterClient } from '../cluster-client.ts';
-
-/** The operation is not valid for this key, value, lease or revision. Nothing was changed. */
-export class KeyValueError extends Error {
-  override readonly name = 'UnfitKey';
-}
 
 type Page = QueryResult<'keys.range'>;
 const pageLimit = 10_000;

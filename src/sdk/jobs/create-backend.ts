@@ -1,6 +1,6 @@
-import { ClusterClient, uncheckedClient } from '../../client/cluster-client.ts';
+import type { ClusterClient } from '../../client/cluster-client.ts';
+import { loadGrpc } from '../load-grpc.ts';
 import type { BackendAddress, BackendOptions, JobBackend } from './backend.ts';
-import { GrpcBackend } from './grpc-backend.ts';
 import { HttpBackend } from './http-backend.ts';
 
 /** A client from `connect()`, or a gateway URL such as `http://127.0.0.1:8000`. */
@@ -8,6 +8,7 @@ export type Cluster = ClusterClient | string;
 
 export function createBackend(cluster: Cluster, options: BackendOptions = {}): JobBackend {
   if (typeof cluster === 'string') return new HttpBackend(cluster, options);
+  const { ClusterClient, GrpcBackend, uncheckedClient } = loadGrpc();
   const { token, ca } = options;
   if (token === undefined && ca === undefined)
     return new GrpcBackend(uncheckedClient(cluster), options);
@@ -25,7 +26,8 @@ export function createBackend(cluster: Cluster, options: BackendOptions = {}): J
 }
 
 /** Creates a backend with its own connections from the address of another backend. */
-export const reopenBackend = (address: BackendAddress): JobBackend =>
-  address.type === 'http'
-    ? new HttpBackend(address.url, address.access)
-    : new GrpcBackend(uncheckedClient(new ClusterClient(address.options)), { ownsClient: true });
+export function reopenBackend(address: BackendAddress): JobBackend {
+  if (address.type === 'http') return new HttpBackend(address.url, address.access);
+  const { ClusterClient, GrpcBackend, uncheckedClient } = loadGrpc();
+  return new GrpcBackend(uncheckedClient(new ClusterClient(address.options)), { ownsClient: true });
+}

@@ -16,10 +16,10 @@
 
 export { RequestProblem } from '../../api/core/problem.ts';
 export type { JobBody } from '../../api/jobs/job-body.ts';
-export { InvalidArgumentError } from '../../common/errors/arguments.ts';
 export { ClusterError } from '../../common/errors/cluster-error.ts';
-export { connect } from '../client.ts';
+export { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
 export type { AccessOptions } from '../http/access-options.ts';
+export { connect } from '../lazy-exports.ts';
 export type {
   AddedJob,
   QueueBody,

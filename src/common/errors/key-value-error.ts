@@ -1,0 +1,4 @@
+/** The operation is not valid for this key, value, lease or revision. Nothing was changed. */
+export class KeyValueError extends Error {
+  override readonly name = 'UnfitKey';
+}

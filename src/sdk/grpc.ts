@@ -1,0 +1,17 @@
+/*
+ * Everything in the SDK that needs gRPC, the state machines or the configuration parser. The rest
+ * of the SDK imports only types from these modules, and gets their values from `loadGrpc()`.
+ */
+
+export { ClusterClient, uncheckedClient } from '../client/cluster-client.ts';
+export {
+  encodeUtf8,
+  endOfKey,
+  endOfPrefix,
+  keyRange,
+  toBuffer,
+  toByteString,
+} from '../client/kv/key-helpers.ts';
+export { TextKeys } from '../client/kv/text-keys.ts';
+export { connect } from './connect.ts';
+export { GrpcBackend } from './jobs/grpc-backend.ts';

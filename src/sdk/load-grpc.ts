@@ -1,0 +1,10 @@
+import type * as Grpc from './grpc.ts';
+import requireGrpc from './require-grpc.cts';
+
+let loaded: typeof Grpc | undefined;
+
+/** Returns the exports of `grpc.ts`. The first call loads them, synchronously. */
+export function loadGrpc(): typeof Grpc {
+  loaded ??= (requireGrpc as () => typeof Grpc)();
+  return loaded;
+}
