@@ -32,6 +32,8 @@ const { metafile } = await build({
   bundle: true,
   splitting: true,
   packages: 'external',
+  // Node.js loads the external packages, so the default `module` condition must not apply.
+  conditions: [],
   plugins: [importGrpc],
   platform: 'node',
   target: 'node20',

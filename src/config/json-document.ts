@@ -1,10 +1,11 @@
+// The alias gives bundlers the library's ES module build; they cannot follow its UMD imports.
 import {
   findNodeAtLocation,
   type Node,
   type ParseError,
   parseTree,
   printParseErrorCode,
-} from 'jsonc-parser';
+} from '#jsonc-parser';
 
 /** A 1-based position in a text file, for error messages. */
 export type TextPosition = { readonly line: number; readonly column: number };

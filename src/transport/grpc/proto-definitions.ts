@@ -1,9 +1,8 @@
-import { fileURLToPath } from 'node:url';
 import { loadPackageDefinition, logVerbosity, setLogVerbosity } from '@grpc/grpc-js';
-import { loadSync, type PackageDefinition } from '@grpc/proto-loader';
-import { packageRoot } from '../../common/platform/package.ts';
+import { fromJSON, type PackageDefinition } from '@grpc/proto-loader';
 import type { ProtoGrpcType as ClientPackage } from '../generated/client.ts';
 import type { ProtoGrpcType as ExercisePackage } from '../generated/exercise.ts';
+import { schema } from '../generated/schema.ts';
 import type { ProtoGrpcType as ServerPackage } from '../generated/server.ts';
 
 // Keep grpc-js output out of our log. Its failures reach us as errors anyway.
@@ -15,12 +14,7 @@ setLogVerbosity(logVerbosity.NONE);
  */
 const loaderOptions = { longs: Number, enums: String, defaults: true, oneofs: true };
 
-// Load the files together, or reflection would describe only the first file of each package.
-const files = ['server.proto', 'client.proto', 'exercise.proto'];
-const definition = loadSync(files, {
-  ...loaderOptions,
-  includeDirs: [fileURLToPath(new URL('proto', packageRoot))],
-});
+const definition = fromJSON(schema, loaderOptions);
 
 const { gossipraft, raft } = loadPackageDefinition(definition) as unknown as ServerPackage &
   ClientPackage &
