@@ -11,7 +11,10 @@ const libraries: Readonly<Record<string, AllowedImports>> = {
   machines: {},
   config: {},
   logging: {},
-  api: { values: ['machines'] },
+  api: {
+    values: ['machines', 'client/cluster', 'orchestrator/compose', 'orchestrator/spec'],
+    types: ['client', 'config'],
+  },
   formats: { values: ['machines'] },
   security: { values: ['config'] },
   storage: { values: ['consensus', 'formats'] },

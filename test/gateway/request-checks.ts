@@ -1,10 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
+import { contentType, toSafeContentType } from '../../src/api/kv/content-type.ts';
+import { formatCursor, parseCursor } from '../../src/api/kv/key-cursor.ts';
+import { validateBounds } from '../../src/api/kv/key-range.ts';
 import { createKeySerializer, type KeyChange } from '../../src/api/watch-events.ts';
 import { type ByteString, encodeUtf8 } from '../../src/common/codec/byte-string.ts';
-import { contentType, toSafeContentType } from '../../src/gateway/http/request/content-type.ts';
 import { readIdempotency } from '../../src/gateway/http/request/idempotency.ts';
-import { formatCursor, parseCursor } from '../../src/gateway/kv/key-cursor.ts';
-import { validateBounds } from '../../src/gateway/kv/key-range.ts';
 import { keyMaxBytes } from '../../src/machines/kv/item.ts';
 import { lockKey } from '../../src/machines/kv/reserved.ts';
 

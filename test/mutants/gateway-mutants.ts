@@ -101,27 +101,27 @@ export const gatewayMutants: readonly Mutant[] = [
   ),
   gatewayMutant(
     'a key cursor with a revision below 1 is accepted',
-    inFile('gateway/kv/key-cursor.ts', ' || revision < 1', ''),
+    inFile('api/kv/key-cursor.ts', ' || revision < 1', ''),
   ),
   gatewayMutant(
     'a forged cursor can reach reserved keys',
-    inFile('gateway/kv/key-cursor.ts', ' && !isReserved(start)', ''),
+    inFile('api/kv/key-cursor.ts', ' && !isReserved(start)', ''),
   ),
   gatewayMutant(
     'a forged cursor with an oversized key is accepted',
-    inFile('gateway/kv/key-cursor.ts', '(start, keyMaxBytes)', '(start, cursorMaxLength)'),
+    inFile('api/kv/key-cursor.ts', '(start, keyMaxBytes)', '(start, cursorMaxLength)'),
   ),
   gatewayMutant(
     'a content type that is invalid in an HTTP header is stored',
-    inFile('gateway/http/request/content-type.ts', '.regex(headerValuePattern,', '.regex(/^/,'),
+    inFile('api/kv/content-type.ts', '.regex(headerValuePattern,', '.regex(/^/,'),
   ),
   gatewayMutant(
     'an invalid stored content type is sent in the response',
-    inFile('gateway/http/request/content-type.ts', '? type : fallbackType', '? type : type'),
+    inFile('api/kv/content-type.ts', '? type : fallbackType', '? type : type'),
   ),
   gatewayMutant(
     'a key range whose start is after its end is accepted',
-    inFile('gateway/kv/key-range.ts', "end !== '' && start >= end", "end !== '' && start === end"),
+    inFile('api/kv/key-range.ts', "end !== '' && start >= end", "end !== '' && start === end"),
   ),
   gatewayMutant(
     'a watch event omits prev for a newly created key',

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
+import { toSafeContentType } from '../../api/kv/content-type.ts';
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
 import { joinJsonArray, readStoredBatch, wrapMalformed } from '../../common/codec/stored-json.ts';
-import { toSafeContentType } from '../../gateway/http/request/content-type.ts';
 import { type RestoredCommand, UnreadableLine } from '../../machines/runtime/parse-command-text.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import { singleOperation, type Transaction } from '../../machines/runtime/transaction.ts';

@@ -1,15 +1,15 @@
 import { RequestProblem } from '../../api/core/problem.ts';
+import { parseDeploymentRequest } from '../../api/services/parse-deployment.ts';
+import {
+  collectLoadReports,
+  formatPlacement,
+  listPlacedServices,
+} from '../../api/services/placed-services.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { formatAddress } from '../../common/addresses.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
-import { parseDeploymentRequest } from '../../gateway/services/parse-deployment.ts';
-import {
-  collectLoadReports,
-  formatPlacement,
-  listPlacedServices,
-} from '../../gateway/services/placed-services.ts';
 import { DeploymentListener, type DocumentSender } from '../../gateway/services/tcp-listener.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import { nameMaxBytes, type Unit } from '../../machines/services/unit.ts';

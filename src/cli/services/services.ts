@@ -1,19 +1,19 @@
 import { userInfo } from 'node:os';
 import { parse } from 'node:path';
 import { pipeline } from 'node:stream/promises';
+import { toPublishedPorts } from '../../api/services/deployment-body.ts';
+import { parseDeploymentRequest } from '../../api/services/parse-deployment.ts';
+import {
+  collectLoadReports,
+  formatPlacement,
+  listPlacedServices,
+} from '../../api/services/placed-services.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { formatAddress } from '../../common/addresses.ts';
 import { decodeUtf8 } from '../../common/codec/byte-string.ts';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
 import { toEventMessage } from '../../common/events/messages.ts';
-import { toPublishedPorts } from '../../gateway/services/deployment-body.ts';
-import { parseDeploymentRequest } from '../../gateway/services/parse-deployment.ts';
-import {
-  collectLoadReports,
-  formatPlacement,
-  listPlacedServices,
-} from '../../gateway/services/placed-services.ts';
 import { planDeployment } from '../../gateway/services/plan-deployment.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
 import type { Instance } from '../../machines/services/instance.ts';

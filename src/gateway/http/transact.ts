@@ -64,9 +64,3 @@ export async function runOperation<Op extends Operation['op']>(
   const applied = await transact(ctx, context, transaction, options);
   return { answer: expectResult(operation.op, applied.answers[0]), ...applied };
 }
-
-/** Returns the key-value revision after a transaction, or undefined if no keys were involved. */
-export function findLatestRevision(answers: readonly OperationResult[]): number | undefined {
-  const revisions = answers.filter(answer => 'revision' in answer).map(({ revision }) => revision);
-  return revisions.length === 0 ? undefined : Math.max(...revisions);
-}

@@ -11,6 +11,7 @@ import {
   workerName,
 } from '../../api/jobs/job-fields.ts';
 import { formatAllowedStates, jobNotFound, wrongState } from '../../api/jobs/job-problems.ts';
+import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { type AdminAction, isActionAllowed } from '../../machines/jobs/admin-operations.ts';
 import { jobStates, parentsMax } from '../../machines/jobs/job.ts';
@@ -22,7 +23,6 @@ import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route, type WriteOptions } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
-import { checkReadOptions, readOptionFields } from '../kv/key-parameters.ts';
 import { addJobs } from './add-jobs.ts';
 import { jobsBody } from './parse-jobs.ts';
 

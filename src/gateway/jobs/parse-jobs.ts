@@ -1,3 +1,4 @@
+import { parseJsonBody } from '../../api/core/parse-json.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { extractRawMember, type JsonSizeLimit } from '../../api/core/raw-json.ts';
 import { newJobsSchema, parseNewJobs } from '../../api/jobs/new-jobs.ts';
@@ -5,7 +6,6 @@ import { splitJsonArray, trimJson } from '../../common/codec/split-json-array.ts
 import type { NewJob } from '../../machines/jobs/add.ts';
 import { getMediaType, requireJson } from '../http/guards/origin-check.ts';
 import { type BodyReader, formatCurlFlags, largeBodyLimit } from '../http/request/bodies.ts';
-import { parseJsonBody } from '../http/request/parse-json.ts';
 import { readBody } from '../http/request/read-body.ts';
 
 /** Newline-delimited JSON. It needs no CSRF check because HTML forms cannot send this type. */

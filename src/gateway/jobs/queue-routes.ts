@@ -7,6 +7,7 @@ import {
   toQueueBody,
   toSettingsBody,
 } from '../../api/jobs/queue-settings.ts';
+import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
 import { serializeJobEvent } from '../../api/watch-events.ts';
 import type { ServerDescription } from '../../client/cluster-client.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
@@ -14,7 +15,6 @@ import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { type AccessProbe, streamEventsFrom } from '../http/sse.ts';
 import { runOperation } from '../http/transact.ts';
-import { checkReadOptions, readOptionFields } from '../kv/key-parameters.ts';
 
 type QueueActivity = ServerDescription['queues'][number];
 

@@ -3,11 +3,11 @@ import { pageLimitParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { serializeSchedule } from '../../api/jobs/schedule-body.ts';
 import { scheduleName, scheduleSchema, toPutSchedule } from '../../api/jobs/schedule-fields.ts';
+import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
-import { checkReadOptions, readOptionFields } from '../kv/key-parameters.ts';
 
 const path = '/v1/schedules';
 const schedulePath = `${path}/:id`;

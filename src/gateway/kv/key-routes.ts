@@ -2,7 +2,21 @@ import { z } from 'zod';
 import { booleanParam, integerParam, secondsParam } from '../../api/core/fields.ts';
 import { expectResult } from '../../api/core/operation-result.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
+import { toSafeContentType } from '../../api/kv/content-type.ts';
 import { toItemBody, toKeyField, toVersionFields } from '../../api/kv/item-body.ts';
+import {
+  checkReadOptions,
+  formatEtag,
+  keyField,
+  readOptionFields,
+  revisionField,
+  toFencingGuard,
+  toPreconditions,
+  type WriteHeaders,
+  writableKeyField,
+  writeHeaders,
+} from '../../api/kv/key-parameters.ts';
+import { validateTtlOrLease } from '../../api/kv/lease-fields.ts';
 import {
   type ByteString,
   decodeUtf8,
@@ -19,22 +33,8 @@ import type { Exchange } from '../http/exchange.ts';
 import { storedValueCsp } from '../http/guards/origin-check.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { binaryBody } from '../http/request/bodies.ts';
-import { toSafeContentType } from '../http/request/content-type.ts';
 import { type Route, route, type WriteOptions } from '../http/route.ts';
 import { type AppliedTransaction, transact } from '../http/transact.ts';
-import {
-  checkReadOptions,
-  formatEtag,
-  keyField,
-  readOptionFields,
-  revisionField,
-  toFencingGuard,
-  toPreconditions,
-  type WriteHeaders,
-  writableKeyField,
-  writeHeaders,
-} from './key-parameters.ts';
-import { validateTtlOrLease } from './lease-fields.ts';
 
 const path = '/v1/kv/*key';
 /** The key may contain slashes. */

@@ -2,6 +2,8 @@ import { z } from 'zod';
 import { abortProblem } from '../../api/abort-problem.ts';
 import { customParam, integerParam } from '../../api/core/fields.ts';
 import { toKeyField } from '../../api/kv/item-body.ts';
+import { formatLeaseCursor, parseLeaseCursor } from '../../api/kv/key-cursor.ts';
+import { lease as leaseField, ttlMs } from '../../api/kv/lease-fields.ts';
 import type { ReadView } from '../../client/read/query.ts';
 import type { ByteString } from '../../common/codec/byte-string.ts';
 import { leasesPerOperationMax } from '../../machines/leases/machine.ts';
@@ -11,8 +13,6 @@ import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 import { keepLeasesAlive } from './keep-alive.ts';
-import { formatLeaseCursor, parseLeaseCursor } from './key-cursor.ts';
-import { lease as leaseField, ttlMs } from './lease-fields.ts';
 
 const defaultLimit = 100;
 const limitMax = 1000;

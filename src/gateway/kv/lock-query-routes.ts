@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { integerParam, pageLimitParam } from '../../api/core/fields.ts';
+import { lockName } from '../../api/kv/key-parameters.ts';
 import { formatEvent, serializeLockEvent } from '../../api/watch-events.ts';
 import { endOfKey } from '../../common/codec/byte-string.ts';
 import { lockKey } from '../../machines/kv/reserved.ts';
@@ -7,7 +8,6 @@ import type { QueryResult } from '../../machines/runtime/registry.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { type Route, route } from '../http/route.ts';
 import { streamEvents } from '../http/sse.ts';
-import { lockName } from './key-parameters.ts';
 
 const limit = pageLimitParam();
 const params = z.strictObject({ name: lockName });

@@ -1,5 +1,14 @@
 import { z } from 'zod';
 import { RequestProblem } from '../../api/core/problem.ts';
+import { lockName } from '../../api/kv/key-parameters.ts';
+import {
+  holder,
+  lease,
+  lockTtl,
+  secondsToMs,
+  token,
+  validateTtlOrLease,
+} from '../../api/kv/lease-fields.ts';
 import type { GatewayContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { disconnectSignal } from '../http/long-poll.ts';
@@ -8,8 +17,6 @@ import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route, type WriteOptions } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
 import { keepLeasesAlive } from './keep-alive.ts';
-import { lockName } from './key-parameters.ts';
-import { holder, lease, lockTtl, secondsToMs, token, validateTtlOrLease } from './lease-fields.ts';
 
 const waitMaxMs = 600_000;
 const params = z.strictObject({ name: lockName });

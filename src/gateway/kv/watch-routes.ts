@@ -1,11 +1,11 @@
 import { z } from 'zod';
 import { booleanParam, integerParam } from '../../api/core/fields.ts';
+import { keyField } from '../../api/kv/key-parameters.ts';
+import { checkRange, rangeFields, toKeyBounds } from '../../api/kv/key-range.ts';
 import { createKeySerializer } from '../../api/watch-events.ts';
 import { keyRange } from '../../machines/kv/key-range.ts';
 import { type Route, route } from '../http/route.ts';
 import { type AccessProbe, streamEventsFrom } from '../http/sse.ts';
-import { keyField } from './key-parameters.ts';
-import { checkRange, rangeFields, toKeyBounds } from './key-range.ts';
 
 const revision = integerParam({ min: 0, max: Number.MAX_SAFE_INTEGER });
 const headers = z.strictObject({ 'Last-Event-ID': revision.optional() });

@@ -1,20 +1,26 @@
 import { z } from 'zod';
 import { booleanParam, pageLimitParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
-import { setReadHeaders } from '../http/read-headers.ts';
-import { jsonBody, optionalJsonBody } from '../http/request/bodies.ts';
-import { type Route, route } from '../http/route.ts';
-import { runOperation, transact } from '../http/transact.ts';
-import { checkReadOptions, readOptionFields } from '../kv/key-parameters.ts';
+import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
 import {
   toDecisionBody,
   toDeploymentBody,
   toPublishedPorts,
   toStoppedInstanceBody,
-} from './deployment-body.ts';
-import { deploymentName, instanceName, replicas, serviceName } from './deployment-fields.ts';
-import { composeBody, parseDeploymentRequest } from './parse-deployment.ts';
-import { collectLoadReports, listPlacedServices } from './placed-services.ts';
+} from '../../api/services/deployment-body.ts';
+import {
+  deploymentName,
+  instanceName,
+  replicas,
+  serviceName,
+} from '../../api/services/deployment-fields.ts';
+import { parseDeploymentRequest } from '../../api/services/parse-deployment.ts';
+import { collectLoadReports, listPlacedServices } from '../../api/services/placed-services.ts';
+import { setReadHeaders } from '../http/read-headers.ts';
+import { jsonBody, optionalJsonBody } from '../http/request/bodies.ts';
+import { type Route, route } from '../http/route.ts';
+import { runOperation, transact } from '../http/transact.ts';
+import { composeBody } from './compose-body.ts';
 import { planDeployment } from './plan-deployment.ts';
 
 const path = '/v1/deployments';

@@ -1,10 +1,10 @@
 import { z } from 'zod';
 import { booleanParam, integerParam } from '../../api/core/fields.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
+import { deploymentName, instanceName, serviceName } from '../../api/services/deployment-fields.ts';
 import { readLogs } from '../../orchestrator/proxy/log-client.ts';
 import { type Route, route } from '../http/route.ts';
 import { pingMs, streamHeaders } from '../http/sse.ts';
-import { deploymentName, instanceName, serviceName } from './deployment-fields.ts';
 import { toLogEvents } from './log-events.ts';
 
 /** The route that reads service logs from all nodes. */

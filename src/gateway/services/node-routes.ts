@@ -1,13 +1,13 @@
 import { z } from 'zod';
 import { pageLimitParam } from '../../api/core/fields.ts';
+import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
+import { toDecisionBody, toNodeBody } from '../../api/services/deployment-body.ts';
+import { deploymentName, instanceName, serviceName } from '../../api/services/deployment-fields.ts';
 import type { GatewayContext } from '../http/context.ts';
 import type { Exchange } from '../http/exchange.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
-import { checkReadOptions, readOptionFields } from '../kv/key-parameters.ts';
-import { toDecisionBody, toNodeBody } from './deployment-body.ts';
-import { deploymentName, instanceName, serviceName } from './deployment-fields.ts';
 
 const listRoute = route({
   method: 'get',

@@ -1,12 +1,12 @@
 import { z } from 'zod';
 import { integerBetween } from '../../api/jobs/job-fields.ts';
+import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
 import { loadLevelMax } from '../../common/types.ts';
 import { noPolicyChange, type Policy } from '../../machines/services/state.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
-import { checkReadOptions, readOptionFields } from '../kv/key-parameters.ts';
 
 const path = '/v1/placement';
 const dayMs = 24 * 60 * 60 * 1000;

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { text } from 'node:stream/consumers';
 import test, { type ExecutionContext } from 'ava';
-import { parseDeploymentRequest } from '../../../src/gateway/services/parse-deployment.ts';
+import { parseDeploymentRequest } from '../../../src/api/services/parse-deployment.ts';
 import { DeploymentListener } from '../../../src/gateway/services/tcp-listener.ts';
 import { isParsableDocument } from '../../../src/orchestrator/compose/read-deployment.ts';
 import { CredentialStore } from '../../../src/security/credential-store.ts';

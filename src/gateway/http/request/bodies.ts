@@ -1,9 +1,14 @@
 import { z } from 'zod';
+import {
+  countObjects,
+  type ParsedBody,
+  parseJsonBody,
+  requireObject,
+} from '../../../api/core/parse-json.ts';
 import { RequestProblem } from '../../../api/core/problem.ts';
 import { validateInput } from '../../../api/core/validate.ts';
 import type { Exchange } from '../exchange.ts';
 import { checkCsrf, requireJson } from '../guards/origin-check.ts';
-import { countObjects, type ParsedBody, parseJsonBody, requireObject } from './parse-json.ts';
 import { type BodyLimit, readBody } from './read-body.ts';
 
 /** A parsed request body and its raw bytes. */

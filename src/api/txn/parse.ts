@@ -1,15 +1,15 @@
 import { randomUUID } from 'node:crypto';
-import { RequestProblem } from '../../api/core/problem.ts';
-import { extractRawMember, type JsonSizeLimit } from '../../api/core/raw-json.ts';
-import { toNewJob } from '../../api/jobs/new-jobs.ts';
 import { type ByteString, encodeUtf8, toByteString } from '../../common/codec/byte-string.ts';
 import { findJsonMember } from '../../common/codec/json-member.ts';
 import { splitJsonArray } from '../../common/codec/split-json-array.ts';
 import { resultMaxBytes } from '../../machines/jobs/job.ts';
 import type { KeyBounds } from '../../machines/kv/reserved.ts';
 import type { Condition, Operation } from '../../machines/runtime/registry.ts';
-import type { Transaction } from '../../machines/runtime/transaction.ts';
-import { countObjects } from '../http/request/parse-json.ts';
+import { operationsMax, type Transaction } from '../../machines/runtime/transaction.ts';
+import { countObjects } from '../core/parse-json.ts';
+import { RequestProblem } from '../core/problem.ts';
+import { extractRawMember, type JsonSizeLimit } from '../core/raw-json.ts';
+import { toNewJob } from '../jobs/new-jobs.ts';
 import { parseKey, parseStoredKey } from '../kv/key-parameters.ts';
 import { toKeyBounds, validateBounds } from '../kv/key-range.ts';
 import { secondsToMs } from '../kv/lease-fields.ts';
@@ -18,11 +18,16 @@ import type { ComparisonBody, OperationBody, TransactionBody } from './schema.ts
 type BranchName = 'then' | 'else';
 
 /** Converts a validated request body to a transaction. Embedded user JSON keeps its exact bytes. */
-export const parseTransaction = (body: TransactionBody, bytes: Uint8Array): Transaction => ({
-  compare: body.compare.map(parseCondition),
-  success: parseBranch(body, 'then', bytes),
-  failure: parseBranch(body, 'else', bytes),
-});
+export function parseTransaction(body: TransactionBody, bytes: Uint8Array): Transaction {
+  const compare = body.compare.map(parseCondition);
+  const success = parseBranch(body, 'then', bytes);
+  const failure = parseBranch(body, 'else', bytes);
+  if (compare.length + success.length + failure.length > operationsMax) {
+    const detail = `the transaction has more than ${operationsMax} comparisons and operations`;
+    throw new RequestProblem('wrongShape', detail, 'Split it into smaller transactions.');
+  }
+  return { compare, success, failure };
+}
 
 /** Operations that embed user JSON. */
 type RawJsonOperation = Extract<OperationBody, { op: 'put_all' | 'add_jobs' | 'complete_job' }>;

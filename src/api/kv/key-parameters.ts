@@ -1,6 +1,4 @@
 import { z } from 'zod';
-import { customParam, hasLoneSurrogate, integerParam } from '../../api/core/fields.ts';
-import { RequestProblem } from '../../api/core/problem.ts';
 import type { ReadOptions } from '../../client/read/query.ts';
 import { type ByteString, encodeUtf8 } from '../../common/codec/byte-string.ts';
 import { keyMaxBytes } from '../../machines/kv/item.ts';
@@ -8,6 +6,8 @@ import { endOfStoredKey, isLongMigratedKey } from '../../machines/kv/migrated-ke
 import { isReserved } from '../../machines/kv/reserved.ts';
 import { lockNameMaxLength } from '../../machines/runtime/input-rules.ts';
 import type { Condition, Operation } from '../../machines/runtime/registry.ts';
+import { customParam, hasLoneSurrogate, integerParam } from '../core/fields.ts';
+import { RequestProblem } from '../core/problem.ts';
 
 const consistencyNames = ['lease', 'quorum', 'bounded', 'local'] as const;
 const stalenessMaxMs = 24 * 60 * 60 * 1000;

@@ -1,7 +1,7 @@
 import { createScanner } from 'jsonc-parser';
-import { RequestProblem } from '../../../api/core/problem.ts';
-import { endOfString } from '../../../common/codec/split-json-array.ts';
-import { jsonDepthMax } from '../../../machines/runtime/input-rules.ts';
+import { endOfString } from '../../common/codec/split-json-array.ts';
+import { jsonDepthMax } from '../../machines/runtime/input-rules.ts';
+import { RequestProblem } from './problem.ts';
 
 const openBrace = 0x7b;
 const openBracket = 0x5b;

@@ -1,11 +1,11 @@
 import { z } from 'zod';
-import { hasLoneSurrogate } from '../../api/core/fields.ts';
-import { anyJson, jobId, jobToken } from '../../api/jobs/job-fields.ts';
-import { newJobsSchema } from '../../api/jobs/new-jobs.ts';
 import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
 import { leasesPerOperationMax } from '../../machines/leases/machine.ts';
 import { operationsMax } from '../../machines/runtime/transaction.ts';
-import { contentType } from '../http/request/content-type.ts';
+import { hasLoneSurrogate } from '../core/fields.ts';
+import { anyJson, jobId, jobToken } from '../jobs/job-fields.ts';
+import { newJobsSchema } from '../jobs/new-jobs.ts';
+import { contentType } from '../kv/content-type.ts';
 import { lockName as lock } from '../kv/key-parameters.ts';
 import {
   holder,

@@ -1,15 +1,32 @@
-import { expectResult } from '../../api/core/operation-result.ts';
-import { toAddedJobs } from '../../api/jobs/job-body.ts';
-import { toItemBody, toValueField, toVersionFields } from '../../api/kv/item-body.ts';
+import type { TransactResponse } from '../../client/write/transact-response.ts';
 import type { Item } from '../../machines/kv/item.ts';
 import type { OperationResult } from '../../machines/runtime/registry.ts';
-import type { OperationBody } from './schema.ts';
+import { abortProblem } from '../abort-problem.ts';
+import { expectResult } from '../core/operation-result.ts';
+import { toAddedJobs } from '../jobs/job-body.ts';
+import { toItemBody, toValueField, toVersionFields } from '../kv/item-body.ts';
+import type { OperationBody, TransactionBody } from './schema.ts';
+
+/** Builds the response of `POST /v1/txn`. Throws a RequestProblem if the transaction aborted. */
+export function toTransactionBody(
+  request: TransactionBody,
+  { result, index, leader }: TransactResponse,
+) {
+  if (result.type === 'aborted') throw abortProblem(result.reason, result.place);
+  const { succeeded, answers } = result;
+  const operations = succeeded ? request.then : request.else;
+  const results = operations.map((operation, i) => toResultBody(operation, answers[i]));
+  return { succeeded, revision: findLatestRevision(answers) ?? null, results, index, leader };
+}
+
+/** Returns the key-value revision after a transaction, or undefined if no keys were involved. */
+function findLatestRevision(answers: readonly OperationResult[]): number | undefined {
+  const revisions = answers.filter(answer => 'revision' in answer).map(({ revision }) => revision);
+  return revisions.length === 0 ? undefined : Math.max(...revisions);
+}
 
 /** Converts an operation's result to its response body, using the HTTP API's names. */
-export function toResultBody(
-  operation: OperationBody,
-  result: OperationResult | undefined,
-): object {
+function toResultBody(operation: OperationBody, result: OperationResult | undefined): object {
   return { op: operation.op, ...toResultFields(operation, result) };
 }
 

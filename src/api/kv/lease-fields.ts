@@ -1,7 +1,7 @@
 import { z } from 'zod';
-import { hasLoneSurrogate } from '../../api/core/fields.ts';
 import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
 import { lockNameMaxLength } from '../../machines/runtime/input-rules.ts';
+import { hasLoneSurrogate } from '../core/fields.ts';
 
 /* Schemas for lease and lock fields in request bodies. */
 

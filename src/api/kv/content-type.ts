@@ -3,7 +3,7 @@ import {
   headerValuePattern,
   isContentType,
   typeMaxLength,
-} from '../../../machines/runtime/input-rules.ts';
+} from '../../machines/runtime/input-rules.ts';
 
 /*
  * A value's content type is returned in a response header, so a type that is invalid in a header

@@ -1,5 +1,5 @@
-import { boundedName, integerBetween } from '../../api/jobs/job-fields.ts';
 import { nameMaxBytes, replicasMax } from '../../machines/services/unit.ts';
+import { boundedName, integerBetween } from '../jobs/job-fields.ts';
 
 /* Schemas for the fields that refer to an existing deployment. */
 

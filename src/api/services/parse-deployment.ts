@@ -1,5 +1,3 @@
-import { RequestProblem } from '../../api/core/problem.ts';
-import { type ValidationErrorFormat, validateInput } from '../../api/core/validate.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { Workloads } from '../../config/cluster-configuration.ts';
 import type { QueryFields } from '../../machines/runtime/registry.ts';
@@ -10,22 +8,8 @@ import {
   readDeployment,
 } from '../../orchestrator/compose/read-deployment.ts';
 import { composeName } from '../../orchestrator/spec/field-rules.ts';
-import { jsonType, requireType } from '../http/guards/origin-check.ts';
-import { type BodyReader, largeBodyLimit } from '../http/request/bodies.ts';
-import { readBody } from '../http/request/read-body.ts';
-
-const yamlType = /^(?:application|text)\/(?:x-)?yaml$/;
-const curlFlags = "-H 'content-type: application/yaml' --data-binary @app.yaml";
-
-/** Reads a Compose file in YAML or JSON. */
-export const composeBody: BodyReader<Uint8Array> = {
-  schema: undefined,
-  async read(ctx, bodyMaxBytes) {
-    requireType(ctx, [jsonType, yamlType], 'YAML or JSON', curlFlags);
-    const bytes = await readBody(ctx, largeBodyLimit(bodyMaxBytes));
-    return { value: bytes, bytes };
-  },
-};
+import { RequestProblem } from '../core/problem.ts';
+import { type ValidationErrorFormat, validateInput } from '../core/validate.ts';
 
 export type DeploymentContext = {
   /** The target cluster. Services may not publish its servers' ports. */
