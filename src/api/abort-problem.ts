@@ -43,6 +43,16 @@ const problemsByReason: Readonly<Record<string, ProblemText>> = {
     'the token does not hold the job: the attempt has ended or its lease has expired',
     'Nothing was changed. Stop working on this job and claim another.',
   ],
+  idAndDeduplication: [
+    'wrongShape',
+    'a job has both a custom ID and a deduplication ID',
+    'Use only one of them.',
+  ],
+  debounceWithoutDelay: [
+    'wrongShape',
+    'a debounced job has no delay',
+    'Set its delay to the debounce period.',
+  ],
   tooManySchedules: [
     'tooManySchedules',
     'the cluster has reached the maximum number of schedules',

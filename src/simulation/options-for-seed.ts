@@ -161,7 +161,9 @@ function withJobs(options: SimulationOptions): SimulationOptions {
   if (!isChosen) return options;
   const { workload, timings } = options;
   const ttlMs = workload.ttlMs === 0 ? timings.electionTimeoutMs : workload.ttlMs;
-  return { ...options, workload: { ...workload, hasJobs: true, ttlMs } };
+  // The salt 453 was picked for the same reason.
+  const hasJobExtensions = new Random(mix(options.seed, 453)).chance(0.4);
+  return { ...options, workload: { ...workload, hasJobs: true, hasJobExtensions, ttlMs } };
 }
 
 /**

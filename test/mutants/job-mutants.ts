@@ -9,6 +9,8 @@ const workerOperations = 'machines/jobs/worker-operations.ts';
 const configure = 'machines/jobs/configure.ts';
 const table = 'machines/jobs/job-table.ts';
 const state = 'machines/jobs/state.ts';
+const deduplication = 'machines/jobs/deduplication.ts';
+const deletion = 'machines/jobs/delete-operations.ts';
 const dispatcher = 'host/jobs/dispatcher.ts';
 
 /** Mutants of the job lifecycle, the dispatcher and the jobs SDK. */
@@ -212,6 +214,54 @@ export const jobMutants: readonly Mutant[] = [
       'if (existing === undefined || throughMs <= existing.throughMs) return { jobs: 0 };\n    const dueSlotsMs = slotsMs.filter(slotMs => slotMs > existing.throughMs && slotMs <= throughMs);',
       'if (existing === undefined) return { jobs: 0 };\n    const dueSlotsMs = slotsMs;',
     ),
+  ),
+  jobMutant(
+    'a debounced job is overwritten after its delay has ended',
+    inFile(
+      state,
+      "mode === 'debounce' ? job.state === 'scheduled' : !isTerminal(job)",
+      '!isTerminal(job)',
+    ),
+  ),
+  jobMutant(
+    'a deleted job keeps its log',
+    inFile(
+      state,
+      'job === undefined && state.logs.size > 0',
+      'job === undefined && state.logs.size < 0',
+    ),
+  ),
+  jobMutant(
+    'a throttle window ends early',
+    inFile(deduplication, 'draft.at.nowMs + windowMs', 'draft.at.nowMs + 1'),
+  ),
+  jobMutant(
+    'a job that is cancelled on arrival keeps its deduplication ID',
+    inFile(
+      deduplication,
+      "?.state === 'cancelled') return job;",
+      "?.state === 'done') return job;",
+    ),
+  ),
+  jobMutant(
+    'a claimed job can be deleted',
+    inFile(deletion, "if (job.state === 'claimed') return 'claimed';", ''),
+  ),
+  jobMutant(
+    'a job that others depend on can be deleted on request',
+    inFile(deletion, 'childrenOf(job.number) !== undefined', 'childrenOf(0) !== undefined'),
+  ),
+  jobMutant(
+    'a worker writes to a job log with a stale token',
+    inFile('machines/jobs/log-operations.ts', 'job.run.token !== token', 'job.run.token < token'),
+  ),
+  jobMutant(
+    'a job log exceeds its size limit',
+    inFile('machines/jobs/job-log.ts', ' || bytes > logMaxBytes', ''),
+  ),
+  jobMutant(
+    'progress events are published below their feature level',
+    inFile(lifecycle, 'draft.level >= jobExtensionsLevel', 'draft.level >= 0'),
   ),
   mutant(
     'missed scheduled runs fire despite the skip policy',

@@ -28,6 +28,16 @@ const changeOverheadBytes = 300;
 const allKeys: KeyBounds = { start: '\0' as ByteString, end: '' as ByteString };
 const userKeys: KeyBounds = { ...allKeys, start: firstUserKey };
 
+const jobRouting: WatchRouting<'jobs'> = {
+  widen: () => ({ queue: undefined, id: undefined }),
+  topicPrefix: ({ queue = '', id }) => (id === undefined ? `queue:${queue}` : `id:${id}`),
+  topics: job => [`queue:${job.queue}`, `id:${getJobId(job)}`],
+  matches: ({ queue, id }, job) =>
+    (queue === undefined || queue === job.queue) && (id === undefined || id === getJobId(job)),
+  revision: ({ place }) => place,
+  sizeBytes: () => changeOverheadBytes,
+};
+
 export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } = {
   keys: {
     // Only admins may read all reserved keys, so other watches share a stream without them.
@@ -45,14 +55,11 @@ export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } 
     sizeBytes: ({ key, item, previous }) =>
       changeOverheadBytes + key.length + (item?.bytes ?? 0) + (previous?.bytes ?? 0),
   },
-  jobs: {
-    widen: () => ({ queue: undefined, id: undefined }),
-    topicPrefix: ({ queue = '', id }) => (id === undefined ? `queue:${queue}` : `id:${id}`),
-    topics: job => [`queue:${job.queue}`, `id:${getJobId(job)}`],
-    matches: ({ queue, id }, job) =>
-      (queue === undefined || queue === job.queue) && (id === undefined || id === getJobId(job)),
-    revision: ({ place }) => place,
-    sizeBytes: () => changeOverheadBytes,
+  jobs: jobRouting,
+  'jobs.details': {
+    ...jobRouting,
+    sizeBytes: ({ progress, result, ended }) =>
+      changeOverheadBytes + (progress ?? result ?? ended?.error ?? '').length,
   },
   auth: {
     widen: () => ({}),

@@ -86,7 +86,7 @@ export class WatchHub {
     readOptions: ReadOptions,
     timeoutMs: number,
   ): Promise<number> {
-    if (machine === 'jobs') {
+    if (machine === 'jobs' || machine === 'jobs.details') {
       const { answer } = await caller.query('jobs.newest', {}, readOptions, timeoutMs);
       return answer.revision;
     }

@@ -1,7 +1,8 @@
 import { jobDurationBoundsMs } from '../../common/types.ts';
 import type { Entry } from '../../consensus/state/types.ts';
+import type { JobEvent } from '../../machines/jobs/events.ts';
 import type { JobState } from '../../machines/jobs/job.ts';
-import { type JobEvent, type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
+import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import type { AppliedItem, ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { Clock } from '../core/environment.ts';
 
@@ -130,7 +131,7 @@ export class JobMeter {
     const { events } = this.#jobs;
     for (let index = Math.max(this.#eventCursor, events.first); index < events.end; index += 1) {
       const event = events.get(index);
-      if (event !== undefined) this.#record(event);
+      if (event !== undefined && event.progress === undefined) this.#record(event);
     }
     this.#eventCursor = events.end;
   }

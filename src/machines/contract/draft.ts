@@ -54,6 +54,8 @@ const resultDataMaxBytes = 64 * 1024;
  */
 export class Draft {
   readonly at: ApplyPoint;
+  /** The feature level enabled in the cluster. */
+  readonly level: number;
   /** Whether all of the transaction's conditions hold. Set before the first operation runs. */
   succeeded = true;
   readonly #initialStates: States;
@@ -68,12 +70,17 @@ export class Draft {
 
   constructor(
     at: ApplyPoint,
-    { states, token }: { readonly states: States; readonly token: number },
+    {
+      states,
+      token,
+      level = 0,
+    }: { readonly states: States; readonly token: number; readonly level?: number },
     leaseEnded: (draft: Draft, lease: number) => void,
     quotaCheck?: (draft: Draft) => void,
   ) {
     this.#quotaCheck = quotaCheck;
     this.at = at;
+    this.level = level;
     this.#initialStates = states;
     this.#lastFencingToken = token;
     this.#onLeaseEnded = leaseEnded;

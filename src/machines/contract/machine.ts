@@ -158,6 +158,8 @@ export type MachineRules<State extends object> = {
     readonly [Part in keyof State]-?: SnapshotRule<State[Part]> | DerivedRule<State, State[Part]>;
   };
   readonly changes: ChangeFeedRule<State, FieldCodecs, FieldCodecs> | undefined;
+  /** Further change feeds. A watch selects one as `MACHINE.FEED`. */
+  readonly feeds?: Readonly<Record<string, ChangeFeedRule<State, FieldCodecs, FieldCodecs>>>;
   /**
    * Returns the initial state of a cluster restored from a backup. New IDs and revisions must
    * exceed `floor`, because the original cluster may have issued more after the backup.

@@ -42,7 +42,7 @@ import { type JobsState, jobsSlot, replaceJob } from './state.ts';
 export const jobsPerAddMax = 10_000;
 
 /** A job as submitted by a client. */
-export const newJobCodec = fields({
+export const newJobFields = {
   name: optional(jobId),
   queue: queueName,
   type: queueName,
@@ -60,7 +60,8 @@ export const newJobCodec = fields({
   after: optional(
     fields({ ids: list(jobId, { max: parentsMax }), ifDead: enumeration('wait', 'cancel', 'run') }),
   ),
-});
+};
+export const newJobCodec = fields(newJobFields);
 export type NewJob = ValueOf<typeof newJobCodec>;
 
 /**
@@ -78,7 +79,8 @@ export const add = operation({
   text: ({ jobs }) => `JOBS ADD ${jobs.map(formatJob).join(' ')}`,
 });
 
-function addOne(draft: Draft, spec: NewJob, index: number): ValueOf<typeof addResultCodec> {
+/** Adds a job, unless one with its name exists. `index` is its index in the batch. */
+export function addOne(draft: Draft, spec: NewJob, index: number): ValueOf<typeof addResultCodec> {
   const existingJob = spec.name === undefined ? undefined : findDuplicate(draft, spec, index);
   if (existingJob !== undefined)
     return { number: existingJob.number, state: existingJob.state, isDuplicate: true };
@@ -87,7 +89,7 @@ function addOne(draft: Draft, spec: NewJob, index: number): ValueOf<typeof addRe
   return { number, state, isDuplicate: false };
 }
 
-const formatJob = ({ queue, type, name }: NewJob): string =>
+export const formatJob = ({ queue, type, name }: NewJob): string =>
   quoteToken([queue, type, ...(name === undefined ? [] : [name])].join('/'));
 
 /** Returns the existing job with the same name, if any. Aborts if its content differs. */
@@ -105,12 +107,26 @@ function findDuplicate(draft: Draft, { name = '', queue, type, payload }: NewJob
 export function addJob(draft: Draft, spec: NewJob, index = 0): number {
   const number = draft.nextToken();
   insert(draft, number, spec, index);
+  checkCapacity(draft);
+  return number;
+}
+
+/** Replaces a delayed job with a new delayed job of the same queue, and keeps its number. */
+export function overwriteJob(draft: Draft, number: number, spec: NewJob): void {
+  draft.require(spec.after === undefined, 'delayAndAfter');
+  const { table, configured } = draft.get(jobsSlot);
+  const queueConfig = configured.get(spec.queue);
+  const job = createJob(draft, number, spec, { queueConfig, flow: undefined });
+  replaceJob(draft, table.get(number), job);
+  checkCapacity(draft);
+}
+
+function checkCapacity(draft: Draft): void {
   const { table, bytesMax } = draft.get(jobsSlot);
   if (table.bytes > bytesMax) throw new Aborted(`queueFull ${bytesMax}`);
   // Check the memory quota after each job, because a single batch can create enough queues to
   // exhaust a small heap.
   draft.checkQuota();
-  return number;
 }
 
 function insert(draft: Draft, number: number, spec: NewJob, index: number): void {

@@ -75,7 +75,7 @@ function applyAction(draft: Draft, action: AdminAction, id: string): ValueOf<typ
 export const jobCursorCodec = fields({ line: count(), place: count() });
 
 /** Selects the jobs of a queue that have been in a state for at least `olderThanMs`. */
-const selector = {
+export const selector = {
   queue: queueName,
   state: jobStateCodec,
   olderThanMs: count(),

@@ -9,6 +9,7 @@ import {
   isWaiting,
   type JobRecord,
   type JobRun,
+  jobExtensionsLevel,
   type TerminalState,
   updateJob,
 } from './job.ts';
@@ -65,7 +66,7 @@ function transition(draft: Draft, job: JobRecord, target: Transition): void {
 }
 
 /** Drops the round-robin position of a group that has no ready or claimed jobs. */
-function dropIdleGroup(draft: Draft, { queue, group }: JobRecord): void {
+export function dropIdleGroup(draft: Draft, { queue, group }: JobRecord): void {
   const queueIndex = draft.get(jobsSlot).table.queue(queue);
   if (queueIndex?.turnOf(group) !== undefined && queueIndex.isIdle(group)) {
     setTurn(draft, queue, group, undefined);
@@ -147,7 +148,9 @@ export function renew(draft: Draft, job: JobRecord, progress: ByteString | undef
     progress: progress ?? before,
     result,
   };
-  replaceJob(draft, job, updateJob(job, { dueAtMs: claimEndsAt(renewedClaim), run }));
+  // A progress event advances the event cursor, which all replicas must agree on.
+  const published = draft.level >= jobExtensionsLevel ? progress : undefined;
+  replaceJob(draft, job, updateJob(job, { dueAtMs: claimEndsAt(renewedClaim), run }), published);
 }
 
 /**

@@ -4,11 +4,16 @@ import { needs } from '../contract/permission.ts';
 import { add } from './add.ts';
 import { countMany, manageJobs, manageMatchingJobs } from './admin-operations.ts';
 import { configure } from './configure.ts';
+import { addDeduplicated, expireThrottleKeys, releaseDeduplication } from './deduplication.ts';
+import { clean, deleteJob } from './delete-operations.ts';
+import { changes, details, newest } from './feeds.ts';
 import { jobStates } from './job.ts';
+import { logWeigher } from './job-log.ts';
 import { fireJobTimers } from './lifecycle.ts';
+import { appendLog, readLog } from './log-operations.ts';
 import { queueSettingsBytes } from './memory.ts';
-import { changes, claimed, get, listJobs, newest, parents, queues, workers } from './queries.ts';
-import { configured, events, table } from './snapshot.ts';
+import { claimed, get, listJobs, parents, queues, workers } from './queries.ts';
+import { configured, deduplication, events, logs, table } from './snapshot.ts';
 import { defaultBytesMax, type JobsState, jobsSlot } from './state.ts';
 import { checkClaims, claim, finish, holds, settle } from './worker-operations.ts';
 
@@ -38,6 +43,11 @@ export const jobs = machine(jobsSlot, {
     steerMany: manageMatchingJobs,
     configure,
     limit,
+    addDeduplicated,
+    releaseDeduplication,
+    log: appendLog,
+    delete: deleteJob,
+    clean,
   },
   conditions: { holds },
   queries: {
@@ -50,22 +60,43 @@ export const jobs = machine(jobsSlot, {
     workers,
     countMany,
     newest,
+    logs: readLog,
   },
   due: {
-    nextMs: ({ table: { deadlines, dates, nextParentToNotify } }: JobsState, { nowMs, wallMs }) => {
+    nextMs: ({ table, deduplication: keys }: JobsState, { nowMs, wallMs }) => {
+      const { deadlines, dates, nextParentToNotify } = table;
       if (nextParentToNotify !== undefined) return nowMs;
-      if (dates.firstMs === undefined) return deadlines.firstMs;
-      const dateMs = nowMs + dates.firstMs - wallMs;
-      return Math.min(dateMs, deadlines.firstMs ?? dateMs);
+      const never = Number.POSITIVE_INFINITY;
+      const atMs = Math.min(
+        deadlines.firstMs ?? never,
+        nowMs + (dates.firstMs ?? never) - wallMs,
+        keys.nextToExpire?.endsAtMs ?? never,
+      );
+      return atMs === never ? undefined : atMs;
     },
-    fire: fireJobTimers,
+    fire: (draft, max) => {
+      const fired = fireJobTimers(draft, max);
+      return fired + expireThrottleKeys(draft, max - fired);
+    },
   },
   leaseEnded: noLeases,
-  parts: { table, events, configured, bytesMax: persistedValue(count(), defaultBytesMax) },
+  parts: {
+    table,
+    events,
+    configured,
+    bytesMax: persistedValue(count(), defaultBytesMax),
+    deduplication,
+    logs,
+  },
   changes,
+  feeds: { details },
   // Job numbers, sort keys and tokens come from the shared token counter, which a restore advances.
   afterRestore: state => state,
-  memoryBytes: ({ table, configured }) => table.memoryBytes + configured.size * queueSettingsBytes,
+  memoryBytes: state =>
+    state.table.memoryBytes +
+    state.configured.size * queueSettingsBytes +
+    state.deduplication.memoryBytes +
+    (state.logs.size === 0 ? 0 : state.logs.weigh(logWeigher)),
   metrics: ({ table }) => ({
     jobs: table.size,
     jobBytes: table.bytes,

@@ -1,7 +1,7 @@
 import type { ValueOf, ValuesOf } from '../../common/codec/codec.ts';
 import { byteString, count, fields, list, optional, text } from '../../common/codec/codecs.ts';
 import { mebibyte } from '../../common/types.ts';
-import { changeFeed, type QueryContext, QueryRefused, query } from '../contract/machine.ts';
+import { type QueryContext, query } from '../contract/machine.ts';
 import { needs } from '../contract/permission.ts';
 import { jobCursorCodec } from './admin-operations.ts';
 import { getQueueSettings } from './configure.ts';
@@ -21,7 +21,7 @@ import {
 import { needsClaims, needsJobs } from './permissions.ts';
 import { QueueIndex } from './queue-index.ts';
 import { settingsFields } from './settings.ts';
-import type { JobEvent, JobsState } from './state.ts';
+import type { JobsState } from './state.ts';
 
 /** A job summary for listings, without the payload and execution state. */
 const summaryFields = {
@@ -266,65 +266,4 @@ export const workers = query({
     const all = [...counts].map(([worker, jobs]) => ({ worker, jobs }));
     return { workers: all.sort((a, b) => (a.worker < b.worker ? -1 : 1)) };
   },
-});
-
-/** A job state change. `place` is the event's cursor; `state` is undefined for a removal. */
-const eventFields = {
-  place: count(),
-  number: count(),
-  name: optional(jobId),
-  queue: queueName,
-  type: queueName,
-  state: optional(jobStateCodec),
-  attempt: count(),
-  worker: optional(workerName),
-  atMs: count(),
-};
-const eventBytes = 100;
-
-export const changes = changeFeed({
-  /** An omitted filter matches all queues or jobs. */
-  input: { queue: optional(queueName), id: optional(jobId) },
-  output: eventFields,
-  permission: ({ queue = '' }) => needs.queue('read', queue),
-  cursor: ({ events }: JobsState) => events.end - 1,
-  after: ({ events }: JobsState, { cursor, maxBytes }, { queue, id }) => {
-    if (cursor < events.first - 1) {
-      const oldestCursor = events.first - 1;
-      throw new QueryRefused(
-        'forgotten',
-        `events up to ${oldestCursor} have been compacted`,
-        oldestCursor,
-      );
-    }
-    const found: ValuesOf<typeof eventFields>[] = [];
-    let through = cursor;
-    for (const event of events.items(cursor + 1)) {
-      if (found.length * eventBytes >= maxBytes) break;
-      through += 1;
-      const matchesQueue = queue === undefined || event.queue === queue;
-      if (matchesQueue && (id === undefined || isEventForJob(event, id)))
-        found.push(toWatchEvent(event, through));
-    }
-    return { changes: found, through };
-  },
-});
-
-/** Returns the cursor of the latest event. A watch that starts there receives all later events. */
-export const newest = query({
-  input: {},
-  output: { revision: count() },
-  permission: needs.authenticated,
-  execute: ({ events }: JobsState) => ({ revision: events.end - 1 }),
-});
-
-const isEventForJob = (event: JobEvent, id: string): boolean => id === getJobId(event);
-
-const toWatchEvent = (
-  { state, ...event }: JobEvent,
-  cursor: number,
-): ValuesOf<typeof eventFields> => ({
-  place: cursor,
-  ...event,
-  state: state === 'removed' ? undefined : state,
 });

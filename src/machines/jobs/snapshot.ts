@@ -2,7 +2,9 @@ import type { Codec } from '../../common/codec/codec.ts';
 import { byteString, count, fields, oneOf, optional, text } from '../../common/codec/codecs.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { PersistentQueue } from '../../common/collections/persistent-queue.ts';
-import { persisted } from '../contract/machine.ts';
+import { persisted, persistedMap } from '../contract/machine.ts';
+import { DeduplicationTable, deduplicationKeyCodec } from './deduplication-table.ts';
+import type { JobEvent } from './events.ts';
 import {
   defaultRules,
   flowCodec,
@@ -16,9 +18,9 @@ import {
   rulesCodec,
   runCodec,
 } from './job.ts';
+import { jobLogCodec } from './job-log.ts';
 import { type GroupTurn, JobTable } from './job-table.ts';
 import { type QueueConfig, queueConfigCodec } from './settings.ts';
-import type { JobEvent } from './state.ts';
 
 const name = optional(jobId);
 const groupName = text({ max: nameMaxBytes });
@@ -134,3 +136,13 @@ export const configured = persisted({
 function* iterateConfigs(configured: PersistentMap<QueueConfig>): Generator<QueueConfig> {
   for (const [, value] of configured.entries()) yield value;
 }
+
+/* These sections are empty below feature level 6, so older servers can read the snapshot. */
+
+export const deduplication = persisted({
+  row: deduplicationKeyCodec,
+  capture: (keys: DeduplicationTable) => keys.keys(),
+  restore: rows => rows.reduce((keys, key) => keys.with(key), DeduplicationTable.empty),
+});
+
+export const logs = persistedMap(jobLogCodec, ({ job }) => String(job));

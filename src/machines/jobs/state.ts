@@ -1,19 +1,14 @@
+import type { ByteString } from '../../common/codec/byte-string.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { PersistentQueue } from '../../common/collections/persistent-queue.ts';
 import { mebibyte } from '../../common/types.ts';
 import type { Draft, Slot } from '../contract/draft.ts';
-import type { JobRecord, JobState } from './job.ts';
+import { type DeduplicationKey, DeduplicationTable } from './deduplication-table.ts';
+import { appendEvents, type JobChange, type JobEvent } from './events.ts';
+import { isTerminal, type JobRecord } from './job.ts';
+import type { JobLog } from './job-log.ts';
 import { JobTable } from './job-table.ts';
 import type { QueueConfig } from './settings.ts';
-
-/** A job has changed state or has been removed. */
-export type JobEvent = Pick<JobRecord, 'number' | 'name' | 'queue' | 'type'> & {
-  readonly state: JobState | 'removed';
-  readonly attempt: number;
-  readonly worker: string | undefined;
-  /** Wall-clock time of the change. */
-  readonly atMs: number;
-};
 
 export type JobsState = {
   /** All jobs. The table is mutated in place. */
@@ -24,10 +19,12 @@ export type JobsState = {
   readonly bytesMax: number;
   /** Queue settings by queue name. */
   readonly configured: PersistentMap<QueueConfig>;
+  readonly deduplication: DeduplicationTable;
+  /** Logs by job number. */
+  readonly logs: PersistentMap<JobLog>;
 };
 
 export const defaultBytesMax = 512 * mebibyte;
-const retainedEventCount = 10_000;
 
 export const jobsSlot: Slot<JobsState, 'jobs'> = {
   name: 'jobs',
@@ -36,31 +33,53 @@ export const jobsSlot: Slot<JobsState, 'jobs'> = {
     events: PersistentQueue.emptyAt(1),
     bytesMax: defaultBytesMax,
     configured: PersistentMap.empty(),
+    deduplication: DeduplicationTable.empty,
+    logs: PersistentMap.empty(),
   }),
 };
 
-type Change = { readonly before: JobRecord | undefined; readonly after: JobRecord | undefined };
-
 /**
  * Inserts, updates or deletes a job; every change must go through here. The change is visible to
- * the rest of the transaction immediately, and is undone on abort.
+ * the rest of the transaction immediately, and is undone on abort. `progress` is published as an
+ * event.
  */
 export function replaceJob(
   draft: Draft,
   before: JobRecord | undefined,
   after: JobRecord | undefined,
+  progress?: ByteString,
 ): void {
   const { table } = draft.get(jobsSlot);
-  const changes = draft.scratch<Change[]>(jobsSlot, () => {
-    const appliedChanges: Change[] = [];
+  const changes = draft.scratch<JobChange[]>(jobsSlot, () => {
+    const appliedChanges: JobChange[] = [];
     draft.onAbort(() => {
       for (const change of appliedChanges.reverse()) table.replace(change.after, change.before);
     });
     draft.onCommit(() => emitEvents(draft, appliedChanges));
     return appliedChanges;
   });
-  changes.push({ before, after });
+  changes.push({ before, after, progress });
   table.replace(before, after);
+  if (before !== undefined) releaseAttachments(draft, before.number, after);
+}
+
+/** Frees the deduplication key that a job no longer holds, and the log of a deleted job. */
+function releaseAttachments(draft: Draft, number: number, job: JobRecord | undefined): void {
+  const key = draft.get(jobsSlot).deduplication.heldBy(number);
+  if (key !== undefined && !holdsKey(job, key)) releaseDeduplicationKey(draft, key);
+  const state = draft.get(jobsSlot);
+  if (job === undefined && state.logs.size > 0) {
+    draft.set(jobsSlot, { ...state, logs: state.logs.without(String(number)) });
+  }
+}
+
+/** A debounced job gives up its key before it can run, so a running job is never overwritten. */
+const holdsKey = (job: JobRecord | undefined, { mode }: DeduplicationKey): boolean =>
+  job !== undefined && (mode === 'debounce' ? job.state === 'scheduled' : !isTerminal(job));
+
+export function releaseDeduplicationKey(draft: Draft, key: DeduplicationKey): void {
+  const state = draft.get(jobsSlot);
+  draft.set(jobsSlot, { ...state, deduplication: state.deduplication.without(key) });
 }
 
 /** Sets a group's round-robin position, and undoes the change on abort. */
@@ -76,25 +95,7 @@ export function setTurn(
   table.setTurn(queue, group, turn);
 }
 
-function emitEvents(draft: Draft, changes: readonly Change[]): void {
+function emitEvents(draft: Draft, changes: readonly JobChange[]): void {
   const state = draft.get(jobsSlot);
-  let { events } = state;
-  for (const { before, after } of changes) {
-    if (before?.state !== after?.state)
-      events = events.with(toEvent(before, after, draft.at.wallMs));
-  }
-  // Trim in bulk to amortise the cost.
-  if (events.length > 2 * retainedEventCount) events = events.from(events.end - retainedEventCount);
-  draft.set(jobsSlot, { ...state, events });
-}
-
-function toEvent(
-  before: JobRecord | undefined,
-  after: JobRecord | undefined,
-  atMs: number,
-): JobEvent {
-  const { number, name, queue, type, run } = (after ?? before) as JobRecord;
-  const worker = (after?.run.claim ?? before?.run.claim)?.worker;
-  const state = after?.state ?? 'removed';
-  return { number, name, queue, type, state, attempt: run.attempt, worker, atMs };
+  draft.set(jobsSlot, { ...state, events: appendEvents(state.events, changes, draft.at.wallMs) });
 }

@@ -94,10 +94,13 @@ type Watchable = {
 
 const watchables: ReadonlyMap<string, Watchable> = new Map(
   machines.flatMap(machine => {
-    const { changes: rule } = machine;
-    if (rule === undefined) return [];
-    const codecs = { filterCodec: fields(rule.input), changeCodec: fields(rule.output) };
-    return [[machine.name, { machine, rule, ...codecs }] as const];
+    const { name, changes, feeds = {} } = machine;
+    const named = Object.entries(feeds).map(([feed, rule]) => [`${name}.${feed}`, rule] as const);
+    return [[name, changes] as const, ...named].flatMap(([watchName, rule]) => {
+      if (rule === undefined) return [];
+      const codecs = { filterCodec: fields(rule.input), changeCodec: fields(rule.output) };
+      return [[watchName, { machine, rule, ...codecs }] as const];
+    });
   }),
 );
 

@@ -28,6 +28,9 @@ const unlimited = Number.POSITIVE_INFINITY;
  */
 const exemptOperations: ReadonlySet<Operation['op']> = new Set([
   'jobs.claim',
+  'jobs.clean',
+  'jobs.delete',
+  'jobs.releaseDeduplication',
   'jobs.steer',
   'jobs.steerMany',
   'journal.append',

@@ -67,9 +67,14 @@ type ChangesOf<M> = M extends { readonly name: infer Name extends string; change
       }
     : never
   : never;
-type Watched = UnionToIntersection<ChangesOf<RegisteredMachine>>;
+type FeedsOf<M> = M extends { readonly name: infer Name extends string; feeds: infer Feeds }
+  ? {
+      [Feed in keyof Feeds & string]: ChangesOf<{ name: `${Name}.${Feed}`; changes: Feeds[Feed] }>;
+    }[keyof Feeds & string]
+  : never;
+type Watched = UnionToIntersection<ChangesOf<RegisteredMachine> | FeedsOf<RegisteredMachine>>;
 
-/** A machine whose changes can be watched. */
+/** A machine whose changes can be watched, or one of its further feeds. */
 export type WatchName = keyof Watched & string;
 export type WatchFilter<Name extends WatchName> = Watched[Name] extends { filter: infer Filter }
   ? Filter

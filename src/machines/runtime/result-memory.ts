@@ -22,7 +22,10 @@ function contentBytes(answer: OperationResult): number {
     case 'keys.range':
       return answer.items.length * objectBytes;
     case 'jobs.add':
+    case 'jobs.addDeduplicated':
       return answer.jobs.length * outcomeBytes;
+    case 'jobs.clean':
+      return sumBytes(answer.ids, stringBytes);
     case 'jobs.settle':
     case 'jobs.steer':
       return answer.outcomes.length * outcomeBytes;

@@ -5,7 +5,7 @@ import type { Draft, Slot, States } from '../contract/draft.ts';
 import { machine, noLeases, noTimers, operation, persisted, query } from '../contract/machine.ts';
 import { type Action, needs, type Permission } from '../contract/permission.ts';
 import { addJob } from '../jobs/add.ts';
-import { isTerminal } from '../jobs/job.ts';
+import { isTerminal, queueName } from '../jobs/job.ts';
 import { jobsSlot } from '../jobs/state.ts';
 import { scheduleWeigher } from './memory.ts';
 import {
@@ -170,6 +170,18 @@ const listSchedules = query({
   },
 });
 
+/** Like `list`, for the schedules of one queue. */
+const inQueue = query({
+  input: { queue: queueName, ...listSchedules.input },
+  output: listSchedules.output,
+  permission: ({ queue }) => needs.queue('read', queue),
+  execute: ({ schedules }: SchedulesState, { queue, start = '', limit }) => {
+    const all = [...schedules.entries()].flatMap(([, one]) => (one.queue === queue ? [one] : []));
+    const rest = all.filter(({ id }) => id >= start);
+    return { schedules: rest.slice(0, limit), next: rest[limit]?.id, count: all.length };
+  },
+});
+
 const get = query({
   input: { id: scheduleId },
   output: { found: optional(scheduleRecordCodec) },
@@ -183,7 +195,7 @@ export const schedules = machine(schedulesSlot, {
   since: 2,
   operations: { put, remove, fire },
   conditions: {},
-  queries: { list: listSchedules, get },
+  queries: { list: listSchedules, inQueue, get },
   // Only the leader evaluates cron patterns, because time zone data may differ between servers.
   due: noTimers,
   leaseEnded: noLeases,

@@ -1,5 +1,6 @@
 import { scanJson } from '../../common/codec/scan-json.ts';
 import { isAuthOperation } from '../../machines/auth/state.ts';
+import type { NewJob } from '../../machines/jobs/add.ts';
 import {
   isContentType,
   jsonDepthMax,
@@ -54,7 +55,8 @@ function validateOperation(operation: Operation): Violation {
         validateLockName('lock', operation.lock) ?? validateLockName('holder', operation.holder)
       );
     case 'jobs.add':
-      return validateEach('jobs', operation.jobs, validateNewJob);
+    case 'jobs.addDeduplicated':
+      return validateEach<NewJob>('jobs', operation.jobs, validateNewJob);
     case 'jobs.claim':
       return validateEach('takers', operation.takers, validateClaim);
     case 'jobs.settle':

@@ -1,14 +1,16 @@
 import { isDeepStrictEqual } from 'node:util';
 import { isWaiting, type JobRecord } from '../../machines/jobs/job.ts';
 import type { JobTable } from '../../machines/jobs/job-table.ts';
-import { listJobs } from '../models/jobs-data.ts';
+import type { JobsState } from '../../machines/jobs/state.ts';
+import { getJobsData, listJobs, readLog } from '../models/jobs-data.ts';
 import type { ModelDraft } from '../models/model-draft.ts';
 
 /**
  * Checks the job table against the reference model, and its indexes against its jobs. Returns the
  * first mismatch, or undefined.
  */
-export function findJobTableMismatch(table: JobTable, draft: ModelDraft): string | undefined {
+export function findJobTableMismatch(actual: JobsState, draft: ModelDraft): string | undefined {
+  const { table } = actual;
   const jobs = [...table.entries(0)].map(([, job]) => job);
   const expected = [...listJobs(draft)].sort((a, b) => a.number - b.number);
   if (!isDeepStrictEqual(jobs, expected)) {
@@ -28,7 +30,25 @@ export function findJobTableMismatch(table: JobTable, draft: ModelDraft): string
         return `wrong index of ${state} jobs in queue ${queue}: ${indexed.join()}`;
     }
   }
-  return findTimerMismatch(jobs, table);
+  return findTimerMismatch(jobs, table) ?? findAttachmentMismatch(actual, draft);
+}
+
+/** Compares the deduplication keys and the logs. */
+function findAttachmentMismatch(
+  { deduplication, logs }: JobsState,
+  draft: ModelDraft,
+): string | undefined {
+  const byJob = <Item extends { readonly job: number }>(items: Iterable<Item>): Item[] =>
+    [...items].sort((a, b) => a.job - b.job);
+  const model = getJobsData(draft);
+  const actual = [byJob(deduplication.keys()), byJob([...logs.entries()].map(([, log]) => log))];
+  const expected = [
+    byJob(model.keys),
+    byJob([...model.logs.keys()].map(job => ({ job, ...readLog(draft, job) }))),
+  ];
+  return isDeepStrictEqual(actual, expected)
+    ? undefined
+    : `actual keys and logs: ${JSON.stringify(actual)}\nexpected: ${JSON.stringify(expected)}`;
 }
 
 function findTimerMismatch(jobs: readonly JobRecord[], table: JobTable): string | undefined {

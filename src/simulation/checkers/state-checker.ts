@@ -2,7 +2,7 @@ import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import type { JournalEntry } from '../../host/core/journal-reader.ts';
 import type { ConsistencyOptions, ReadGuarantee } from '../../host/core/read-barrier.ts';
-import type { JobTable } from '../../machines/jobs/job-table.ts';
+import type { JobsState } from '../../machines/jobs/state.ts';
 import { assertInvariant } from '../core/failure.ts';
 import { toCanonicalJson, withoutTimes } from '../models/canonical.ts';
 import { getJournalData } from '../models/journal-model.ts';
@@ -185,13 +185,13 @@ export class StateChecker {
   }
 
   /** Checks a server's job table against the model at the same log index. */
-  checkJobs(serverName: string, table: JobTable, index: number): void {
+  checkJobs(serverName: string, jobs: JobsState, index: number): void {
     const state = this.#log.at(index);
     assertInvariant(
       state !== undefined,
       `${serverName} has applied entry ${index}, which was never committed`,
     );
-    const mismatch = findJobTableMismatch(table, state);
+    const mismatch = findJobTableMismatch(jobs, state);
     assertInvariant(
       mismatch === undefined,
       `the job table of ${serverName} is wrong at index ${index}: ${mismatch}`,

@@ -111,8 +111,8 @@ export class SimulatedProcess implements ProcessLifetime {
   /** Checks this server's job table against the reference model. */
   checkJobs(): void {
     const { states, appliedIndex } = this.host.applyLoop.state;
-    const { table } = states[jobsSlot.name] as JobsState;
-    this.#options.env.checker.stateChecker.checkJobs(this.#options.id, table, appliedIndex);
+    const jobs = states[jobsSlot.name] as JobsState;
+    this.#options.env.checker.stateChecker.checkJobs(this.#options.id, jobs, appliedIndex);
   }
 
   start(): void {

@@ -69,6 +69,8 @@ export type Workload = {
   readonly hasStore: boolean;
   /** Whether to run job producers and workers. */
   readonly hasJobs: boolean;
+  /** Whether the job producer also deduplicates, logs and deletes jobs. */
+  readonly hasJobExtensions?: boolean;
   /** Whether to deploy services, with one agent per server. */
   readonly hasServices: boolean;
 };

@@ -1,4 +1,6 @@
+import type { DeduplicationKey } from '../../machines/jobs/deduplication-table.ts';
 import type { Attempt, JobRecord, JobRun, JobState } from '../../machines/jobs/job.ts';
+import type { LogLine } from '../../machines/jobs/job-log.ts';
 import type { QueueConfig, QueueSettings } from '../../machines/jobs/settings.ts';
 import { type ModelDraft, withKey } from './model-draft.ts';
 
@@ -12,6 +14,9 @@ export type JobsData = {
    * they show which group was served least recently.
    */
   readonly lastServed: ReadonlyMap<string, number>;
+  readonly keys: readonly DeduplicationKey[];
+  /** Every line ever logged, by job number. Reads apply the limits. */
+  readonly logs: ReadonlyMap<number, readonly LogLine[]>;
 };
 
 export const getJobsData = (draft: ModelDraft): JobsData => draft.get('jobs');
@@ -31,13 +36,33 @@ export const findJob = (draft: ModelDraft, id: string): JobRecord | undefined =>
   listJobs(draft).find(({ name, number }) => (name ?? `j-${number}`) === id);
 
 export function putJob(draft: ModelDraft, job: JobRecord): void {
-  const { jobs } = draft.get<JobsData>('jobs');
-  draft.change<JobsData>('jobs', { jobs: withKey(jobs, job.number, job) });
+  const { jobs, keys } = getJobsData(draft);
+  const isHeld = {
+    throttle: true,
+    unfinished: !isFinished(job),
+    debounce: job.state === 'scheduled',
+  };
+  draft.change<JobsData>('jobs', {
+    jobs: withKey(jobs, job.number, job),
+    keys: keys.filter(key => key.job !== job.number || isHeld[key.mode]),
+  });
 }
 
 export function dropJob(draft: ModelDraft, { number }: JobRecord): void {
-  const { jobs } = draft.get<JobsData>('jobs');
-  draft.change<JobsData>('jobs', { jobs: withKey(jobs, number, undefined) });
+  const { jobs, keys, logs } = getJobsData(draft);
+  draft.change<JobsData>('jobs', {
+    jobs: withKey(jobs, number, undefined),
+    keys: keys.filter(key => key.job !== number || key.mode === 'throttle'),
+    logs: withKey(logs, number, undefined),
+  });
+}
+
+/** Returns the newest lines of a job's log that fit into 1,000 lines and 64 KiB. */
+export function readLog(draft: ModelDraft, number: number) {
+  const all = getJobsData(draft).logs.get(number) ?? [];
+  let lines = all.slice(-1000);
+  while (lines.reduce((sum, { text }) => sum + text.length, 0) > 65_536) lines = lines.slice(1);
+  return { lines, dropped: all.length - lines.length };
 }
 
 /** Sorts jobs of one state into queue order: by priority if ready, then by position. */
@@ -77,6 +102,10 @@ export function transition(
   const tellsFrom = isTerminal && listChildren(draft, job).length > 0 ? 1 : 0;
   const defaults = { dueAtMs, expiresAtMs, startsAtMs: 0, nextChildToNotify: tellsFrom };
   putJob(draft, { ...job, ...defaults, ...to, place: position, changedAtMs: wallMs });
+  forgetIdleGroup(draft, job);
+}
+
+export function forgetIdleGroup(draft: ModelDraft, job: JobRecord): void {
   const { lastServed } = getJobsData(draft);
   const isIdle = !listJobs(draft).some(other => isSameGroup(other, job) && isReadyOrClaimed(other));
   if (isIdle)

@@ -1,12 +1,7 @@
-import {
-  defaultRules,
-  type Flow,
-  type JobRecord,
-  type JobRules,
-  neverRun,
-} from '../../machines/jobs/job.ts';
+import { defaultRules, type JobRecord } from '../../machines/jobs/job.ts';
 import type { QueueConfig, QueueSettings } from '../../machines/jobs/settings.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
+import { addAll, endedUnsuccessfully } from './jobs-add.ts';
 import {
   applyRetention,
   dropJob,
@@ -26,84 +21,15 @@ import {
   sortInQueueOrder,
   transition,
 } from './jobs-data.ts';
+import { dropEndedWindows, extensionOperations } from './jobs-extensions.ts';
 import { randomJob, randomOperation } from './jobs-generators.ts';
 import { jobsQueries } from './jobs-reads.ts';
 import type { MachineModel } from './model.ts';
 import { ModelAborted, type ModelDraft, withKey } from './model-draft.ts';
 
 type OperationOf<Op extends Operation['op']> = Extract<Operation, { readonly op: Op }>;
-type NewJob = OperationOf<'jobs.add'>['jobs'][number];
 type SettleRequest = OperationOf<'jobs.settle'>['words'][number];
 type JobAction = OperationOf<'jobs.steer'>['action'];
-
-/** Resolves a job's rules. Its own values override the queue's, which override the defaults. */
-function resolveRules(draft: ModelDraft, { queue, rules }: NewJob): JobRules {
-  const queueRules = getQueueSettings(draft, queue).rules;
-  const overrides = [rules, queueRules].map(given =>
-    Object.fromEntries(Object.entries(given ?? {}).filter(([, value]) => value !== undefined)),
-  );
-  return { ...defaultRules, ...overrides[1], ...overrides[0] };
-}
-
-const endedUnsuccessfully = (job: JobRecord | undefined): boolean =>
-  job !== undefined && isFinished(job) && job.state !== 'done';
-
-function resolveFlow(draft: ModelDraft, { after }: NewJob, index: number): Flow | undefined {
-  if (after === undefined) return undefined;
-  const parents = [...new Set(after.ids.map(id => findJob(draft, id)))];
-  if (parents.includes(undefined)) throw new ModelAborted(`parentNotFound ${index}`);
-  const { ifDead } = after;
-  const open = parents.filter(
-    job => job?.state !== 'done' && !(ifDead === 'run' && endedUnsuccessfully(job)),
-  );
-  const numbers = (jobs: readonly (JobRecord | undefined)[]) => jobs.map(job => job?.number ?? 0);
-  return { parents: numbers(parents), open: numbers(open), ifDead };
-}
-
-export function addJob(draft: ModelDraft, request: NewJob, index: number): number {
-  const { name, queue, type, group, payload, delayMs, startsAtMs, ttlMs } = request;
-  const { nowMs, wallMs } = draft.at;
-  const number = draft.nextToken();
-  const { maxJobs = Number.POSITIVE_INFINITY, priority = 500 } = getQueueSettings(draft, queue);
-  const liveJobs = listJobs(draft).filter(job => job.queue === queue && !isFinished(job));
-  draft.demand(liveJobs.length < maxJobs, `queueAtLimit ${maxJobs}`);
-  const flow = resolveFlow(draft, request, index);
-  const startsLaterMs = startsAtMs > wallMs ? startsAtMs : 0;
-  const isBlocked = (flow?.open.length ?? 0) > 0;
-  const job: JobRecord = {
-    ...{ number, name, queue, type, group, payload, flow, run: neverRun },
-    priority: request.priority ?? priority,
-    rules: resolveRules(draft, request),
-    state: isBlocked ? 'blocked' : delayMs + startsLaterMs > 0 ? 'scheduled' : 'ready',
-    place: number,
-    addedAtMs: wallMs,
-    changedAtMs: wallMs,
-    dueAtMs: delayMs > 0 ? nowMs + delayMs : 0,
-    startsAtMs: startsLaterMs,
-    expiresAtMs: ttlMs === undefined ? 0 : nowMs + ttlMs,
-    nextChildToNotify: 0,
-  };
-  putJob(draft, job);
-  const hasFailedParent = flow?.open.some(parent =>
-    endedUnsuccessfully(getJobsData(draft).jobs.get(parent)),
-  );
-  if (hasFailedParent && flow?.ifDead === 'cancel') transition(draft, job, { state: 'cancelled' });
-  return number;
-}
-
-function addAll(draft: ModelDraft, jobs: readonly NewJob[]) {
-  const added = jobs.map((request, index) => {
-    const existing = request.name === undefined ? undefined : findJob(draft, request.name);
-    const differs = (['queue', 'type', 'payload'] as const).some(
-      field => existing?.[field] !== request[field],
-    );
-    if (existing !== undefined && differs) throw new ModelAborted(`idConflict ${index}`);
-    const number = existing?.number ?? addJob(draft, request, index);
-    const { state = 'ready' } = getJobsData(draft).jobs.get(number) ?? {};
-    return { number, state, isDuplicate: existing !== undefined };
-  });
-  return { jobs: added };
-}
 
 /** Returns the next job to claim from a queue, or undefined if none is available. */
 function findNextJob(draft: ModelDraft, queue: string): JobRecord | undefined {
@@ -318,6 +244,7 @@ function notifyChildren(draft: ModelDraft, parent: JobRecord): void {
 }
 
 function runDueTimers(draft: ModelDraft): void {
+  dropEndedWindows(draft);
   notifyAllChildren(draft);
   const { nowMs } = draft.at;
   for (let job = nextDue(draft); job !== undefined; job = nextDue(draft)) {
@@ -347,8 +274,11 @@ export const jobsModel: MachineModel<'jobs'> = {
     bytesMax: 512 * 1024 * 1024,
     queues: new Map(),
     lastServed: new Map(),
+    keys: [],
+    logs: new Map(),
   }),
   operations: {
+    ...extensionOperations,
     'jobs.add': (draft, { jobs }) => addAll(draft, jobs),
     'jobs.claim': (draft, { takers }) => ({
       tokens: takers.flatMap(item => claimJobs(draft, item)),

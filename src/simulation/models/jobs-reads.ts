@@ -1,5 +1,5 @@
 import type { JobRecord } from '../../machines/jobs/job.ts';
-import { findJob, getJobsData, listJobs } from './jobs-data.ts';
+import { findJob, getJobsData, listJobs, readLog } from './jobs-data.ts';
 import type { MachineModel } from './model.ts';
 import type { ModelDraft } from './model-draft.ts';
 
@@ -43,6 +43,10 @@ export const jobsQueries: MachineModel<'jobs'>['queries'] = {
   'jobs.get': (draft, { id }: { readonly id: string }) => {
     const job = findJob(draft, id);
     return { found: job && toJobDetails(draft, job) };
+  },
+  'jobs.logs': (draft, { id }: { readonly id: string }) => {
+    const job = findJob(draft, id);
+    return { found: job && readLog(draft, job.number) };
   },
   'jobs.claimed': (draft, { claim }: { readonly claim: string }) => ({
     jobs: listJobs(draft)

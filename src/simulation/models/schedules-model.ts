@@ -1,8 +1,8 @@
 import { encodeUtf8 } from '../../common/codec/byte-string.ts';
 import type { ScheduleRecord } from '../../machines/schedules/schedule.ts';
 import { toCanonicalJson } from './canonical.ts';
+import { addJob } from './jobs-add.ts';
 import { getJobsData, isFinished } from './jobs-data.ts';
-import { addJob } from './jobs-model.ts';
 import type { GeneratorContext, MachineModel } from './model.ts';
 import { type ModelDraft, withKey } from './model-draft.ts';
 

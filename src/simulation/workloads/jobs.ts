@@ -10,6 +10,7 @@ import { assertInvariant, SimulationFailure } from '../core/failure.ts';
 import { mix, Random } from '../core/random.ts';
 import { findLatestLeader } from '../faults/operator.ts';
 import { getJobsData, listConfiguredQueues, listJobs } from '../models/jobs-data.ts';
+import { randomExtension } from '../models/jobs-extensions.ts';
 import { randomNewJob, randomRules, resetQueue } from '../models/jobs-generators.ts';
 import type { ModelDraft } from '../models/model-draft.ts';
 import { listSchedules } from '../models/schedules-model.ts';
@@ -191,7 +192,14 @@ export class JobWorkload {
     const allJobs = listJobs(draft);
     const openCount = allJobs.filter(job => !isTerminal(job)).length;
     if (allJobs.length >= jobsMax || openCount >= unfinishedMax) return undefined;
-    const { ttlMs } = options.workload;
+    const { ttlMs, hasJobExtensions } = options.workload;
+    if (hasJobExtensions && this.#random.chance(0.5)) {
+      const context = { holder: 'producer', value: name, ttlMs, draft };
+      return {
+        transaction: singleOperation(randomExtension(this.#random, context)),
+        done: () => this.#env.coverage.increment('jobs deduplicated, logged or deleted'),
+      };
+    }
     const jobs = Array.from({ length: 1 + this.#random.below(4) }, (_, index) => {
       const jobName = `${name}.${index}`;
       const context = { holder: 'producer', value: jobName, ttlMs, draft };

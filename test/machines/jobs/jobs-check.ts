@@ -4,6 +4,7 @@ import type { Operation } from '../../../src/machines/runtime/registry.ts';
 import { supportedLevel, type Transaction } from '../../../src/machines/runtime/transaction.ts';
 import { findJobTableMismatch } from '../../../src/simulation/checkers/job-table-checker.ts';
 import { Random } from '../../../src/simulation/core/random.ts';
+import { randomExtension } from '../../../src/simulation/models/jobs-extensions.ts';
 import { jobsModel } from '../../../src/simulation/models/jobs-model.ts';
 import type { GeneratorContext, NamedQuery } from '../../../src/simulation/models/model.ts';
 import { schedulesModel } from '../../../src/simulation/models/schedules-model.ts';
@@ -13,11 +14,16 @@ const entriesMax = 60;
 const ttlMs = 100;
 
 /** Generates a random transaction of job and schedule operations. Some of them abort. */
-function randomTransaction(random: Random, context: GeneratorContext): Transaction {
+function randomTransaction(
+  random: Random,
+  context: GeneratorContext,
+  hasExtensions: boolean,
+): Transaction {
   const operations = (count: number): Operation[] =>
     Array.from({ length: count }, (_, index) => {
-      const model = random.chance(0.1) ? schedulesModel : jobsModel;
-      return model.operation(random, { ...context, value: `${context.value}.${index}` });
+      const own = { ...context, value: `${context.value}.${index}` };
+      if (hasExtensions && random.chance(0.45)) return randomExtension(random, own);
+      return (random.chance(0.1) ? schedulesModel : jobsModel).operation(random, own);
     });
   const compare = random.chance(0.2) ? [jobsModel.condition(random, context)] : [];
   const success = operations(1 + random.below(3));
@@ -33,14 +39,14 @@ function randomTransaction(random: Random, context: GeneratorContext): Transacti
 /** Checks `count` random logs against the reference model and returns the first mismatch. */
 export function checkJobs(count: number): string | undefined {
   for (let seed = 1; seed <= count; seed += 1) {
-    const failure = checkSeed(seed);
+    const failure = checkSeed(seed, false) ?? (seed % 3 === 0 ? checkSeed(seed, true) : undefined);
     if (failure !== undefined) return failure;
   }
   return undefined;
 }
 
 /** Checks one random log against the reference model. */
-function checkSeed(seed: number): string | undefined {
+function checkSeed(seed: number, hasExtensions: boolean): string | undefined {
   const random = new Random(seed);
   const differential = new DifferentialLog();
   differential.apply(encodeCommand({ type: 'openSession', nonce: '' }));
@@ -55,16 +61,14 @@ function checkSeed(seed: number): string | undefined {
       ttlMs,
     };
     const transactions = Array.from({ length: 1 + random.below(3) }, (_, index) =>
-      randomTransaction(random, { ...context, value: `${step}/${index}` }),
+      randomTransaction(random, { ...context, value: `${step}/${index}` }, hasExtensions),
     );
     const failure =
       differential.run(transactions, 10 * step) ??
       findQueryMismatch(differential, randomQuery(random, differential)) ??
-      findJobTableMismatch(
-        (differential.states['jobs'] as JobsState).table,
-        differential.known.draft,
-      );
-    if (failure !== undefined) return `seed ${seed}, entry ${step}: ${failure}`;
+      findJobTableMismatch(differential.states['jobs'] as JobsState, differential.known.draft);
+    if (failure !== undefined)
+      return `seed ${seed}${hasExtensions ? ' with extensions' : ''}, entry ${step}: ${failure}`;
     if (random.chance(0.1)) differential.log.restart();
   }
   return undefined;

@@ -1,0 +1,54 @@
+import { count, enumeration, list, optional } from '../../common/codec/codecs.ts';
+import { quoteToken } from '../../common/tokenize.ts';
+import type { Draft } from '../contract/draft.ts';
+import { operation } from '../contract/machine.ts';
+import { needs } from '../contract/permission.ts';
+import { jobCursorCodec, jobsPerActionMax, selectJobs, selector } from './admin-operations.ts';
+import { getJobId, type JobRecord, jobExtensionsLevel, jobId } from './job.ts';
+import { dropIdleGroup, remove } from './lifecycle.ts';
+import { needsJobs } from './permissions.ts';
+import { jobsSlot } from './state.ts';
+
+/** Deletes a waiting or finished job, unless a worker holds it or an unfinished job depends on it. */
+function tryDelete(draft: Draft, job: JobRecord): 'deleted' | 'claimed' | 'hasDependents' {
+  if (job.state === 'claimed') return 'claimed';
+  // A dependent job would wait forever, or run without this job's result.
+  if (draft.get(jobsSlot).table.childrenOf(job.number) !== undefined) return 'hasDependents';
+  remove(draft, job);
+  dropIdleGroup(draft, job);
+  return 'deleted';
+}
+
+export const deleteJob = operation({
+  code: 12,
+  since: jobExtensionsLevel,
+  input: { id: jobId },
+  output: { type: enumeration('deleted', 'claimed', 'hasDependents', 'notFound') },
+  permission: ({ id }, states) => needsJobs('manage', [id], states),
+  apply: (draft, { id }) => {
+    const job = draft.get(jobsSlot).table.find(id);
+    return { type: job === undefined ? ('notFound' as const) : tryDelete(draft, job) };
+  },
+  text: ({ id }) => `JOBS DELETE ${quoteToken(id)}`,
+});
+
+/**
+ * Deletes up to `limit` matching jobs from one page, in queue order, and skips those that cannot be
+ * deleted. `next` continues after the page.
+ */
+export const clean = operation({
+  code: 13,
+  since: jobExtensionsLevel,
+  input: { ...selector, limit: count({ min: 1, max: jobsPerActionMax }) },
+  output: { ids: list(jobId, { max: jobsPerActionMax }), next: optional(jobCursorCodec) },
+  permission: ({ queue }) => needs.queue('manage', queue),
+  apply: (draft, { limit, ...selection }) => {
+    const { jobs, next } = selectJobs(draft.get(jobsSlot), selection, draft.at.wallMs);
+    const ids: string[] = [];
+    for (const job of jobs) {
+      if (ids.length < limit && tryDelete(draft, job) === 'deleted') ids.push(getJobId(job));
+    }
+    return { ids, next };
+  },
+  text: ({ queue, state }) => `JOBS CLEAN ${quoteToken(queue)} ${state}`,
+});
