@@ -1,0 +1,3 @@
+import './preload.ts';
+
+export * from '../client.ts';

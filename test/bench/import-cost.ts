@@ -1,0 +1,61 @@
+/*
+ * Measures the CPU time of importing the SDK in a new process, next to release 0.3.0. Both are
+ * imported as one file per module, which is how the package ships them.
+ */
+import { execFileSync } from 'node:child_process';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import ts from 'typescript';
+import { buildRelease } from '../fixtures/release-build.ts';
+
+const rounds = 9;
+const compilerOptions = {
+  target: ts.ScriptTarget.ES2023,
+  module: ts.ModuleKind.ESNext,
+  verbatimModuleSyntax: true,
+  rewriteRelativeImportExtensions: true,
+};
+
+/** Compiles each source file of release 0.3.0 next to itself, and returns the source directory. */
+function compileRelease(): string {
+  const sources = join(buildRelease('0.3.0').root, 'src');
+  for (const name of readdirSync(sources, { recursive: true, encoding: 'utf8' })) {
+    if (!name.endsWith('.ts')) continue;
+    const path = join(sources, name);
+    const { outputText } = ts.transpileModule(readFileSync(path, 'utf8'), { compilerOptions });
+    writeFileSync(path.replace(/ts$/, 'js'), outputText);
+  }
+  return sources;
+}
+
+function measureImportMs(specifier: string): number {
+  const program = `
+    const before = process.cpuUsage();
+    await import(${JSON.stringify(specifier)});
+    const { user, system } = process.cpuUsage(before);
+    process.stdout.write(String((user + system) / 1000));`;
+  return Number(execFileSync(process.execPath, ['--input-type=module', '--eval', program]));
+}
+
+const median = (values: readonly number[]): number =>
+  values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
+
+const release = compileRelease();
+console.log(`| Import | CPU, median of ${rounds} | Release 0.3.0 | Ratio |\n|---|---|---|---|`);
+for (const entry of ['client', 'jobs']) {
+  // Alternate between the two, so that a change in machine load affects both.
+  const samples = Array.from({ length: rounds }, () => ({
+    currentMs: measureImportMs(`gossip-raft/${entry}`),
+    releasedMs: measureImportMs(pathToFileURL(join(release, entry, 'index.js')).href),
+  }));
+  const currentMs = median(samples.map(sample => sample.currentMs));
+  const releasedMs = median(samples.map(sample => sample.releasedMs));
+  const cells = [
+    `\`gossip-raft/${entry}\``,
+    `${currentMs.toFixed(0)} ms`,
+    `${releasedMs.toFixed(0)} ms`,
+    (currentMs / releasedMs).toFixed(2),
+  ];
+  console.log(`| ${cells.join(' | ')} |`);
+}
