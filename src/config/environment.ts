@@ -29,7 +29,7 @@ export type ServerSettings = {
   readonly hasTimes: boolean;
 };
 
-const settingNames = [
+export const settingNames = [
   'LOG_PATH',
   'DEBUG',
   'NET_IFACE',

@@ -48,5 +48,6 @@ const libraries: Readonly<Record<string, AllowedImports>> = {
 export const allowedImports: Readonly<Record<string, AllowedImports>> = {
   ...libraries,
   cli: { values: Object.keys(libraries) },
+  testing: { values: [...Object.keys(libraries), 'cli'] },
   'index.ts': { values: Object.keys(libraries) },
 };

@@ -6,7 +6,7 @@ import { setTimeout as wait } from 'node:timers/promises';
 import { StartupError } from '../../../common/errors/startup-error.ts';
 import { connect } from '../../../sdk/client.ts';
 import { mainPath, nodeFlags } from '../../node-command.ts';
-import { PortReservations } from './port-reservations.ts';
+import { PortReservations } from '../../support/port-reservations.ts';
 
 const leaderTimeoutMs = 30_000;
 const pollMs = 50;

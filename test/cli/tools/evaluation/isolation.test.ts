@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import test from 'ava';
+import { PortReservations } from '../../../../src/cli/support/port-reservations.ts';
 import { createReportDirectory } from '../../../../src/cli/tools/evaluation/evaluate.ts';
-import { PortReservations } from '../../../../src/cli/tools/evaluation/port-reservations.ts';
 
 test('port reservations of concurrent runs of the evaluate command never overlap, even before any server listens', async t => {
   const runs = [new PortReservations(), new PortReservations()];

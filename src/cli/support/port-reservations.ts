@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { createServer, type Server } from 'node:net';
-import { StartupError } from '../../../common/errors/startup-error.ts';
-import { checkPort } from '../../../transport/grpc/check-port.ts';
+import { StartupError } from '../../common/errors/startup-error.ts';
+import { checkPort } from '../../transport/grpc/check-port.ts';
 
 const host = '127.0.0.1';
 /**
@@ -12,7 +12,7 @@ const firstPort = 10_100;
 const lastPort = 11_999;
 
 /**
- * Reserves loopback ports among concurrent evaluations. Probing is not enough: a port looks free
+ * Reserves loopback ports among concurrent local clusters. Probing is not enough: a port looks free
  * until its server has started, and again while it restarts. A listener on an even port is
  * therefore the lock for the next odd port, and the system releases it if this process dies.
  */
@@ -34,7 +34,7 @@ export class PortReservations {
       lock.close();
     }
     throw new StartupError(
-      `no port from ${firstPort} to ${lastPort} is free on ${host}; run fewer evaluations at once`,
+      `no port from ${firstPort} to ${lastPort} is free on ${host}; run fewer clusters at once`,
     );
   }
 
