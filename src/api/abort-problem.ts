@@ -1,6 +1,11 @@
 import { RequestProblem, type RequestProblemCode } from './core/problem.ts';
 
-type ProblemText = readonly [code: RequestProblemCode, detail: string, hint: string];
+type ProblemText = readonly [
+  code: RequestProblemCode,
+  detail: string,
+  hint: string,
+  more?: Readonly<Record<string, string>>,
+];
 
 const problemsByReason: Readonly<Record<string, ProblemText>> = {
   notANumber: [
@@ -132,6 +137,16 @@ const problemsWithArgument: Readonly<Record<string, (detail: string) => ProblemT
   notGranted: detail => ['notGranted', detail, 'Check the spelling. Nothing was changed.'],
   lastAdmin: detail => ['lastAdmin', detail, 'Create another admin with a token first.'],
   authLimit: detail => ['authLimit', detail, 'Remove those that are no longer used.'],
+  machineNotFound: detail => [
+    'machineNotFound',
+    detail,
+    'GET /v1/machines lists the state machines. Servers load them with --machine FILE.',
+  ],
+  machineFailed: (argument): ProblemText => {
+    const [reason = '-', ...message] = argument.split(' ');
+    const more = reason === '-' ? {} : { reason };
+    return ['machineFailed', message.join(' '), 'Nothing was changed.', more];
+  },
   nowhereToGo: reasons => [
     'cannotMove',
     `the instance cannot be moved: ${reasons}`,
@@ -189,9 +204,9 @@ export function abortProblem(reason: string, index?: number): RequestProblem {
     problemsWithArgument[name]?.(rest.join(' ')) ??
     problemsByReason[reason] ??
     describeUnknownReason(reason);
-  const [code, detail, hint] = text;
+  const [code, detail, hint, more] = text;
   const prefix = index === undefined ? '' : `operation ${index} (counted from 0): `;
-  return new RequestProblem(code, `${prefix}${detail}`, hint);
+  return new RequestProblem(code, `${prefix}${detail}`, hint, more);
 }
 
 /** Fallback for abort reasons added by a newer server version. */

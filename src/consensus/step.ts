@@ -83,6 +83,9 @@ function handleEvent(replica: Replica, context: StepContext, event: Event): void
     case 'note':
       replica.ownFact.note = event.note;
       break;
+    case 'machines':
+      replica.ownFact.machines = event;
+      break;
     case 'entriesRead':
       onEntriesRead(replica, context, event);
       break;

@@ -7,6 +7,7 @@ export { userRoutes } from './auth/user-routes.ts';
 export { healthRoutes } from './cluster/health-routes.ts';
 export { memberRoutes } from './cluster/member-routes.ts';
 export { clusterRoutes } from './cluster/status-routes.ts';
+export { machineRoutes } from './custom/routes.ts';
 export { jobRoutes } from './jobs/job-routes.ts';
 export { jobQueueRoutes } from './jobs/queue-routes.ts';
 export { scheduleRoutes } from './jobs/schedule-routes.ts';

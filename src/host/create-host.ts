@@ -1,6 +1,7 @@
 import type { Calendar } from '../common/platform/calendar.ts';
 import type { Replica } from '../consensus/state/replica.ts';
 import type { Effect, LogIndex, Position } from '../consensus/state/types.ts';
+import type { MachineDefinition } from '../machines/contract/definition.ts';
 import type { ReplicatedState } from '../machines/runtime/replicated-state.ts';
 import type { Retention } from '../storage/archive/journal-archive.ts';
 import type { MetadataStore } from '../storage/log-store.ts';
@@ -25,6 +26,7 @@ import { PendingRequests } from './core/pending-requests.ts';
 import { QuotaManager } from './core/quota-manager.ts';
 import { SnapshotInstaller } from './core/snapshot-installer.ts';
 import { Snapshotter } from './core/snapshotter.ts';
+import { CustomMachineManager } from './custom/custom-machines.ts';
 import { ExpiryTicker, type LeaderSettings } from './expiry.ts';
 import { JobDispatcher } from './jobs/dispatcher.ts';
 import { JobMeter } from './jobs/metrics.ts';
@@ -54,12 +56,15 @@ export type HostOptions = {
     readonly snapshotIntervalBytes: number;
   } & LeaderSettings;
   readonly retention: Retention;
+  /** The custom state machines that this server can run. Default: none. */
+  readonly machines?: readonly MachineDefinition[] | undefined;
 };
 
 export type CreatedHost = HostContext & {
   readonly queries: QueryExecutor;
   readonly dispatcher: JobDispatcher;
   readonly meter: JobMeter;
+  readonly customMachines: CustomMachineManager;
   /** Starts the host. Pass `runStep` to intercept effects, for example to crash between two. */
   start(runStep?: (effects: readonly Effect[], runEffect: (effect: Effect) => void) => void): void;
   /** Persists the commit position. Call it before a graceful shutdown. */
@@ -141,9 +146,30 @@ const createInstaller = (
     failed,
   });
 
+/** Creates the background tasks, and the query executor that reads from them. */
+function createTasks(context: HostContext, options: HostOptions) {
+  const { archive, observer, listener } = options;
+  const leases = new LeaseManager(context);
+  const expiry = new ExpiryTicker(context, options.limits);
+  const dispatcher = new JobDispatcher(context);
+  const scheduler = new Scheduler(context, options.calendar);
+  const nodeLease = new NodeLease(context);
+  const nodeMonitor = new NodeMonitor(context);
+  const customMachines = new CustomMachineManager(context, {
+    emit: event => observer.onEvent(event),
+    halt: reason => listener.onHalt(reason),
+  });
+  const clusterSettings = [expiry, new FeatureLevelManager(context), new QuotaManager(context)];
+  const tasks = [leases, ...clusterSettings, dispatcher, scheduler, nodeMonitor, customMachines];
+  const sources = { archive, leases, nodeLease, nodeMonitor, customMachines };
+  const queries = new QueryExecutor({ ...context, ...sources });
+  return { tasks, queries, dispatcher, nodeLease, customMachines };
+}
+
 /** Wires up the components of a host. Nothing runs until `start` is called. */
 export function createHost(options: HostOptions): CreatedHost {
-  const { replica, state, clock, timers, log, archive, observer, listener } = options;
+  const { replica, state, clock, timers, log, observer, listener } = options;
+  state.definitions = options.machines ?? [];
   const host = new Host(replica, { clock, timers });
   const requests = new PendingRequests(host, timers);
   const compactor = createCompactor(options, host);
@@ -153,6 +179,8 @@ export function createHost(options: HostOptions): CreatedHost {
   const applyLoop = new ApplyLoop(state, log, timers, {
     applying: () => observer.applying?.(),
     applied: (entry, items) => {
+      // After a snapshot, a restart no longer needs the code of a replaced or removed version.
+      if (customMachines.onStateChanged()) snapshotter.requestSnapshot();
       snapshotter.onApplied(state, entry);
       observer.applied(entry, items);
       requests.applied(entry, items);
@@ -160,6 +188,7 @@ export function createHost(options: HostOptions): CreatedHost {
     },
     advanced: index => {
       host.dispatch({ type: 'applied', index, commandLevel: state.level });
+      customMachines.onStateChanged();
       requests.advanced(index);
       meter.collect();
     },
@@ -179,17 +208,11 @@ export function createHost(options: HostOptions): CreatedHost {
   };
   const { metadata, outbox } = options;
   const runEffect = createEffectRunner({ context, metadata, outbox, observer, listener });
-  const leases = new LeaseManager(context);
-  const expiry = new ExpiryTicker(context, options.limits);
-  const dispatcher = new JobDispatcher(context);
-  const scheduler = new Scheduler(context, options.calendar);
-  const nodeLease = new NodeLease(context);
-  const nodeMonitor = new NodeMonitor(context);
-  const clusterSettings = [expiry, new FeatureLevelManager(context), new QuotaManager(context)];
-  const tasks = [leases, ...clusterSettings, dispatcher, scheduler, nodeMonitor];
+  const { tasks, queries, dispatcher, nodeLease, customMachines } = createTasks(context, options);
   return {
     ...context,
-    queries: new QueryExecutor({ ...context, archive, leases, nodeLease, nodeMonitor }),
+    queries,
+    customMachines,
     dispatcher,
     meter,
     dropLogBefore: index => compactor.dropBefore(index),

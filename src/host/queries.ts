@@ -15,6 +15,7 @@ import { logClockNow } from './core/log-time.ts';
 import { type ConsistencyOptions, ReadBarrier, type ReadGuarantee } from './core/read-barrier.ts';
 import { behindMinIndex, fromQueryError, type ReadRejection } from './core/rejection.ts';
 import { describeUpgrade, UpgradingError } from './core/upgrading.ts';
+import type { CustomMachineManager } from './custom/custom-machines.ts';
 import type { LeaseManager } from './leases/lease-manager.ts';
 import type { NodeLease } from './services/node-lease.ts';
 import type { NodeMonitor } from './services/node-monitor.ts';
@@ -47,6 +48,7 @@ type QueryServices = HostContext & {
   readonly leases: LeaseManager;
   readonly nodeLease: NodeLease;
   readonly nodeMonitor: NodeMonitor;
+  readonly customMachines: CustomMachineManager;
 };
 
 const staleAfterDiskRead: ReadRejection = {
@@ -140,10 +142,15 @@ export class QueryExecutor {
       const { nodeMonitor } = this.#context;
       return () => nodeMonitor.renewNow().then(() => ({}));
     }
+    if (name === 'custom.status') {
+      const status = this.#context.customMachines.describeMachines();
+      return () => status;
+    }
     if (name === 'leases.keepAlive') {
       return this.#keepAlive(query as QueryFields<'leases.keepAlive'>, receivedAtMs);
     }
     try {
+      if (name === 'custom.read') this.#requireMachine(query as QueryFields<'custom.read'>);
       const { states } = this.#context.applyLoop.state;
       const answer = executeQuery(states, name, query, this.view());
       return () => answer;
@@ -152,6 +159,13 @@ export class QueryExecutor {
         throw error;
       };
     }
+  }
+
+  #requireMachine(query: QueryFields<'custom.read'>): void {
+    const refusal = this.#context.customMachines.checkQuery(query);
+    if (refusal === undefined) return;
+    const { detail, isTransient } = refusal;
+    throw isTransient ? new UndecidedError(detail) : new UpgradingError(detail);
   }
 
   /**
@@ -206,6 +220,7 @@ export class QueryExecutor {
       nowMs,
       wallMs,
       leaseRemainingMs: lease => this.#context.leases.remainingMs(lease),
+      definitions: this.#context.applyLoop.state.definitions,
     };
   }
 

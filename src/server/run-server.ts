@@ -9,6 +9,8 @@ import { type View, view } from '../consensus/index.ts';
 import { type CreatedHost, createHost } from '../host/create-host.ts';
 import { EventLog } from '../logging/event-log.ts';
 import { formatSentMessages } from '../logging/log-report.ts';
+import { parseDefinitions } from '../machines/custom/define.ts';
+import { findMissingCode } from '../machines/runtime/required-code.ts';
 import { resolveOutputRoot } from '../storage/fs/output-root.ts';
 import { openServerStorage, type ServerStorage } from '../storage/server-storage.ts';
 import { type GrpcServer, startGrpcServer } from '../transport/grpc/grpc-server.ts';
@@ -73,9 +75,11 @@ const segmentMaxBytes = 64 * mebibyte;
 const listenRetryMs = 5000;
 
 /** Starts one server of the cluster. Throws a StartupError if it cannot start. */
-export async function runServer(options: ServerOptions): Promise<RunningServer> {
+export async function runServer(serverOptions: ServerOptions): Promise<RunningServer> {
   assertPosixPlatform('running a server');
-  assertServerOptions(options);
+  assertServerOptions(serverOptions);
+  const machines = parseDefinitions(serverOptions.machines ?? [], 'runServer: options.machines');
+  const options = { ...serverOptions, machines };
   const { configuration, dataRoot, nodeId, logFormat = 'text' } = options;
   const endpoint = findEndpoint(options);
   const file = join(resolveOutputRoot(dataRoot, nodeId), 'logs', `${nodeId}.log`);
@@ -245,6 +249,8 @@ function assemble(
   const { configuration } = options;
   const { log, archive, loaded } = storage;
   const nodeId = options.nodeId as NodeId;
+  const missingCode = findMissingCode({ ...loaded.state, definitions: options.machines });
+  if (missingCode !== undefined) throw new StartupError(missingCode);
   const replica = bootReplica(configuration, nodeId, storage);
   const raftView = view(replica);
   const textMirror = createTextMirror(options, storage, raftView, eventLog);
@@ -272,6 +278,7 @@ function assemble(
     observer: createObserver(raftView, eventLog, textMirror, serviceReporter),
     listener: createHostListener(options, onConfig, fatal, eventLog),
     ...toHostLimits(configuration),
+    machines: options.machines,
   });
   onConfig();
   const scrubber = createScrubber(options, storage, host, snapshots.fetcher, eventLog);

@@ -77,7 +77,7 @@ export class World {
   constructor(options: SimulationOptions, trace: ((text: string) => void) | undefined) {
     this.#options = options;
     this.#random = new Random(mix(options.seed, 6));
-    this.#checker = new InvariantChecker(() => this.#nowMs, options.clockDrift);
+    this.#checker = new InvariantChecker(() => this.#nowMs, options.clockDrift, options.machines);
     const { serverCount, spareCount } = options;
     const serverIds = createServerIds(serverCount + spareCount);
     const receive = (message: Message): void =>

@@ -190,6 +190,8 @@ export function fact(
     sponsor: undefined,
     commandLevel: 1,
     note: undefined,
+    machines: undefined,
+    machineNote: undefined,
     membersHash: undefined,
     ...fields,
     term,

@@ -30,6 +30,7 @@ import { validateTransaction } from '../../src/server/validation/transaction.ts'
 import { Random } from '../../src/simulation/core/random.ts';
 import { ModelLog } from '../../src/simulation/models/model-log.ts';
 import { models } from '../../src/simulation/models/models.ts';
+import { sampleMachine } from '../../src/simulation/models/sample-machine.ts';
 import { forEachSeed } from '../common/codec/mutate-bytes.ts';
 import { generateValue } from '../common/codec/random-reader.ts';
 import { transactCommand } from '../fixtures/commands.ts';
@@ -117,7 +118,7 @@ function checkQuery({ state }: LogHarness, name: QueryName, query: object): void
   const isAnsweredByHost = !machines.find(candidate => candidate.name === machine)?.queries[rule]
     ?.execute;
   if (isAnsweredByHost) return;
-  const view = { ...followerContext, ...state.clock };
+  const view = { ...followerContext, ...state.clock, definitions: state.definitions };
   unlessRefused(() =>
     decodeQueryResult(
       name,
@@ -158,16 +159,34 @@ function apply(log: LogHarness, reference: ModelLog, command: Command): void {
   } as unknown as Entry);
 }
 
+const activation: Operation = {
+  op: 'custom.activate',
+  machine: sampleMachine.name,
+  version: 1,
+  fromRevision: undefined,
+};
+
+function toLoggable(operation: Operation): Operation {
+  // Do not test extreme append counts: every release checked the count against the data, so no log
+  // contains one.
+  if (operation.op === 'journal.append') return { ...operation, count: 1 };
+  // A server stops, by design, at the activation of code that it has not loaded.
+  if (operation.op === 'custom.activate') return { ...operation, machine: 'ledger', version: 2 };
+  return operation;
+}
+
 function runSeed(seed: number, appliedOperations: Set<string>): void {
   const random = new Random(seed);
   const log = new LogHarness();
   log.wallMs = Date.UTC(2030, 0);
   // The reference models generate operations that refer to existing keys, jobs and instances.
-  const reference = new ModelLog();
+  const reference = new ModelLog([sampleMachine]);
+  log.state.definitions = [sampleMachine];
   const model = models[seed % models.length] ?? assert.fail('no model');
   const modelOperations = operations.filter(({ name }) => name.startsWith(`${model.name}.`));
   apply(log, reference, { type: 'openSession', nonce: '' });
   apply(log, reference, { type: 'raiseLevel', level: supportedLevel });
+  apply(log, reference, { type: 'tick', idempotencyMaxBytes: undefined, operations: [activation] });
   for (let sequence = 1; sequence <= 80; sequence += 1) {
     log.wallMs += random.pick([0, 1, 100, 3000]);
     const existing = {
@@ -182,9 +201,7 @@ function runSeed(seed: number, appliedOperations: Set<string>): void {
       : distortWithin(operationCodec, model.operation(random, existing), random);
     // A model may increment a counter that is already at its maximum.
     if (roundTrip(operationCodec, drawn) === undefined) continue;
-    // Do not test extreme append counts: every release checked the count against the data, so no
-    // log contains one.
-    const operation = drawn.op === 'journal.append' ? { ...drawn, count: 1 } : drawn;
+    const operation = toLoggable(drawn);
     const condition = pick(conditions, random);
     const compare = [{ ...generate(condition, random), on: condition.name } as Condition];
     const transaction = { compare, success: [operation], failure: [operation] };

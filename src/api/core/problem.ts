@@ -37,6 +37,8 @@ export const requestProblems = {
   cannotRun: { status: 409, title: 'Driver unavailable' },
   scheduleNotFound: { status: 404, title: 'No such schedule' },
   tooManySchedules: { status: 429, title: 'Too many schedules' },
+  machineNotFound: { status: 404, title: 'No such state machine, command or query' },
+  machineFailed: { status: 409, title: 'Rejected by the state machine' },
   wrongState: { status: 409, title: 'Wrong job state' },
   reservedId: { status: 422, title: 'Reserved job ID' },
   queueFull: { status: 429, title: 'Queue full' },

@@ -9,6 +9,7 @@ import { operationsMax, type Transaction } from '../../machines/runtime/transact
 import { countObjects } from '../core/parse-json.ts';
 import { RequestProblem } from '../core/problem.ts';
 import { extractRawMember, type JsonSizeLimit } from '../core/raw-json.ts';
+import { toInputText } from '../custom/call-fields.ts';
 import { toNewJob } from '../jobs/new-jobs.ts';
 import { parseKey, parseStoredKey } from '../kv/key-parameters.ts';
 import { toKeyBounds, validateBounds } from '../kv/key-range.ts';
@@ -30,9 +31,15 @@ export function parseTransaction(body: TransactionBody, bytes: Uint8Array): Tran
 }
 
 /** Operations that embed user JSON. */
-type RawJsonOperation = Extract<OperationBody, { op: 'put_all' | 'add_jobs' | 'complete_job' }>;
+type RawJsonOperation = Extract<
+  OperationBody,
+  { op: 'put_all' | 'add_jobs' | 'complete_job' | 'call' }
+>;
 const hasRawJson = (body: OperationBody): body is RawJsonOperation =>
-  body.op === 'put_all' || body.op === 'add_jobs' || body.op === 'complete_job';
+  body.op === 'put_all' ||
+  body.op === 'add_jobs' ||
+  body.op === 'complete_job' ||
+  body.op === 'call';
 
 function parseBranch(body: TransactionBody, branch: BranchName, bytes: Uint8Array): Operation[] {
   const operations = body[branch];
@@ -65,6 +72,11 @@ function parseRawOperation(body: RawJsonOperation, text: Uint8Array, path: strin
       const limit: JsonSizeLimit = { maxBytes: resultMaxBytes, fieldName: `"${path}.result"` };
       const result = extractRawMember(text, 'result', limit);
       return { op: 'jobs.finish', id: body.job, token: body.token, result };
+    }
+    case 'call': {
+      const { machine, command, min_version: minVersion } = body;
+      const input = toInputText(findJsonMember(text, 'input'), `"${path}.input"`);
+      return { op: 'custom.call', machine, command, input, minVersion };
     }
   }
 }

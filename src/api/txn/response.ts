@@ -3,6 +3,7 @@ import type { Item } from '../../machines/kv/item.ts';
 import type { OperationResult } from '../../machines/runtime/registry.ts';
 import { abortProblem } from '../abort-problem.ts';
 import { expectResult } from '../core/operation-result.ts';
+import { toResultField } from '../custom/call-fields.ts';
 import { toAddedJobs } from '../jobs/job-body.ts';
 import { toItemBody, toValueField, toVersionFields } from '../kv/item-body.ts';
 import type { OperationBody, TransactionBody } from './schema.ts';
@@ -76,6 +77,8 @@ function toResultFields(operation: OperationBody, result: OperationResult | unde
       const names = operation.jobs.map(({ id: name }) => ({ name }));
       return { jobs: toAddedJobs(names, expectResult('jobs.add', result)) };
     }
+    case 'call':
+      return toResultField(expectResult('custom.call', result).result);
     case 'complete_job':
     case 'release':
     case 'guard':

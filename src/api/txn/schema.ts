@@ -3,6 +3,7 @@ import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
 import { leasesPerOperationMax } from '../../machines/leases/machine.ts';
 import { operationsMax } from '../../machines/runtime/transaction.ts';
 import { hasLoneSurrogate } from '../core/fields.ts';
+import { machineName } from '../custom/call-fields.ts';
 import { anyJson, jobId, jobToken } from '../jobs/job-fields.ts';
 import { newJobsSchema } from '../jobs/new-jobs.ts';
 import { contentType } from '../kv/content-type.ts';
@@ -171,6 +172,13 @@ const operationSchema = z.discriminatedUnion('op', [
     job: jobId,
     token: jobToken,
     result: anyJson.optional(),
+  }),
+  z.strictObject({
+    op: z.literal('call'),
+    machine: machineName,
+    command: machineName,
+    input: anyJson.optional(),
+    min_version: z.number({ error: 'expected an integer' }).int().positive().optional(),
   }),
 ]);
 

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { StartupError } from '../../common/errors/startup-error.ts';
-import { configOption, dataOption } from '../support/options.ts';
+import { configOption, dataOption, machineOption } from '../support/options.ts';
 
 /** Registers `backup`, `restore`, `recover` and `export`. */
 export function addBackupCommands(program: Command): void {
@@ -42,6 +42,7 @@ export function addBackupCommands(program: Command): void {
     .argument('<directory>', 'data directory of a stopped server, such as data/n2')
     .option('--dry-run', 'report the contents and possible data loss without changing anything')
     .option('--yes', 'skip the confirmation prompt')
+    .addOption(machineOption())
     .addOption(configOption())
     .action(async (directory: string, options) => {
       const { recover } = await import('./recover.ts');
@@ -50,11 +51,12 @@ export function addBackupCommands(program: Command): void {
 
   program
     .command('export')
-    .description('export the keys and journal entries of a data directory as JSON Lines')
+    .description('export the keys, machines and journal entries of a data directory as JSON Lines')
     .argument('<directory>', 'data directory of a stopped server, such as data/n2')
     .argument('<file>', 'output file to create; must not exist')
-    .action(async (directory: string, file: string) => {
+    .addOption(machineOption())
+    .action(async (directory: string, file: string, options) => {
       const { exportDirectory } = await import('./export-directory.ts');
-      await exportDirectory(directory, file);
+      await exportDirectory(directory, file, options);
     });
 }

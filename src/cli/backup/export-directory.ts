@@ -6,9 +6,13 @@ import { pipeline } from 'node:stream/promises';
 import { type ByteString, toBuffer } from '../../common/codec/byte-string.ts';
 import { readStoredBatch } from '../../common/codec/stored-json.ts';
 import { StartupError } from '../../common/errors/startup-error.ts';
+import type { MachineDefinition } from '../../machines/contract/definition.ts';
+import { customState, isActive, listRecords } from '../../machines/custom/state.ts';
+import { stringifyValue } from '../../machines/custom/stored-value.ts';
 import { firstUserKey } from '../../machines/kv/reserved.ts';
 import { type KeysState, keysSlot } from '../../machines/kv/state.ts';
 import { lockDirectoryForReading } from '../../storage/fs/directory-lock.ts';
+import { loadMachines } from '../support/load-machines.ts';
 import {
   assertDataDirectory,
   type Inspection,
@@ -17,20 +21,30 @@ import {
 } from './inspect-directory.ts';
 
 /**
- * `gossip-raft export DIRECTORY FILE`: writes the keys and journal entries of a data directory as
- * JSON Lines. Runs offline and read-only. From a corrupt directory it exports all readable data.
+ * `gossip-raft export DIRECTORY FILE`: writes the keys, custom state machines and journal entries
+ * of a data directory as JSON Lines. Runs offline and read-only. From a corrupt directory it
+ * exports all readable data.
  */
-export async function exportDirectory(directory: string, file: string): Promise<void> {
+export async function exportDirectory(
+  directory: string,
+  file: string,
+  options: { readonly machine?: readonly string[] } = {},
+): Promise<void> {
   const [path, target] = [resolve(directory), resolve(file)];
   assertDataDirectory(path);
   if (existsSync(target))
     throw new StartupError(`${target} already exists; choose another file name`);
+  const machines = await loadMachines(options.machine);
   const lock = lockDirectoryForReading(path);
-  await writeExport(path, target).finally(() => lock.release());
+  await writeExport(path, target, machines).finally(() => lock.release());
 }
 
-async function writeExport(path: string, target: string): Promise<void> {
-  const inspection = await inspectDirectory(path);
+async function writeExport(
+  path: string,
+  target: string,
+  machines: readonly MachineDefinition[],
+): Promise<void> {
+  const inspection = await inspectDirectory(path, machines);
   const missing = [...inspection.problems];
   const tempPath = `${target}.${randomUUID()}.part`;
   const counts = { keys: 0, objects: 0 };
@@ -79,6 +93,11 @@ async function* generateLines(
       mod_revision: modRevision,
       has_lease: record.lease !== 0,
     });
+  }
+  for (const record of listRecords(customState(inspection.sources.state.states)).filter(isActive)) {
+    const { name, version } = record;
+    const state = stringifyValue(record.state, Number.POSITIVE_INFINITY);
+    yield `{"type":"machine","name":${JSON.stringify(name)},"version":${version},"state":${state}}\n`;
   }
   for await (const chunk of scanJournal(inspection)) {
     if (chunk.type === 'gap') {

@@ -12,7 +12,13 @@ import {
   UnreadableJournalError,
 } from '../../host/core/journal-reader.ts';
 import { indexLegacyJournal } from '../../host/core/upgrading.ts';
-import { applyEntry, UnreadableEntry, upgrade } from '../../machines/runtime/replicated-state.ts';
+import type { MachineDefinition } from '../../machines/contract/definition.ts';
+import {
+  applyEntry,
+  MissingMachineCode,
+  UnreadableEntry,
+  upgrade,
+} from '../../machines/runtime/replicated-state.ts';
 import { systemTimers } from '../../server/lifecycle/environment.ts';
 import { type LoadedState, loadState } from '../../server/snapshot/load-state.ts';
 import { JournalArchive } from '../../storage/archive/journal-archive.ts';
@@ -61,8 +67,14 @@ export function assertDataDirectory(path: string): void {
   throw new StartupError(`${path} contains no server data; pass a data directory such as data/n0`);
 }
 
-/** Reads the data directory of a stopped server without modifying it. Loads the entire log. */
-export async function inspectDirectory(directory: string): Promise<Inspection> {
+/**
+ * Reads the data directory of a stopped server without modifying it. Loads the entire log, and
+ * needs the `machines` that the log calls.
+ */
+export async function inspectDirectory(
+  directory: string,
+  machines: readonly MachineDefinition[] = [],
+): Promise<Inspection> {
   if (fileSystem.list(directory).some(isPendingInstall)) {
     throw new StartupError(
       `a restore or recovery of ${directory} was interrupted; start the server, or run ` +
@@ -73,6 +85,7 @@ export async function inspectDirectory(directory: string): Promise<Inspection> {
   const metadata = readMetadata(directory, problems);
   const loadedState = await loadState(directory, text => problems.push(text));
   const { state } = loadedState;
+  state.definitions = machines;
   const tail = await readLog(directory, metadata, loadedState, problems);
   const entries = tail?.entries() ?? [];
   const store = { archiveFloor: metadata?.archiveFloor, update: () => undefined };
@@ -184,6 +197,8 @@ function applyAll(
     try {
       if (entry.index > state.appliedIndex) applyEntry(state, entry);
     } catch (error) {
+      // The data is intact, so continuing without the later entries would lose it needlessly.
+      if (error instanceof MissingMachineCode) throw new StartupError(error.message);
       if (!(error instanceof UnreadableEntry)) throw error;
       problems.push(`${error.message}; later log entries are ignored`);
       return last;

@@ -12,6 +12,7 @@ import { createDataDirectory } from '../../storage/directory/data-directory.ts';
 import { finishInstall, isPendingInstall } from '../../storage/directory/install-state.ts';
 import { lockDirectory, lockDirectoryForReading } from '../../storage/fs/directory-lock.ts';
 import { nodeFileSystem } from '../../storage/fs/file-system.ts';
+import { loadMachines } from '../support/load-machines.ts';
 import { type DirectoryContent, replaceState } from './create-data-directory.ts';
 import {
   assertDataDirectory,
@@ -24,7 +25,12 @@ import {
 } from './inspect-directory.ts';
 import { checkRestoredSecurity, describeRevivedTokens, printWarnings } from './restored-access.ts';
 
-type Options = { readonly config: string; readonly dryRun?: boolean; readonly yes?: boolean };
+type Options = {
+  readonly config: string;
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+  readonly machine?: readonly string[];
+};
 
 /**
  * `gossip-raft recover DIRECTORY`: creates a single-server cluster from one data directory after a
@@ -47,7 +53,7 @@ export async function recover(directory: string, options: Options): Promise<void
 }
 
 async function recoverLocked(path: string, options: Options): Promise<void> {
-  const inspection = await inspectDirectory(path);
+  const inspection = await inspectDirectory(path, await loadMachines(options.machine));
   const nodeId = inspection.metadata?.nodeId ?? basename(path);
   print(await formatReport(inspection, nodeId, path));
   await assertRecoverable(inspection, path);

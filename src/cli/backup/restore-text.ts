@@ -83,10 +83,15 @@ async function requireEmpty(client: ClusterClient): Promise<void> {
   const query = keyRange({ limit: 1, countOnly: true });
   const { answer } = await client.query('keys.range', query, { consistency: 'lease' }, timeoutMs);
   const { lastSeq } = await client.readEntries({ from: 1, limit: 1 }, timeoutMs);
-  if (answer.count === 0 && lastSeq === 0) return;
+  if (answer.count === 0 && lastSeq === 0 && !(await hasMachineData(client))) return;
   throw new StartupError(
     'the store is not empty; restore into a new cluster to avoid overwriting data',
   );
+}
+
+async function hasMachineData(client: ClusterClient): Promise<boolean> {
+  const { answer } = await client.query('custom.status', {}, { consistency: 'lease' }, timeoutMs);
+  return answer.machines.some(({ revision }) => revision > 0);
 }
 
 async function replay(client: ClusterClient, transaction: Transaction): Promise<boolean> {

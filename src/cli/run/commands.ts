@@ -7,6 +7,7 @@ import {
   formatOption,
   hostOption,
   integerParser,
+  machineOption,
   recordsOption,
   unlistedAddressOption,
 } from '../support/options.ts';
@@ -31,6 +32,7 @@ function addServerCommand(program: Command): void {
     .addOption(formatOption())
     .addOption(recordsOption())
     .addOption(unlistedAddressOption())
+    .addOption(machineOption())
     .option('--sqlite', 'mirror the log, jobs and queues to raft.db (SQLite) in the data directory')
     .option('--http <port>', 'also serve the HTTP API on this port (default: off)', portNumber)
     .addOption(hostOption())
@@ -67,6 +69,7 @@ function addDevCommand(program: Command): void {
     .addOption(configOption())
     .addOption(dataOption())
     .addOption(formatOption())
+    .addOption(machineOption())
     .option('-p, --port <port>', 'HTTP port of the gateway', portNumber, 8000)
     .option('--secure', 'require TLS and tokens; the first run creates the credentials')
     .action(async (options, command: Command) => {

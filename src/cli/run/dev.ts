@@ -10,6 +10,7 @@ import { type RunningGateway, runGateway } from '../../gateway/run-gateway.ts';
 import { EventLog, type LogFormat } from '../../logging/event-log.ts';
 import { formatCurlFlags, prepareSecureConfiguration } from '../security/local-cluster.ts';
 import { fail } from '../support/fail.ts';
+import { loadMachines } from '../support/load-machines.ts';
 import { nextFreePort } from '../support/next-free-port.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { ensureConfiguration } from './ensure-configuration.ts';
@@ -31,6 +32,8 @@ type Options = {
   /** True if the user chose the port. Otherwise the next free port is used. */
   readonly isPortGiven: boolean;
   readonly secure?: boolean;
+  /** Files that export custom state machines. */
+  readonly machine?: readonly string[];
   readonly logFormat: LogFormat;
 };
 
@@ -38,6 +41,8 @@ type Options = {
 export async function runLocalCluster(options: Options): Promise<void> {
   const startedAt = Date.now();
   const log = new EventLog({ name: 'client', format: options.logFormat });
+  // Report a faulty file once, and not from every server.
+  await loadMachines(options.machine);
   const configuration = await prepareConfiguration(options, text => log.log('info', text));
   for (const warning of configuration.warnings) log.log('warn', warning);
   const gateway = await startGateway(configuration, options, log);
@@ -52,6 +57,7 @@ export async function runLocalCluster(options: Options): Promise<void> {
   const servers = new LocalServers({
     config: configuration.path,
     dataDir: options.dataDir,
+    machineFiles: options.machine ?? [],
     logFormat: options.logFormat,
     log: (level, text) => log.log(level, text),
     onAllExited: () => {
@@ -82,6 +88,7 @@ export async function runLocalCluster(options: Options): Promise<void> {
     },
     log: message => log.log('info', message),
     isCancelled: () => isStopping || hasFileChanged,
+    machineFiles: options.machine,
   }).catch((error: Error) => log.log('warn', error.message));
   await election;
   const tookMs = Date.now() - startedAt;

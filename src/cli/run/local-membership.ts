@@ -27,6 +27,8 @@ type Options = {
   readonly configuration: Pick<LoadedConfiguration, 'nodes' | 'path' | 'dataRoot'>;
   readonly log: (message: string) => void;
   readonly isCancelled?: () => boolean;
+  /** The `--machine` files, which a server needs to start and take part in its removal. */
+  readonly machineFiles?: readonly string[] | undefined;
 };
 
 /** `gossip-raft reconcile-local`, for `scripts/run.sh`. Prints the resulting number of members. */
@@ -166,6 +168,7 @@ export class LocalMembership {
     this.#retiringServers.set(id, undefined);
     if (Object.values(nodes).some(node => isSameEndpoint(node, parseAddress(address)))) return;
     const flags = [id, '--config', path, '--data-dir', dataRoot, '--unlisted-address', address];
+    flags.push(...(this.#options.machineFiles ?? []).flatMap(file => ['--machine', file]));
     const child = spawn(process.execPath, [...nodeFlags, mainPath, 'server', ...flags], {
       // The IPC channel stops the server if this process dies.
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],

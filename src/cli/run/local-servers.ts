@@ -19,6 +19,7 @@ export type LocalServersOptions = {
   readonly config: string;
   readonly dataDir: string | undefined;
   readonly logFormat: LogFormat;
+  readonly machineFiles?: readonly string[];
   readonly log: (level: EventLevel, text: string) => void;
   /** Called when no server is running and no restart is scheduled. */
   readonly onAllExited: () => void;
@@ -82,10 +83,11 @@ export class LocalServers {
   }
 
   #start(name: string, server: LocalServer): void {
-    const { config, dataDir, logFormat } = this.#options;
+    const { config, dataDir, logFormat, machineFiles = [] } = this.#options;
     const data = dataDir === undefined ? [] : ['--data-dir', dataDir];
     const records = ['--log-format', logFormat, '--text-records'];
-    const flags = [name, '--config', config, ...records, ...data];
+    const machines = machineFiles.flatMap(file => ['--machine', file]);
+    const flags = [name, '--config', config, ...records, ...data, ...machines];
     const child = spawn(process.execPath, [...nodeFlags, mainPath, 'server', ...flags], {
       // The IPC channel closes when this process exits for any reason, which stops the child.
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],

@@ -8,6 +8,7 @@ import type { RunningGateway } from '../../gateway/run-gateway.ts';
 import type { LogFormat } from '../../logging/event-log.ts';
 import { runServer } from '../../server/run-server.ts';
 import { fail } from '../support/fail.ts';
+import { loadMachines } from '../support/load-machines.ts';
 import { notifyParent, onClusterShutdown } from '../support/parent-ipc.ts';
 import { stopOnSignal } from '../support/stop-on-signal.ts';
 import { AgentProcess } from './agent-process.ts';
@@ -28,6 +29,8 @@ type ServeOptions = HttpFlags & {
   readonly logFormat: LogFormat;
   readonly textRecords?: boolean;
   readonly sqlite?: boolean;
+  /** Files that export custom state machines. */
+  readonly machine?: readonly string[];
   /** Port of a gateway to run in the same process. By default there is none. */
   readonly http?: number;
   /** Listen address of a member that runs only to take part in its own removal. */
@@ -65,6 +68,7 @@ export async function serve(options: ServeOptions): Promise<void> {
   const local = { ...configuration, localServer: bind && { id: nodeId, bind } };
   const dataRoot =
     options.dataDir === undefined ? configuration.dataRoot : resolve(options.dataDir);
+  const machines = await loadMachines(options.machine);
   const serverPromise = runServer({
     nodeId,
     configuration: { ...configuration, nodes },
@@ -73,6 +77,7 @@ export async function serve(options: ServeOptions): Promise<void> {
     settings: { ...settings, bind },
     hasTextRecords: options.textRecords === true,
     hasDatabase: options.sqlite === true,
+    machines,
     troubles: faults,
     // The disk may have failed, so exit without writing or acknowledging anything more.
     onFatal: () => process.exit(1),

@@ -140,3 +140,9 @@ function nonEmpty(text: string): string {
   if (text !== '') return text;
   throw new InvalidArgumentError('Expected a path.');
 }
+
+export const machineOption = (): Option =>
+  new Option(
+    '--machine <file>',
+    'load the state machines that this module exports by default; may be repeated',
+  ).argParser((file, files: readonly string[] = []) => [...files, file]);

@@ -150,6 +150,13 @@ function describePendingJoin(
 ): string {
   const level = Math.max(0, ...members.map(({ commandLevel }) => commandLevel ?? 0));
   if (fact === undefined || fact.commandLevel >= level) {
+    const leader = members.find(member => member.fact?.role === 'leader')?.fact;
+    const loaded = fact?.machines?.split(' ') ?? [];
+    const missing = leader?.machines?.split(' ').filter(label => !loaded.includes(label)) ?? [];
+    if (fact !== undefined && missing.length > 0) {
+      const advice = 'restart it with --machine';
+      return `${id} was added, but lacks the state machines ${missing.join(', ')}: ${advice}`;
+    }
     return `${id} was added: waiting for it to start at ${address}`;
   }
   return (

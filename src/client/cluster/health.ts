@@ -83,6 +83,7 @@ function findProblems(member: MemberView, leader: string | undefined): string[] 
     ...(member.isDiskFull ? ['has a full disk and cannot accept writes as leader'] : []),
     ...describeCorruption(member),
     ...quotaWarnings(member.figures),
+    ...(member.machineProblems ?? []),
     ...(member.timingProblem === undefined ? [] : [member.timingProblem]),
   ];
   if (problems.length > 0 || standing === 'voter') return problems;

@@ -28,6 +28,7 @@ export type MemberView = {
   readonly damagedFiles: readonly string[];
   readonly isDiskFull: boolean;
   readonly security?: ServerDescription['security'];
+  readonly machineProblems?: ServerDescription['machineProblems'] | undefined;
   /** Describes how the server's timing settings differ from the leader's. */
   readonly timingProblem: string | undefined;
   /** The server will be removed as soon as that is safe. */
@@ -71,6 +72,7 @@ export function buildMemberView(
     damagedFiles: description?.damagedFiles ?? [],
     isDiskFull: description?.isDiskFull ?? false,
     security: description?.security,
+    machineProblems: description?.machineProblems,
     timingProblem: describeTimingMismatch(
       description?.facts[0]?.fact.timing,
       leader?.facts[0]?.fact.timing,

@@ -45,6 +45,8 @@ export type ServerDescription = {
   readonly staleJobTokens: number;
   /** Number of queues left out of `queues` because of the reporting limit. */
   readonly omittedQueues?: number;
+  /** Divergence and failed migrations of the server's custom state machines. */
+  readonly machineProblems?: readonly string[];
   /** Why the server rejects reads and writes until an upgrade completes. */
   readonly upgradeOutage?: string | undefined;
 };
@@ -70,6 +72,7 @@ export const parseDescription = (description: Description): ServerDescription =>
   callers: description.callers,
   queues: description.queues,
   omittedQueues: description.omittedQueues,
+  machineProblems: description.machineProblems,
   upgradeOutage: description.upgradeOutage,
   staleJobTokens: description.staleJobTokens,
 });

@@ -128,6 +128,24 @@ export type ClusterEvent =
     }
   /** A node was declared lost after a timeout, so its services are rescheduled. */
   | { readonly type: 'nodeLost'; readonly node: string }
+  | { readonly type: 'machineActivated'; readonly machine: string; readonly version: number }
+  | { readonly type: 'machineRemoved'; readonly machine: string }
+  /** A version of a custom state machine cannot become active because of some members. */
+  | { readonly type: 'machineWaiting'; readonly why: string }
+  /** A trial of a migration failed, so the previous version stays active. */
+  | {
+      readonly type: 'migrationFailed';
+      readonly machine: string;
+      readonly version: number;
+      readonly why: string;
+    }
+  /** The state of a custom state machine differs from that of peers at the same log index. */
+  | {
+      readonly type: 'machineDiverged';
+      readonly machine: string;
+      readonly index: number;
+      readonly peers: readonly string[];
+    }
   | { readonly type: 'snapshotWanted'; readonly source: NodeId }
   | { readonly type: 'snapshotInstalled'; readonly position: Position }
   /** A peer has different timing settings. This is safe, but probably a configuration mistake. */

@@ -143,6 +143,20 @@ const formatters: Formatters = {
   serviceEnded: ({ service, node, why }) =>
     info(`ended ${service}${node === undefined ? '' : ` on ${node}`}: ${why}`),
   nodeLost: ({ node }) => warn(`lost node ${node}: rescheduling its services`),
+  machineActivated: ({ machine, version }) =>
+    info(`version ${version} of the state machine "${machine}" is active`),
+  machineRemoved: ({ machine }) => info(`the state machine "${machine}" was removed`),
+  machineWaiting: ({ why }) => info(why),
+  migrationFailed: ({ machine, version, why }) =>
+    error(
+      `cannot migrate the state machine "${machine}" to version ${version}, so the previous ` +
+        `version stays active: ${why}`,
+    ),
+  machineDiverged: ({ machine, index, peers }) =>
+    error(
+      `the state machine "${machine}" has diverged from ${peers.join(', ')} at index ${index}: ` +
+        'its commands are not deterministic, or the servers have different code',
+    ),
   snapshotWanted: ({ source }) =>
     info(`log is too far behind: requesting a snapshot from ${source}`),
   snapshotInstalled: ({ position }) => info(`installed a snapshot at ${formatPosition(position)}`),

@@ -45,6 +45,8 @@ const isSameMembership = (a: Fact, b: Fact): boolean =>
   compareConfigIds(a.configId, b.configId) === 0 &&
   a.sponsor === b.sponsor &&
   a.note === b.note &&
+  a.machines === b.machines &&
+  a.machineNote === b.machineNote &&
   a.membersHash === b.membersHash &&
   a.timing.heartbeatIntervalMs === b.timing.heartbeatIntervalMs &&
   a.timing.electionTimeoutMs === b.timing.electionTimeoutMs &&

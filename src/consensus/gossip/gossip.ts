@@ -142,6 +142,8 @@ export function buildOwnFact(
     transferee: getAnnouncedTransferee(replica),
     isTransferee: replica.role === 'candidate' && replica.leases.isOlderReleased,
     note: replica.ownFact.note,
+    machines: replica.ownFact.machines?.loaded,
+    machineNote: replica.ownFact.machines?.note,
     sponsor: isFresh ? replica.newcomer.sponsor : undefined,
     membersHash: isFresh ? identity.membersHash : undefined,
   };

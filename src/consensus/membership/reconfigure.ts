@@ -185,7 +185,8 @@ function admitLearner(replica: Replica, step: StepContext, config: Config): bool
     if (
       !isReadyToJoin ||
       !isFeatureLevelKnown(replica, config) ||
-      !supportsFeatureLevel(replica, fact)
+      !supportsFeatureLevel(replica, fact) ||
+      !hasMachines(replica, fact)
     )
       continue;
     const { directoryId } = fact;
@@ -246,6 +247,7 @@ function hasCaughtUp(replica: Replica, { id, directoryId }: Member): boolean {
     return false;
   }
   if (!supportsFeatureLevel(replica, fact)) return false;
+  if (!hasMachines(replica, fact)) return false;
   const isCurrentTerm = fact.term === replica.term && fact.durable.term === replica.term;
   return isCurrentTerm && fact.durable.index >= (replica.leadership?.catchUpIndex ?? 0);
 }
@@ -256,6 +258,12 @@ function hasCaughtUp(replica: Replica, { id, directoryId }: Member): boolean {
  */
 const supportsFeatureLevel = (replica: Replica, fact: Fact): boolean =>
   fact.commandLevel >= replica.commandLevel;
+
+/** Whether the server has the code of the active custom state machines. If not, it would halt. */
+const hasMachines = (replica: Replica, fact: Fact): boolean =>
+  (replica.ownFact.machines?.required ?? []).every(label =>
+    fact.machines?.split(' ').includes(label),
+  );
 
 /** Whether a majority of the voters in `members` is alive and caught up. */
 function hasHealthyMajority(

@@ -48,6 +48,16 @@ export type Event =
   | { readonly type: 'snapshotFetched'; readonly position: Position | undefined }
   /** Sets opaque application data to include in this server's gossip. */
   | { readonly type: 'note'; readonly note: string | undefined }
+  /**
+   * Sets the gossip about this server's custom state machines. A server can join only if it has
+   * loaded all `required` labels.
+   */
+  | {
+      readonly type: 'machines';
+      readonly loaded: string;
+      readonly required: readonly string[];
+      readonly note: string;
+    }
   /** A connection to the peer was established. Earlier messages may have been lost. */
   | { readonly type: 'connected'; readonly peer: NodeId }
   /**

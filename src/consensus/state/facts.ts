@@ -134,6 +134,10 @@ export type Fact = {
 
   /** Opaque application data, as a Latin-1 string. The consensus core only relays it. */
   readonly note: string | undefined;
+  /** The custom state machines that the owner has loaded, as labels separated by spaces. */
+  readonly machines?: string | undefined;
+  /** Like `note`, for the status of the owner's custom state machines. */
+  readonly machineNote?: string | undefined;
 
   /**
    * Set only before the server joins a cluster: the data directory ID of the peer that it has

@@ -261,6 +261,12 @@ export type OwnFact = {
   mustRepublish: boolean;
   /** Opaque application data to include in this server's gossip. */
   note: string | undefined;
+  /** The host's latest report about its custom state machines, if it has any. */
+  machines?: {
+    readonly loaded: string;
+    readonly required: readonly string[];
+    readonly note: string;
+  };
 };
 
 /** State used only while the server is waiting to bootstrap or join a cluster. */

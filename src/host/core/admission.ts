@@ -6,19 +6,26 @@ import {
   windowMs,
 } from '../../machines/runtime/idempotency-keys.ts';
 import { scopeIdempotency } from '../../machines/runtime/idempotency-scope.ts';
+import type { Operation } from '../../machines/runtime/registry.ts';
 import { requiredLevel } from '../../machines/runtime/transaction.ts';
 import type { HostContext } from './host-context.ts';
 import { logTimeNow } from './log-time.ts';
 import { describeUpgrade } from './upgrading.ts';
 
-type Context = Pick<HostContext, 'host' | 'applyLoop'>;
+type Context = Pick<HostContext, 'host' | 'applyLoop'> & {
+  readonly customMachines?: { checkCommand(call: CallOperation): CallRefusal | undefined };
+};
+
+export type CallOperation = Extract<Operation, { readonly op: 'custom.call' }>;
+/** Why a custom state machine cannot be called yet. The client retries a transient refusal. */
+export type CallRefusal = { readonly detail: string; readonly isTransient: boolean };
 
 /**
  * Transactions that are rejected before they reach the log. The other transactions of the same
  * request may be sent again.
  */
 export type AdmissionRejection = {
-  /** `raising` is transient: the feature level is about to be raised. */
+  /** `raising` is transient: a feature level or machine version is about to start. */
   readonly reason: 'level' | 'raising' | 'idempotencyFull';
   /** Human-readable explanation. */
   readonly detail: string;
@@ -38,7 +45,11 @@ export function checkAdmission(
   const items = commands.flatMap(({ items }) => items);
   const detail = describeUpgrade(context);
   if (detail !== undefined) return { reason: 'level', detail, indexes: [...items.keys()] };
-  return checkFeatureLevel(context, items) ?? checkIdempotencyCapacity(context, items);
+  return (
+    checkFeatureLevel(context, items) ??
+    checkMachines(context, items) ??
+    checkIdempotencyCapacity(context, items)
+  );
 }
 
 type Items = Extract<Command, { type: 'transact' }>['items'];
@@ -60,6 +71,24 @@ function checkFeatureLevel(
   }
   const problem = `some members do not support feature level ${level + 1} yet`;
   return { reason: 'level', detail: `${problem}: ${outdatedMembers.join(', ')}`, indexes };
+}
+
+/** Rejects calls of a custom state machine whose required version is not active. */
+function checkMachines({ customMachines }: Context, items: Items): AdmissionRejection | undefined {
+  const findRefusal = (operations: readonly Operation[]): CallRefusal | undefined => {
+    for (const operation of operations) {
+      const refusal = operation.op === 'custom.call' && customMachines?.checkCommand(operation);
+      if (refusal) return refusal;
+    }
+    return undefined;
+  };
+  const refusals = items.map(
+    ({ transaction }) => findRefusal(transaction.success) ?? findRefusal(transaction.failure),
+  );
+  const { detail, isTransient } = refusals.find(refusal => refusal !== undefined) ?? {};
+  if (detail === undefined) return undefined;
+  const indexes = [...items.keys()].filter(index => refusals[index]?.detail === detail);
+  return { reason: isTransient ? 'raising' : 'level', detail, indexes };
 }
 
 function checkIdempotencyCapacity(context: Context, items: Items): AdmissionRejection | undefined {

@@ -37,6 +37,11 @@ export class Snapshotter {
     this.#lastSizeBytes = options.lastSizeBytes;
   }
 
+  /** Takes a snapshot at the next applied entry, regardless of the size of the log. */
+  requestSnapshot(): void {
+    this.#isDue = true;
+  }
+
   /** Counts an applied entry, and starts a snapshot of the resulting `state` if one is due. */
   onApplied(state: ReplicatedState, entry: Entry): void {
     this.#bytesSinceSnapshot += entry.payload.length;

@@ -1,25 +1,30 @@
 import type { Codec } from '../../common/codec/codec.ts';
 import { enumeration, fields, text } from '../../common/codec/codecs.ts';
 import { type Action, actionsByResource, type Resource } from '../contract/permission.ts';
+import { customLevel } from '../custom/limits.ts';
 
 /** The right to perform one action on a resource. */
 export type Grant = {
   readonly resource: Resource;
   readonly action: Action;
-  /** Limits the grant to the keys, locks or queues whose name starts with it. Empty means all. */
+  /** Limits the grant to the names that start with it. Empty means all. */
   readonly prefix: string;
 };
 
 export const prefixMaxBytes = 256;
 
 export const grantCodec: Codec<Grant> = fields({
-  resource: enumeration('keys', 'locks', 'journal', 'queues', 'services', 'cluster'),
+  resource: enumeration('keys', 'locks', 'journal', 'queues', 'services', 'cluster', 'machines'),
   action: enumeration('read', 'write', 'submit', 'work', 'manage', 'deploy', 'monitor', 'admin'),
   prefix: text({ max: prefixMaxBytes }),
 });
 
 export const takesPrefix = (resource: string): boolean =>
-  resource === 'keys' || resource === 'locks' || resource === 'queues';
+  resource === 'keys' || resource === 'locks' || resource === 'queues' || resource === 'machines';
+
+/** Returns the feature level that a server needs to decode the grants. */
+export const getGrantsLevel = (grants: readonly Grant[]): number =>
+  grants.some(({ resource }) => resource === 'machines') ? customLevel : 0;
 
 /** Formats a grant as `RESOURCE:ACTION[:PREFIX]`. */
 export const formatGrant = ({ resource, action, prefix }: Grant): string =>
@@ -66,12 +71,14 @@ export const isAuthName = (name: string): boolean => /^[A-Za-z0-9][\w.@-]{0,63}$
 export const grantAll = <Of extends Resource>(resource: Of, ...actions: Action<Of>[]): Grant[] =>
   actions.map(action => ({ resource, action, prefix: '' }));
 
-const readerGrants = (['keys', 'locks', 'journal', 'queues', 'services'] as const).flatMap(
-  resource => grantAll(resource, 'read'),
-);
+const readerGrants = (
+  ['keys', 'locks', 'journal', 'queues', 'services', 'machines'] as const
+).flatMap(resource => grantAll(resource, 'read'));
 const writerGrants = [
   ...readerGrants,
-  ...(['keys', 'locks', 'journal'] as const).flatMap(resource => grantAll(resource, 'write')),
+  ...(['keys', 'locks', 'journal', 'machines'] as const).flatMap(resource =>
+    grantAll(resource, 'write'),
+  ),
   ...grantAll('queues', 'submit', 'work', 'manage'),
 ];
 

@@ -3,9 +3,10 @@ import type { Action, Resource } from '../contract/permission.ts';
 import { type KeyRange, lockKey, toKeyRange } from '../kv/reserved.ts';
 import type { Grant } from './grant.ts';
 
-/** Using a lock, queue or service involves reading it, so every grant on one includes `read`. */
+/** Using one of these resources involves reading it, so every grant on it includes `read`. */
 const resourcesImplyingRead: ReadonlySet<Resource> = new Set([
   'locks',
+  'machines',
   'queues',
   'services',
 ] as const);

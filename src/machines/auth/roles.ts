@@ -2,7 +2,13 @@ import { flag } from '../../common/codec/codecs.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import { Aborted, type Draft } from '../contract/draft.ts';
 import { operation } from '../contract/machine.ts';
-import { builtInRoles, findGrantProblem, formatGrant, type Grant } from './grant.ts';
+import {
+  builtInRoles,
+  findGrantProblem,
+  formatGrant,
+  type Grant,
+  getGrantsLevel,
+} from './grant.ts';
 import { requireAtMost, requireValidName, updateRights } from './invariants.ts';
 import { needsAdmin } from './permissions.ts';
 import {
@@ -18,6 +24,7 @@ import {
 /** Creates a role, or replaces all of its grants. */
 export const putRole = operation({
   code: 4,
+  inputLevel: ({ grants }) => getGrantsLevel(grants),
   input: { name: nameCodec, grants: grantsCodec },
   output: { isNew: flag },
   permission: needsAdmin,
@@ -35,6 +42,7 @@ export const putRole = operation({
 /** Adds grants to a role and removes others. */
 export const changeRole = operation({
   code: 5,
+  inputLevel: ({ add, remove }) => getGrantsLevel([...add, ...remove]),
   input: { name: nameCodec, add: grantsCodec, remove: grantsCodec },
   output: {},
   permission: needsAdmin,

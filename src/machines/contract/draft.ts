@@ -1,4 +1,5 @@
 import { truncateUtf8 } from '../../common/codec/byte-string.ts';
+import type { MachineDefinition } from './definition.ts';
 
 /** The log position and time at which a transaction is applied. */
 export type ApplyPoint = {
@@ -56,6 +57,8 @@ export class Draft {
   readonly at: ApplyPoint;
   /** The feature level enabled in the cluster. */
   readonly level: number;
+  /** The code of the custom state machines that this server has loaded. */
+  readonly definitions: readonly MachineDefinition[] | undefined;
   /** Whether all of the transaction's conditions hold. Set before the first operation runs. */
   succeeded = true;
   readonly #initialStates: States;
@@ -74,13 +77,20 @@ export class Draft {
       states,
       token,
       level = 0,
-    }: { readonly states: States; readonly token: number; readonly level?: number },
+      definitions,
+    }: {
+      readonly states: States;
+      readonly token: number;
+      readonly level?: number;
+      readonly definitions?: readonly MachineDefinition[] | undefined;
+    },
     leaseEnded: (draft: Draft, lease: number) => void,
     quotaCheck?: (draft: Draft) => void,
   ) {
     this.#quotaCheck = quotaCheck;
     this.at = at;
     this.level = level;
+    this.definitions = definitions;
     this.#initialStates = states;
     this.#lastFencingToken = token;
     this.#onLeaseEnded = leaseEnded;

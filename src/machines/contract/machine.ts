@@ -1,12 +1,12 @@
 import type { Codec, FieldCodecs, ValuesOf } from '../../common/codec/codec.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import type { MachineDefinition } from './definition.ts';
 import type { ApplyPoint, Draft, Slot, States } from './draft.ts';
 import type { Permission } from './permission.ts';
 
 /*
  * The contract that every state machine implements (keys, leases, journal, jobs and so on).
- * Machines are registered in `runtime/built-in.ts`. See docs/guides/custom-state-machines.md for an
- * example.
+ * Machines are registered in `runtime/built-in.ts`. See docs/internals/architecture.md.
  */
 
 /** Defines a write operation. It must be deterministic: it may use only the draft and its input. */
@@ -15,6 +15,8 @@ export type OperationRule<Input extends FieldCodecs, Output extends FieldCodecs>
   readonly code: number;
   /** The feature level that introduced the operation. Defaults to the machine's level. */
   readonly since?: number;
+  /** The feature level that this input needs, if that can be higher than `since`. */
+  inputLevel?(input: ValuesOf<Input>): number;
   readonly input: Input;
   readonly output: Output;
   /** The rights that the caller needs. Checked before proposing, and again during apply. */
@@ -45,6 +47,8 @@ export type QueryContext = {
   readonly wallMs: number;
   /** Returns a lease's remaining TTL. Undefined on a follower: only the leader tracks deadlines. */
   leaseRemainingMs(lease: number): number | undefined;
+  /** The code of the custom state machines that this server has loaded. */
+  readonly definitions?: readonly MachineDefinition[] | undefined;
 };
 
 /**

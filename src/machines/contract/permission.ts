@@ -8,6 +8,7 @@ export const actionsByResource = {
   queues: ['read', 'submit', 'work', 'manage'],
   services: ['read', 'deploy'],
   cluster: ['monitor', 'admin'],
+  machines: ['read', 'write'],
 } as const;
 
 export type Resource = keyof typeof actionsByResource;
@@ -102,6 +103,9 @@ export const needs = {
     name,
     isNameHidden: true,
   }),
+  /** Requires a grant on the named custom state machine, or on all if `name` is empty. */
+  machine: (action: Action<'machines'>, name: string): Permission =>
+    grant('machines', action, name),
   /** Requires a grant on at least one key or lock. */
   someKeyOrLock: (action: Action<'keys'>): Permission =>
     any([grant('keys', action, undefined), grant('locks', action, undefined)]),

@@ -105,6 +105,15 @@ export function parseCommandLine(line: string): RestoredCommand | undefined {
   if (name === 'PUT_ALL') {
     return { type: 'putAll', data: Buffer.from(rest[0] ?? '', 'utf8') };
   }
+  if (name === 'MACHINE') {
+    const [action, machine] = rest;
+    if (action !== 'MIGRATE' && action !== 'REMOVE') return undefined;
+    // The earlier commands would run with the code of the new cluster, and give a different state.
+    throw new UnreadableLine(
+      `the state machine "${machine}" was migrated or removed here, which cannot be replayed; ` +
+        'restore a backup, or delete the lines of that machine',
+    );
+  }
   const transaction = parseTransaction(name, rest);
   return transaction && { type: 'transact', transaction };
 }
@@ -157,6 +166,14 @@ function parseOperation(name: string, tokens: readonly string[]): Operation | un
       return { op: 'keys.add', key: text(first), by: Number(second) };
     case 'INCR_RAW':
       return { op: 'keys.add', key: raw(first), by: Number(second) };
+    case 'CALL':
+      return {
+        op: 'custom.call',
+        machine: first,
+        command: second,
+        input: rest[0],
+        minVersion: undefined,
+      };
     default:
       throw new UnreadableLine(`unknown operation "${name}"`);
   }

@@ -27,6 +27,7 @@ const unlimited = Number.POSITIVE_INFINITY;
  * or only fill a table of bounded size.
  */
 const exemptOperations: ReadonlySet<Operation['op']> = new Set([
+  'custom.activate',
   'jobs.claim',
   'jobs.clean',
   'jobs.delete',

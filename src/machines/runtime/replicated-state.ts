@@ -1,6 +1,7 @@
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
 import { firstCommandLevel, mebibyte } from '../../common/types.ts';
 import { formatDenial } from '../auth/principal.ts';
+import type { MachineDefinition } from '../contract/definition.ts';
 import { Aborted, type ApplyPoint, Draft, type States } from '../contract/draft.ts';
 import { type AccessHooks, leaderHooks, recheckAccess, unattributedHooks } from './access-hooks.ts';
 import { type Command, type CommandItem, decodeCommand, type Idempotency } from './command.ts';
@@ -22,6 +23,7 @@ import { advanceClock, initialClock, type LogClock } from './log-clock.ts';
 import { quotaShareBytes } from './memory-usage.ts';
 import { createQuotaCheck } from './quota-check.ts';
 import { machines } from './registry.ts';
+import { findMissingCodeFor } from './required-code.ts';
 import type { Result } from './result.ts';
 import {
   type CachedResult,
@@ -42,6 +44,9 @@ import { supportedLevel, type Transaction, transact } from './transaction.ts';
 export class UnreadableEntry extends Error {
   override readonly name = 'UnreadableEntry';
 }
+
+/** Thrown for a log entry that needs a custom state machine which is not loaded. */
+export class MissingMachineCode extends UnreadableEntry {}
 
 export type StateLimits = {
   readonly sessions: SessionLimits;
@@ -92,6 +97,8 @@ export type ReplicatedState = {
   readonly limits: StateLimits;
   readonly sessions: Sessions;
   readonly idempotency: IdempotencyKeys;
+  /** The code of the custom state machines. It is local, so `replaceState` keeps it. */
+  definitions?: readonly MachineDefinition[];
 };
 
 export const createReplicatedState = (limits: StateLimits = stateLimits): ReplicatedState => ({
@@ -136,6 +143,10 @@ export function applyEntry(state: ReplicatedState, entry: AppliedEntry): readonl
   }
   if (isLegacyCommand(entry.payload)) return applyToLegacyState(state, entry);
   const command = readCommand(entry, state.limits);
+  const missing = findMissingCodeFor(state, command);
+  if (missing !== undefined) {
+    throw new MissingMachineCode(`cannot apply log entry ${entry.index}: ${missing}`);
+  }
   state.appliedIndex = entry.index;
   if (state.legacy !== undefined) return applyBeforeUpgrade(state, state.legacy, entry, command);
   advanceTime(state, entry);

@@ -21,6 +21,9 @@ function contentBytes(answer: OperationResult): number {
       return answer.previous.length * objectBytes;
     case 'keys.range':
       return answer.items.length * objectBytes;
+    case 'custom.call':
+      // The text may take two bytes per character, of which the session counts one.
+      return answer.result?.length ?? 0;
     case 'jobs.add':
     case 'jobs.addDeduplicated':
       return answer.jobs.length * outcomeBytes;

@@ -128,8 +128,9 @@ export function requiredLevel({ compare, success, failure }: Transaction): numbe
   let level = 0;
   for (const { on } of compare as readonly { readonly on: string }[])
     level = Math.max(level, getRule(conditionRules, on).since);
-  for (const { op } of [...success, ...failure]) {
-    level = Math.max(level, getRule(operationRules, op).since);
+  for (const operation of [...success, ...failure]) {
+    const { since, inputLevel } = getRule(operationRules, operation.op);
+    level = Math.max(level, since, inputLevel?.(operation) ?? 0);
   }
   return level;
 }

@@ -9,6 +9,7 @@ import { loadedConfigurationSchema } from '../../config/configuration-argument.t
 import type { ServerSettings } from '../../config/environment.ts';
 import type { LoadedConfiguration } from '../../config/load-configuration.ts';
 import type { LogFormat } from '../../logging/event-log.ts';
+import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import type { InjectedFaults } from '../../transport/peer/fault-injection.ts';
 
 /** Options of `runServer`. */
@@ -27,6 +28,8 @@ export type ServerOptions = {
   readonly hasTextRecords?: boolean;
   /** Whether to mirror jobs and recent log entries to the SQLite file `raft.db`. Default: false. */
   readonly hasDatabase?: boolean;
+  /** Custom state machines from `defineMachine`. Every server needs them. Default: none. */
+  readonly machines?: readonly MachineDefinition[] | undefined;
   /** Network faults to inject, for tests and demonstrations. Default: none. */
   readonly troubles?: InjectedFaults | undefined;
   /**
@@ -57,6 +60,8 @@ const serverOptionsSchema = optionsSchema({
   } satisfies Record<keyof ServerSettings, z.ZodType>),
   hasTextRecords: flag,
   hasDatabase: flag,
+  // `parseDefinitions` validates it.
+  machines: z.unknown().optional(),
   troubles: optionsSchema({ hasBadLinks: flag, hasMoreElections: flag }).optional(),
   onFatal: functionSchema.optional(),
   onRemoved: functionSchema.optional(),

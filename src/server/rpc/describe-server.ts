@@ -89,8 +89,10 @@ function describe(context: ServerContext, leaseRemainingMs: number): Description
     commandLevel: context.applyLoop.state.level,
     figures: [
       ...collectMachineMetrics(context.applyLoop.state),
+      { machine: 'custom', name: 'diverged', value: context.customMachines.divergedCount },
       ...collectMemoryMetrics(context.applyLoop.state),
     ],
+    machineProblems: context.customMachines.listProblems(),
     callers: [...context.callers].slice(0, reportedCallersMax),
     staleJobTokens: context.meter.staleTokens,
   };

@@ -67,10 +67,14 @@ function validateOperation(operation: Operation): Violation {
       return validateQueueSettings(operation);
     case 'schedules.put':
       return validateSchedule(operation);
+    case 'custom.call':
+      return validateMachineInput(operation.input);
     case 'services.deploy':
       return validateDeployment(operation);
     // Only the leader may propose these operations, because they depend on its clock, configuration
     // or failure detection.
+    case 'custom.activate':
+    case 'custom.checkpoint':
     case 'keys.limit':
     case 'jobs.limit':
     case 'leases.checkpoint':
@@ -97,6 +101,14 @@ export function validateBatch(data: Uint8Array, count: number): Violation {
   }
   if (scan.elementCount === count) return undefined;
   return invalidValue('count', count, `expected ${scan.elementCount}, the length of data`);
+}
+
+function validateMachineInput(input: string | undefined): Violation {
+  if (input === undefined) return undefined;
+  const scan = scanJson(Buffer.from(input));
+  if (!scan.isValid) return invalidJson('input', scan.errorOffset);
+  if (scan.depth <= jsonDepthMax) return undefined;
+  return `input has ${scan.depth} nested levels, expected at most ${jsonDepthMax}`;
 }
 
 function validateContentType(type: string): Violation {

@@ -20,6 +20,7 @@ import type {
   NodeId,
   Position,
 } from '../../consensus/state/types.ts';
+import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import type { AppliedItem } from '../../machines/runtime/replicated-state.ts';
 import { assertInvariant } from '../core/failure.ts';
 import { KeyHistory } from '../linearizability/key-history.ts';
@@ -84,9 +85,9 @@ export class InvariantChecker {
   readonly stateChecker: StateChecker;
   readonly #now: () => number;
 
-  constructor(now: () => number, clockDrift: number) {
+  constructor(now: () => number, clockDrift: number, machines?: readonly MachineDefinition[]) {
     this.#now = now;
-    this.stateChecker = new StateChecker(clockDrift);
+    this.stateChecker = new StateChecker(clockDrift, machines);
     this.store = new StoreHistory(now, clockDrift);
   }
 

@@ -2,6 +2,7 @@ import type { ByteString } from '../../common/codec/byte-string.ts';
 import type { Entry } from '../../consensus/state/types.ts';
 import type { JournalEntry } from '../../host/core/journal-reader.ts';
 import type { ConsistencyOptions, ReadGuarantee } from '../../host/core/read-barrier.ts';
+import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import type { JobsState } from '../../machines/jobs/state.ts';
 import { assertInvariant } from '../core/failure.ts';
 import { toCanonicalJson, withoutTimes } from '../models/canonical.ts';
@@ -59,7 +60,7 @@ export type KeepAliveResult = {
  * resulting history. The models never restart, pause or load a snapshot.
  */
 export class StateChecker {
-  readonly #log = new ModelLog();
+  readonly #log: ModelLog;
   readonly #changes: KeyChange[] = [];
   /** The expected apply results, serialized, by log index. */
   readonly #applied: string[] = [];
@@ -74,7 +75,8 @@ export class StateChecker {
   readonly #leaseChecker: LeaseChecker;
   readonly jobs: JobChecker;
 
-  constructor(clockDrift: number) {
+  constructor(clockDrift: number, machines?: readonly MachineDefinition[]) {
+    this.#log = new ModelLog(machines);
     this.#leaseChecker = new LeaseChecker(clockDrift);
     this.jobs = new JobChecker(clockDrift);
   }

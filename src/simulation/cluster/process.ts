@@ -6,6 +6,7 @@ import { LogCompactedError } from '../../host/core/journal-reader.ts';
 import { type ConsistencyOptions, ReadBarrier, type Reply } from '../../host/core/read-barrier.ts';
 import { type CreatedHost, createHost } from '../../host/create-host.ts';
 import type { QueryReply } from '../../host/queries.ts';
+import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { defaultBytesMax, type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
 import { defaultHistoryLimits } from '../../machines/kv/state.ts';
 import type { QueryFields, QueryName } from '../../machines/runtime/registry.ts';
@@ -30,6 +31,8 @@ export type ProcessOptions = {
   readonly owner: ProcessOwner;
   /** The highest feature level that this server version supports. */
   readonly commandLevel: number;
+  /** The custom state machines that this process has loaded. */
+  readonly machines: readonly MachineDefinition[] | undefined;
 };
 
 export type ProcessOwner = {
@@ -223,6 +226,7 @@ export class SimulatedProcess implements ProcessLifetime {
     return createHost({
       replica: this.replica,
       state: disk.load(commandLevel),
+      machines: this.#options.machines,
       snapshot: { position: disk.snapshotPosition, sizeBytes: 0 },
       clock,
       timers: this.#createTimers(),

@@ -7,6 +7,7 @@ import type {
   NodeId,
   Position,
 } from '../../consensus/state/types.ts';
+import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import type { LeasesState } from '../../machines/leases/lease-table.ts';
 import type { ObservedServer } from '../checkers/invariant-checker.ts';
 import { SimulatedClock } from '../core/clock.ts';
@@ -86,6 +87,13 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
   get commandLevel(): number {
     const level = getInitialLevel(this.#env.options);
     return this.#env.now() < this.#upgradedAtMs ? level : level + 1;
+  }
+
+  /** The custom state machines that the server will load at its next start. */
+  get #machines(): readonly MachineDefinition[] | undefined {
+    const { machines, upgradesAtMs } = this.#env.options;
+    const isBeforeUpgrade = upgradesAtMs.length > 0 && this.#env.now() < this.#upgradedAtMs;
+    return isBeforeUpgrade ? machines?.map(machine => machine.previous ?? machine) : machines;
   }
 
   get processName(): string {
@@ -172,6 +180,7 @@ export class SimulatedServer implements ObservedServer, ProcessOwner, NetworkNod
       listedServers: this.#listedServers,
       owner: this,
       commandLevel: this.commandLevel,
+      machines: this.#machines,
     });
     this.#env.trace?.(`${this.id} starts (boot ${this.#disk.incarnation})`);
     this.#process.start();

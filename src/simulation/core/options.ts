@@ -1,4 +1,5 @@
 import type { Limits, NodeId, Timings } from '../../consensus/state/types.ts';
+import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { jobs } from '../../machines/jobs/machine.ts';
 import { supportedLevel } from '../../machines/runtime/transaction.ts';
 import { mix, Random } from './random.ts';
@@ -6,7 +7,9 @@ import { mix, Random } from './random.ts';
 /** Returns the feature level that servers support initially. An upgrade adds one level. */
 export const getInitialLevel = ({
   workload: { hasJobs, hasServices },
-}: SimulationOptions): number => (hasJobs || hasServices ? supportedLevel : jobs.since - 1);
+  machines,
+}: SimulationOptions): number =>
+  hasJobs || hasServices || machines ? supportedLevel : jobs.since - 1;
 
 /** The kinds of injected fault. Each seed enables a random subset. */
 export const faultKinds = [
@@ -114,6 +117,11 @@ export type SimulationOptions = {
   /** The state of a second cluster that has the same names and receives misrouted messages. */
   readonly neighbour: 'none' | 'alive' | 'dead';
   readonly workload: Workload;
+  /**
+   * Custom state machines to load. If the run has upgrades, a server has only the previous version
+   * of each until it upgrades.
+   */
+  readonly machines?: readonly MachineDefinition[];
   /** The time at which each server upgrades to the next feature level. Empty means no upgrades. */
   readonly upgradesAtMs: readonly number[];
   readonly clients: {

@@ -33,7 +33,7 @@ export class ForeignCluster {
       options: losslessOptions,
       directoryPrefix: 'neighbour-',
       network: new Network(losslessOptions, queue, message => this.#deliver(message)),
-      checker: new InvariantChecker(now, options.clockDrift),
+      checker: new InvariantChecker(now, options.clockDrift, options.machines),
       powerLost: () => undefined,
       getPeerData: id => this.#servers.find(server => server.id === id)?.peerData,
     };

@@ -1,6 +1,7 @@
 /* The reference models. For a new state machine, write a model and export it here. */
 
 export { authModel } from './auth-model.ts';
+export { customModel } from './custom-model.ts';
 export { jobsModel } from './jobs-model.ts';
 export { journalModel } from './journal-model.ts';
 export { keysModel } from './keys-model.ts';

@@ -1,5 +1,6 @@
 import { encode } from '../../common/codec/codec.ts';
 import type { Entry } from '../../consensus/state/types.ts';
+import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { type Command, type CommandItem, decodeCommand } from '../../machines/runtime/command.ts';
 import { bytesPerRecord } from '../../machines/runtime/idempotency-table.ts';
 import { advanceClock, initialClock, type LogClock } from '../../machines/runtime/log-clock.ts';
@@ -7,6 +8,7 @@ import { stateLimits } from '../../machines/runtime/replicated-state.ts';
 import { type Result, transactionResultCodec } from '../../machines/runtime/result.ts';
 import type { Transaction, TransactionResult } from '../../machines/runtime/transaction.ts';
 import { toCanonicalJson } from './canonical.ts';
+import type { CustomData } from './custom-model.ts';
 import type { ModelDraft, ModelStates } from './model-draft.ts';
 import {
   commitDraft,
@@ -51,16 +53,22 @@ const emptyResult: ModelEntry = { applied: [], steps: [] };
  * idempotency keys never expire here, because every run is shorter than their retention periods.
  */
 export class ModelLog {
-  #current: ModelStates = emptyStates();
+  #current: ModelStates;
   #clock: LogClock = initialClock;
   level = 1;
-  readonly #history: (ModelStates & Pick<LogClock, 'nowMs' | 'wallMs'>)[] = [
-    { ...this.#current, ...initialClock },
-  ];
+  readonly #history: (ModelStates & Pick<LogClock, 'nowMs' | 'wallMs'>)[];
   readonly #sessions = new Map<number, ModelSession>();
   readonly #idempotency = new Map<string, IdempotencyRecord>();
   #idempotencyBytes = 0;
   #idempotencyMaxBytes = stateLimits.idempotency.maxBytes;
+
+  /** `definitions` is the code of the custom state machines that the log may activate. */
+  constructor(definitions: readonly MachineDefinition[] = []) {
+    const draft = createModelDraft({ ...initialClock, index: 0 }, emptyStates());
+    draft.change<CustomData>('custom', { definitions });
+    this.#current = { states: draft.states, token: draft.token };
+    this.#history = [{ ...this.#current, ...initialClock }];
+  }
 
   /** Applies an entry. Must be called in log order. */
   apply(entry: Entry): ModelEntry {

@@ -1,20 +1,28 @@
 import { authSlot } from '../../machines/auth/state.ts';
+import { customSlot } from '../../machines/custom/state.ts';
 import { type Condition, machines, type Operation } from '../../machines/runtime/registry.ts';
 import type { Transaction } from '../../machines/runtime/transaction.ts';
 import { servicesSlot } from '../../machines/services/state.ts';
 import type { Random } from '../core/random.ts';
+import { getCustomData } from '../models/custom-model.ts';
 import type { GeneratorContext } from '../models/model.ts';
 import { models } from '../models/models.ts';
+import { sampleMachine } from '../models/sample-machine.ts';
 
 /**
  * Picks the reference model of a random state machine available at this feature level. Excludes
  * services, which have their own workload, and auth, since simulated clients have no credentials.
+ * Custom state machines are included only if the run has loaded the sample machine.
  */
-function randomModel(random: Random, level: number) {
+function randomModel(random: Random, { draft, ttlMs }: GeneratorContext, level: number) {
+  const hasSampleMachine = getCustomData(draft).definitions.includes(sampleMachine);
   const supportedModels = models.filter(
     model =>
       model.name !== servicesSlot.name &&
       model.name !== authSlot.name &&
+      // The generators of jobs and schedules derive their durations from the TTL.
+      (ttlMs > 0 || (model.name !== 'jobs' && model.name !== 'schedules')) &&
+      (model.name !== customSlot.name || hasSampleMachine) &&
       machines.some(({ name, since }) => name === model.name && since <= level),
   );
   return random.pick(supportedModels as [(typeof models)[number], ...typeof models]);
@@ -28,13 +36,13 @@ export function randomTransaction(
 ): Transaction {
   const operations = (max: number): Operation[] =>
     Array.from({ length: random.below(max + 1) }, (_, index) =>
-      randomModel(random, level).operation(random, {
+      randomModel(random, context, level).operation(random, {
         ...context,
         value: `${context.value}.${index}`,
       }),
     );
   const condition = (): Condition | undefined =>
-    randomModel(random, level).condition(random, context);
+    randomModel(random, context, level).condition(random, context);
   const compare = random.chance(0.4) ? [condition(), condition()] : [];
   return {
     compare: compare.flatMap(item => item ?? []),
@@ -45,4 +53,4 @@ export function randomTransaction(
 
 /** Generates a random query for a state machine supported at `level`. */
 export const randomQuery = (random: Random, context: GeneratorContext, level: number) =>
-  randomModel(random, level).question(random, context);
+  randomModel(random, context, level).question(random, context);

@@ -521,6 +521,16 @@ export const schema: object = {
               "oneof": [
                 "note"
               ]
+            },
+            "_machines": {
+              "oneof": [
+                "machines"
+              ]
+            },
+            "_machineNote": {
+              "oneof": [
+                "machineNote"
+              ]
             }
           },
           "fields": {
@@ -679,6 +689,20 @@ export const schema: object = {
             "memoryBudgetBytes": {
               "type": "uint64",
               "id": 33
+            },
+            "machines": {
+              "type": "bytes",
+              "id": 34,
+              "options": {
+                "proto3_optional": true
+              }
+            },
+            "machineNote": {
+              "type": "bytes",
+              "id": 35,
+              "options": {
+                "proto3_optional": true
+              }
             }
           }
         },
@@ -2033,6 +2057,11 @@ export const schema: object = {
             "security": {
               "type": "SecurityStatus",
               "id": 50
+            },
+            "machineProblems": {
+              "rule": "repeated",
+              "type": "string",
+              "id": 60
             }
           }
         },

@@ -21,6 +21,7 @@ const roles: readonly (Role | undefined)[] = [
   ...[undefined, 'fresh', 'follower', 'preCandidate', 'candidate', 'leader'],
 ] as const;
 const noteMaxBytes = 4096;
+const machinesMaxBytes = 16 * 1024;
 const namesMaxBytes = 1024;
 
 const encodedFacts = new WeakMap<Fact, Buffer>();
@@ -37,6 +38,8 @@ export function writeFact(fact: Fact): Buffer {
   writer.count(31, fact.commandLevel);
   writer.latin1(32, fact.note);
   writer.count(33, fact.memoryBudgetBytes);
+  writer.latin1(34, fact.machines);
+  writer.latin1(35, fact.machineNote);
   const bytes = writer.take();
   encodedFacts.set(fact, bytes);
   return bytes;
@@ -137,6 +140,8 @@ const blankFact = (): PartialFact => ({
   seenLeaseMs: 0,
   timing: undefined,
   note: undefined,
+  machines: undefined,
+  machineNote: undefined,
   sponsor: undefined,
   membersHash: undefined,
 });
@@ -187,6 +192,12 @@ function requireLease(value: number, field: string): number {
 
 const readName = <T extends string>(value: ByteReader, field: string): T | undefined =>
   optionalName<T>(value.utf8(namesMaxBytes) as T, field);
+
+function readOpaque(value: ByteReader, field: string, maxBytes: number): string {
+  const sizeBytes = value.count();
+  if (sizeBytes <= maxBytes) return value.latin1(sizeBytes);
+  throw new MalformedMessage(`${field} has ${sizeBytes} bytes; the limit is ${maxBytes}`);
+}
 
 const electionReaders: FieldReaders<PartialFact> = {
   [makeTag(1, 'bytes')]: (value, fact) => {
@@ -294,12 +305,15 @@ const readers: FieldReaders<PartialFact> = {
     fact.commandLevel = requireCount(value.count(), 'fact.commandLevel');
   },
   [makeTag(32, 'bytes')]: (value, fact) => {
-    const sizeBytes = value.count();
-    if (sizeBytes > noteMaxBytes)
-      throw new MalformedMessage(`fact.note has ${sizeBytes} bytes; the limit is ${noteMaxBytes}`);
-    fact.note = value.latin1(sizeBytes);
+    fact.note = readOpaque(value, 'fact.note', noteMaxBytes);
   },
   [makeTag(33, 'count')]: (value, fact) => {
     fact.memoryBudgetBytes = requireCount(value.count(), 'fact.memoryBudgetBytes');
+  },
+  [makeTag(34, 'bytes')]: (value, fact) => {
+    fact.machines = readOpaque(value, 'fact.machines', machinesMaxBytes);
+  },
+  [makeTag(35, 'bytes')]: (value, fact) => {
+    fact.machineNote = readOpaque(value, 'fact.machineNote', noteMaxBytes);
   },
 };

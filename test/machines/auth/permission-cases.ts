@@ -71,7 +71,8 @@ function findDenial(
 /** Replacements for a grant that must not suffice: none, a narrower prefix, or another action. */
 function listWeakerGrants(grant: string): string[][] {
   const [{ resource, action, prefix } = assert.fail()] = grants(grant);
-  const isImplied = action === 'read' && ['locks', 'queues', 'services'].includes(resource);
+  const isImplied =
+    action === 'read' && ['locks', 'machines', 'queues', 'services'].includes(resource);
   const otherActions = isImplied
     ? []
     : actionsByResource[resource].filter(other => other !== action);

@@ -25,6 +25,7 @@ export const defaultInput = {
   end: 'app0',
   lock: 'app/l',
   queue: 'app/q',
+  machine: 'app-bank',
   id: 'x',
   ids: ['x'],
   claim: 'x',
@@ -81,6 +82,9 @@ export const permissionTable = {
     row('schedules.put', writers, ['queues:manage:app/', 'queues:manage:b/', 'queues:submit:b/'], {
       queue: 'b/q',
     }),
+    row('custom.call', writers, ['machines:write:app-']),
+    row('custom.remove', admins, ['cluster:admin']),
+    row('custom.activate custom.checkpoint', servers),
     row('services.deploy services.remove services.scale', admins, ['services:deploy']),
     row('services.restart services.rollBack services.move', admins, ['services:deploy']),
     row('keys.compact services.configure', admins, ['cluster:admin']),
@@ -121,6 +125,8 @@ export const permissionTable = {
     row('services.decisions services.routes', `${readers} server`, ['services:read']),
     row('services.nodes', monitors, ['services:read']),
     row('services.plan services.ballot', admins, ['services:deploy']),
+    row('custom.read', readers, ['machines:read:app-']),
+    row('custom.status', readers, ['machines:read']),
     row('services.duties', servers),
   ],
   watches: [

@@ -103,7 +103,9 @@ export class LogHarness {
 
   /** Replaces the state with one restored from its snapshot. */
   restart(): void {
+    const { definitions } = this.state;
     this.state = restoreState(captureRecords(this.state), this.state);
+    if (definitions !== undefined) this.state.definitions = definitions;
   }
 }
 

@@ -60,10 +60,12 @@ const roleNames = {
   candidate: 'ROLE_CANDIDATE',
   leader: 'ROLE_LEADER',
 };
-const toLibraryFact = ({ role, note, ...fields }: Fact): object => ({
+const toLibraryFact = ({ role, note, machines, machineNote, ...fields }: Fact): object => ({
   ...Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)),
   role: roleNames[role],
   ...(note === undefined ? {} : { note: Buffer.from(note, 'latin1') }),
+  ...(machines === undefined ? {} : { machines: Buffer.from(machines, 'latin1') }),
+  ...(machineNote === undefined ? {} : { machineNote: Buffer.from(machineNote, 'latin1') }),
 });
 
 const anyCount = fc.integer({ min: 0, max: countMax });
@@ -108,6 +110,8 @@ const anyFact = fc.record({
   sponsor: fc.option(name, { nil: undefined }),
   commandLevel: anyCount,
   note: fc.option(fc.string({ unit: 'binary-ascii', minLength: 1 }), { nil: undefined }),
+  machines: fc.option(fc.constant('bank@1 bank@2'), { nil: undefined }),
+  machineNote: fc.option(fc.string({ unit: 'binary-ascii', minLength: 1 }), { nil: undefined }),
   membersHash: fc.option(name, { nil: undefined }),
 }) as unknown as fc.Arbitrary<Fact>;
 const anyEnvelope = fc.record({

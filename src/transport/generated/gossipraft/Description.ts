@@ -34,6 +34,7 @@ export interface Description {
   'upgradeOutage'?: (string);
   'omittedQueues'?: (number);
   'security'?: (_gossipraft_SecurityStatus | null);
+  'machineProblems'?: (string)[];
   '_leader'?: "leader";
   '_leadsTerm'?: "leadsTerm";
   '_upgradeOutage'?: "upgradeOutage";
@@ -63,6 +64,7 @@ export interface Description__Output {
   'upgradeOutage'?: (string);
   'omittedQueues': (number);
   'security': (_gossipraft_SecurityStatus__Output | null);
+  'machineProblems': (string)[];
   '_leader'?: "leader";
   '_leadsTerm'?: "leadsTerm";
   '_upgradeOutage'?: "upgradeOutage";

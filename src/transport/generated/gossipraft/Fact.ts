@@ -41,6 +41,8 @@ export interface Fact {
   'commandLevel'?: (number | string | Long);
   'note'?: (Buffer | Uint8Array | string);
   'memoryBudgetBytes'?: (number | string | Long);
+  'machines'?: (Buffer | Uint8Array | string);
+  'machineNote'?: (Buffer | Uint8Array | string);
   '_leader'?: "leader";
   '_vote'?: "vote";
   '_support'?: "support";
@@ -49,6 +51,8 @@ export interface Fact {
   '_membersHash'?: "membersHash";
   '_transferee'?: "transferee";
   '_note'?: "note";
+  '_machines'?: "machines";
+  '_machineNote'?: "machineNote";
 }
 
 export interface Fact__Output {
@@ -85,6 +89,8 @@ export interface Fact__Output {
   'commandLevel': (number);
   'note'?: (Buffer);
   'memoryBudgetBytes': (number);
+  'machines'?: (Buffer);
+  'machineNote'?: (Buffer);
   '_leader'?: "leader";
   '_vote'?: "vote";
   '_support'?: "support";
@@ -93,4 +99,6 @@ export interface Fact__Output {
   '_membersHash'?: "membersHash";
   '_transferee'?: "transferee";
   '_note'?: "note";
+  '_machines'?: "machines";
+  '_machineNote'?: "machineNote";
 }

@@ -1,0 +1,184 @@
+import { assert } from '../../common/assert.ts';
+import { count, fields, list, optional, text } from '../../common/codec/codecs.ts';
+import { quoteToken } from '../../common/tokenize.ts';
+import { findDefinition, type MachineDefinition } from '../contract/definition.ts';
+import { Aborted, type Draft, reasonMaxBytes } from '../contract/draft.ts';
+import { derived, machine, noLeases, noTimers, operation, query } from '../contract/machine.ts';
+import { sumBytes } from '../contract/memory-estimate.ts';
+import { needs } from '../contract/permission.ts';
+import { customLevel, customLimits } from './limits.ts';
+import { createState, runCommand, runQuery } from './run.ts';
+import { recordsSection } from './snapshot.ts';
+import {
+  type ActiveMachine,
+  type CustomState,
+  customSlot,
+  isActive,
+  listActiveVersions,
+  listRecords,
+  type MachineRecord,
+  requireActive,
+  weighRecord,
+  withRecord,
+} from './state.ts';
+import { hashValue } from './stored-value.ts';
+
+const name = text({ min: 1, max: customLimits.nameLength });
+const version = count({ min: 1 });
+const input = optional(text({ min: 1, max: customLimits.inputBytes }));
+
+/** A server stops before it applies an entry or serves a state whose code it lacks. */
+function getDefinition(
+  definitions: readonly MachineDefinition[] | undefined,
+  wanted: Pick<MachineRecord, 'name' | 'version'>,
+): MachineDefinition {
+  const definition = findDefinition(definitions, wanted.name, wanted.version);
+  assert(definition !== undefined, 'the code of an active state machine must be loaded');
+  return definition;
+}
+
+const save = (draft: Draft, record: MachineRecord): void =>
+  draft.set(customSlot, withRecord(draft.get(customSlot), record));
+
+function saveWithCheckpoint(draft: Draft, record: Omit<ActiveMachine, 'checkpoint'>): void {
+  const { revision, state } = record;
+  const checkpoint = { index: draft.at.index, revision, hash: hashValue(state) };
+  save(draft, { ...record, checkpoint });
+}
+
+/** Runs a command. `input` and `result` are JSON text. */
+const call = operation({
+  code: 1,
+  input: { machine: name, command: name, input, minVersion: optional(version) },
+  output: { result: optional(text({ max: customLimits.commandResultBytes })) },
+  permission: ({ machine }) => needs.machine('write', machine),
+  apply: (draft, { machine, command, input, minVersion }) => {
+    const record = requireActive(draft.get(customSlot), machine, minVersion);
+    const { nowMs, wallMs, index } = draft.at;
+    const { state, result } = runCommand(
+      getDefinition(draft.definitions, record),
+      record.state,
+      { name: command, input },
+      { nowMs, wallMs, index },
+    );
+    draft.addResultBytes(Buffer.byteLength(result ?? ''));
+    save(draft, { ...record, state, revision: record.revision + 1 });
+    return { result };
+  },
+  text: ({ machine, command, input }) =>
+    ['CALL', ...[machine, command, input ?? []].flat().map(quoteToken)].join(' '),
+});
+
+/**
+ * Starts a machine from its initial state or, with `fromRevision`, migrates it from the previous
+ * version. The leader proposes it once every member has the code.
+ */
+const activate = operation({
+  code: 2,
+  input: { machine: name, version, fromRevision: optional(count()) },
+  output: {},
+  permission: needs.server,
+  apply: (draft, { machine, version, fromRevision }) => {
+    const record = draft.get(customSlot).records.get(machine);
+    const definition = getDefinition(draft.definitions, { name: machine, version });
+    // The leader tried the migration on this revision. A failed migration must stay out of the log,
+    // because replaying it with corrected code would give a different state.
+    const isCurrent = isActive(record)
+      ? record.version === definition.previous?.version && record.revision === fromRevision
+      : version > (record?.version ?? 0) && fromRevision === undefined;
+    draft.require(isCurrent, 'machineChanged');
+    const state = createState(definition, record?.state);
+    saveWithCheckpoint(draft, { name: machine, version, revision: fromRevision ?? 0, state });
+    return {};
+  },
+  text: ({ machine, version, fromRevision }) =>
+    `MACHINE ${fromRevision === undefined ? 'START' : 'MIGRATE'} ${quoteToken(machine)} ${version}`,
+});
+
+/** Makes every replica hash the machine's state at the same log index. */
+const checkpoint = operation({
+  code: 3,
+  input: { machine: name },
+  output: {},
+  permission: needs.server,
+  apply: (draft, { machine }) => {
+    saveWithCheckpoint(draft, requireActive(draft.get(customSlot), machine, undefined));
+    return {};
+  },
+  text: ({ machine }) => `MACHINE HASH ${quoteToken(machine)}`,
+});
+
+/** Deletes a machine's state, after which servers no longer need its code. */
+const remove = operation({
+  code: 4,
+  input: { machine: name },
+  output: {},
+  permission: needs.admin,
+  apply: (draft, { machine }) => {
+    save(draft, { ...requireActive(draft.get(customSlot), machine, undefined), state: undefined });
+    return {};
+  },
+  text: ({ machine }) => `MACHINE REMOVE ${quoteToken(machine)}`,
+});
+
+/** Runs a query. `input` and `result` are JSON text, and `failure` is an abort reason. */
+const read = query({
+  input: { machine: name, query: name, input, minVersion: optional(version) },
+  output: {
+    result: optional(text({ max: customLimits.queryResultBytes })),
+    failure: optional(text({ max: reasonMaxBytes })),
+  },
+  permission: ({ machine }) => needs.machine('read', machine),
+  execute: (state: CustomState, { machine, query, input, minVersion }, view) => {
+    try {
+      const record = requireActive(state, machine, minVersion);
+      const definition = getDefinition(view.definitions, record);
+      const context = { nowMs: view.nowMs, wallMs: view.wallMs };
+      const result = runQuery(definition, record.state, { name: query, input }, context);
+      return { result, failure: undefined };
+    } catch (error) {
+      if (!(error instanceof Aborted)) throw error;
+      return { result: undefined, failure: error.reason };
+    }
+  },
+});
+
+/** Lists the active machines and those that wait for members. The host serves it. */
+const status = query({
+  input: {},
+  output: {
+    machines: list(
+      fields({
+        name,
+        version: optional(version),
+        revision: count(),
+        bytes: count(),
+        commands: list(name),
+        queries: list(name),
+        /** Why the newest version that any member has is not active. */
+        waiting: optional(text({ max: 64 * 1024 })),
+      }),
+    ),
+  },
+  permission: () => needs.machine('read', ''),
+});
+
+/** Stores and runs the state machines that users define. Their code is injected by the server. */
+export const custom = machine(customSlot, {
+  code: 8,
+  since: customLevel,
+  operations: { call, activate, checkpoint, remove },
+  conditions: {},
+  queries: { read, status },
+  due: noTimers,
+  leaseEnded: noLeases,
+  parts: {
+    records: recordsSection,
+    versions: derived((state: CustomState) => listActiveVersions(state)),
+    bytes: derived((state: CustomState) => sumBytes(listRecords(state), weighRecord)),
+  },
+  changes: undefined,
+  afterRestore: state => state,
+  memoryBytes: ({ bytes }) => bytes,
+  metrics: ({ versions }) => ({ machines: versions.length }),
+});

@@ -1,0 +1,162 @@
+import { murmur3 } from '../../common/codec/murmur3.ts';
+import { TreeWeigher } from '../../common/collections/btree-weight.ts';
+import { PersistentMap } from '../../common/collections/persistent-map.ts';
+import { stringBytes } from '../contract/memory-estimate.ts';
+
+/*
+ * Immutable JSON data. An object is a B+ tree, so changing one of its properties takes O(log n) and
+ * shares everything else with the previous state. Sizes and hashes depend only on the content.
+ */
+
+export type StoredValue = null | boolean | number | string | StoredObject | StoredArray;
+
+/** An object's property. Sorting by `order` gives the order in which properties were added. */
+export type Property = {
+  readonly key: string;
+  readonly order: number;
+  readonly value: StoredValue;
+};
+
+export type StoredObject = StoredContainer & { readonly properties: PersistentMap<Property> };
+export type StoredArray = StoredContainer & { readonly properties: undefined };
+
+/** A JSON object or array. */
+export class StoredContainer {
+  /** An object's properties by key. Undefined for an array. */
+  readonly properties: PersistentMap<Property> | undefined;
+  /** An array's elements. Empty for an object. */
+  readonly items: readonly StoredValue[];
+  /** The `order` of the next property that is added. */
+  readonly nextOrder: number;
+  /** Estimated memory, including all descendants. */
+  readonly bytes: number;
+  /** An upper bound of the nesting depth. Removing a deep property does not lower it. */
+  readonly height: number;
+  /** Computed on first use. */
+  hash: number | undefined;
+
+  constructor(fields: Omit<StoredContainer, 'hash'>) {
+    this.properties = fields.properties;
+    this.items = fields.items;
+    this.nextOrder = fields.nextOrder;
+    this.bytes = fields.bytes;
+    this.height = fields.height;
+  }
+}
+
+const objectBytes = 280;
+const arrayBytes = 120;
+const propertyBytes = 64;
+const itemBytes = 8;
+const numberBytes = 8;
+const noItems: readonly StoredValue[] = [];
+
+export const isContainer = (value: unknown): value is StoredObject | StoredArray =>
+  value instanceof StoredContainer;
+
+export function estimateBytes(value: StoredValue): number {
+  if (typeof value === 'string') return stringBytes(value);
+  if (typeof value === 'number') return numberBytes;
+  return isContainer(value) ? value.bytes : 0;
+}
+
+const weighProperty = (property: Property | undefined): number =>
+  property ? propertyBytes + stringBytes(property.key) + estimateBytes(property.value) : 0;
+
+const getHeight = (value: StoredValue): number => (isContainer(value) ? value.height : 0);
+
+export function createArray(items: readonly StoredValue[]): StoredArray {
+  let bytes = arrayBytes + itemBytes * items.length;
+  let height = 1;
+  for (const item of items) {
+    bytes += estimateBytes(item);
+    height = Math.max(height, getHeight(item) + 1);
+  }
+  const fields = { properties: undefined, items, nextOrder: 0, bytes, height };
+  return new StoredContainer(fields) as StoredArray;
+}
+
+/** Creates an object from properties with distinct keys. */
+export function createObject(list: readonly Property[], nextOrder: number): StoredObject {
+  let bytes = objectBytes;
+  let height = 1;
+  for (const property of list) {
+    bytes += weighProperty(property);
+    height = Math.max(height, getHeight(property.value) + 1);
+  }
+  const entries = list.map(property => [property.key, property] as const);
+  const properties = PersistentMap.fromSorted(entries.sort(([a], [b]) => (a < b ? -1 : 1)));
+  const fields = { properties, items: noItems, nextOrder, bytes, height };
+  return new StoredContainer(fields) as StoredObject;
+}
+
+/** Returns a copy of the object with the given properties replaced, or removed if undefined. */
+export function updateObject(
+  base: StoredObject,
+  changes: readonly (readonly [key: string, property: Property | undefined])[],
+  nextOrder: number,
+): StoredObject {
+  let { properties, bytes, height } = base;
+  for (const [key, property] of changes) {
+    bytes += weighProperty(property) - weighProperty(properties.get(key));
+    height = Math.max(height, getHeight(property?.value ?? null) + 1);
+    properties = property === undefined ? properties.without(key) : properties.with(key, property);
+  }
+  const fields = { properties, items: noItems, nextOrder, bytes, height };
+  return new StoredContainer(fields) as StoredObject;
+}
+
+/** Lists an object's properties, sorted by key. */
+export const listProperties = ({ properties }: StoredObject): Property[] =>
+  Array.from(properties.entries(), ([, property]) => property);
+
+/**
+ * Whether the value has more than `depthMax` levels. The result is exact, because `height` differs
+ * between a replica that applied every command and one that loaded a snapshot.
+ */
+export function isDeeperThan(value: StoredValue, depthMax: number): boolean {
+  if (!isContainer(value) || value.height <= depthMax) return false;
+  if (depthMax === 0) return true;
+  const children = value.properties ? listProperties(value).map(({ value }) => value) : value.items;
+  return children.some(child => isDeeperThan(child, depthMax - 1));
+}
+
+/** Returns a 32-bit hash of the content. Parts that were hashed before are not visited again. */
+export function hashValue(value: StoredValue): number {
+  if (!isContainer(value)) return murmur3(`${typeof value} ${value}`)[0];
+  value.hash ??= murmur3(
+    value.properties ? `{${sumPropertyHashes(value)}` : `[${foldItemHashes(value)}`,
+  )[0];
+  return value.hash;
+}
+
+const hashProperty = ({ key, value }: Property): number => murmur3(`${hashValue(value)} ${key}`)[0];
+
+const propertyHasher = new TreeWeigher(hashProperty);
+/** For smaller objects, caching the sum per tree node costs more than it saves. */
+const cachedSumMinSize = 64;
+
+/** A sum does not depend on the shape of the tree. It is exact for any state within the limit. */
+const sumPropertyHashes = (object: StoredObject): number =>
+  object.properties.size >= cachedSumMinSize
+    ? object.properties.weigh(propertyHasher)
+    : listProperties(object).reduce((sum, property) => sum + hashProperty(property), 0);
+
+const foldItemHashes = ({ items }: StoredArray): number =>
+  items.reduce<number>((hash, item) => (Math.imul(hash, 0x01000193) + hashValue(item)) | 0, 1);
+
+/** Serializes a value. Returns undefined if the JSON would have more than `maxBytes`. */
+export function stringifyValue(root: StoredValue, maxBytes: number): string | undefined {
+  // Every value takes at least one byte, so a huge value is abandoned early.
+  let remainingBytes = maxBytes;
+  const toPlain = (value: StoredValue): unknown => {
+    remainingBytes -= typeof value === 'string' ? value.length + 1 : 1;
+    if (remainingBytes < 0) return null;
+    if (!isContainer(value)) return value;
+    if (value.properties === undefined) return value.items.map(toPlain);
+    const properties = listProperties(value).sort((a, b) => a.order - b.order);
+    return Object.fromEntries(properties.map(({ key, value }) => [key, toPlain(value)]));
+  };
+  const json = JSON.stringify(toPlain(root));
+  return remainingBytes < 0 || Buffer.byteLength(json) > maxBytes ? undefined : json;
+}
