@@ -1,4 +1,4 @@
-import { toBuffer } from '../common/codec/byte-string.ts';
+import { decodeUtf8Bytes, toBuffer } from '../common/codec/byte-string.ts';
 import { getJobId } from '../machines/jobs/job.ts';
 import { lockName } from '../machines/kv/reserved.ts';
 import type { WatchChange } from '../machines/runtime/registry.ts';
@@ -19,13 +19,14 @@ export type WatchMessage = {
   readonly isProgress: boolean;
 };
 
-export const formatEvent = (name: string, id: number, data: object): string =>
-  `id:${id}\nevent:${name}\ndata:${JSON.stringify(data)}\n\n`;
+/** Formats an event. A string must be one line of JSON. */
+export const formatEvent = (name: string, id: number, data: object | string): string =>
+  `id:${id}\nevent:${name}\ndata:${typeof data === 'string' ? data : JSON.stringify(data)}\n\n`;
 
 /** Converts a change to the name, data and revision of a server-sent event. */
-export type EventSerializer<Change = KeyChange> = (
+export type EventSerializer<Change = KeyChange, Body extends object | string = object> = (
   change: Change,
-) => readonly [event: string, body: object, revision: number];
+) => readonly [event: string, body: Body, revision: number];
 
 /** Serializes key changes as `put` and `delete` events. */
 export const createKeySerializer =
@@ -54,11 +55,18 @@ export const serializeJobEvent: EventSerializer<WatchChange<'jobs'>> = job => {
   return [state, { id: getJobId(job), queue, type, attempt, worker, at, revision }, revision];
 };
 
+/** Serializes a journal entry as an `entry` event, without parsing it, so numbers stay exact. */
+export const serializeJournalEvent: EventSerializer<WatchChange<'journal'>, string> = entry => {
+  // A line break would end the event's data. In JSON, it can only be whitespace between tokens.
+  const data = decodeUtf8Bytes(entry.data).replaceAll(/[\r\n]/g, ' ');
+  return ['entry', `{"seq":${entry.seq},"term":${entry.term},"data":${data}}`, entry.seq];
+};
+
 /** Encodes a batch of changes as server-sent events. */
 export function encodeChanges<Change>(
   changes: readonly Change[],
   { before, through }: Pick<WatchMessage, 'before' | 'through'>,
-  serialize: EventSerializer<Change>,
+  serialize: EventSerializer<Change, object | string>,
 ): WatchMessage {
   if (changes.length === 0) {
     // A progress event lets a reconnecting client skip revisions that did not match its filter.

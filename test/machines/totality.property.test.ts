@@ -131,6 +131,8 @@ function checkReads(log: LogHarness, random: Random): void {
   for (const query of queries) checkQuery(log, query.name as QueryName, generate(query, random));
   for (const declared of changes.filter(({ name }) => name.endsWith('.filter'))) {
     const name = declared.name.split('.')[0] as WatchName;
+    // The host reads journal entries from disk.
+    if (name === 'journal') continue;
     const filter = generate(declared, random) as never;
     const from = { cursor: random.below(5), maxBytes: 10_000 };
     unlessRefused(() => {

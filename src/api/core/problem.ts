@@ -68,10 +68,14 @@ export type ProblemCode = RequestProblemCode | ClusterErrorCode | 'internal';
 /** The whole response body for plaintext HTTP in security mode `require`. */
 export const httpsRequiredMessage = 'This port requires TLS: use https:// instead of http://.\n';
 
+/** The comment that a gateway adds to its event streams while it knows no leader. */
+export const noLeaderComment = 'no leader';
+
 /** An error that rejects a request. The gateway sends it as an RFC 9457 problem response. */
 export class RequestProblem extends Error {
   override readonly name = 'RequestProblem';
   readonly code: RequestProblemCode;
+  readonly outcome = 'rejected';
   readonly hint: string;
   /** Extra response fields specific to this error code. */
   readonly more: Readonly<Record<string, string>>;

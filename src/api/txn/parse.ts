@@ -202,9 +202,9 @@ function parseLockOperation(body: LockOperation): Operation {
   const { lock } = body;
   switch (body.op) {
     case 'acquire': {
-      const { holder, ttl, lease } = body;
+      const { holder, ttl, lease, wait: waits = false } = body;
       const ttlMs = ttl === undefined ? undefined : secondsToMs(ttl);
-      return { op: 'keys.acquire', lock, holder, ttlMs, lease, waits: false };
+      return { op: 'keys.acquire', lock, holder, ttlMs, lease, waits };
     }
     case 'renew':
       return { op: 'keys.renew', lock, token: body.token, ttlMs: secondsToMs(body.ttl) };

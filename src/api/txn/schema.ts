@@ -161,6 +161,7 @@ const operationSchema = z.discriminatedUnion('op', [
       holder,
       ttl: lockTtl.optional(),
       lease: lease.optional(),
+      wait: booleanSchema.optional(),
     })
     .superRefine(refineField('ttl', validateTtlOrLease)),
   z.strictObject({ op: z.literal('renew'), lock, token, ttl: lockTtl }),

@@ -8,7 +8,7 @@ export type JournalRange = { readonly from: number; readonly limit: number };
 type JournalRequest = JournalRange & { readonly token?: ForwardedToken };
 
 /** A range past the end of the journal, used to read only its bounds. */
-const pastEndRange = { from: Number.MAX_SAFE_INTEGER, limit: 1 };
+export const journalBounds = { from: Number.MAX_SAFE_INTEGER, limit: 1 };
 
 /**
  * Reads a linearizable page of journal entries. If the leader has a corrupt or missing file, it
@@ -29,7 +29,7 @@ export async function readJournal(
   } catch (error) {
     recordOrRethrow(error, errors);
   }
-  const bounds = await readFromLeader(calls, { ...range, ...pastEndRange }, remainingMs());
+  const bounds = await readFromLeader(calls, { ...range, ...journalBounds }, remainingMs());
   const from = Math.max(range.from, bounds.firstKept);
   if (from > bounds.lastSeq) return bounds;
   for (const server of servers.filter(id => id !== bounds.server)) {

@@ -61,6 +61,14 @@ export const watchRouting: { readonly [Name in WatchName]: WatchRouting<Name> } 
     sizeBytes: ({ progress, result, ended }) =>
       changeOverheadBytes + (progress ?? result ?? ended?.error ?? '').length,
   },
+  journal: {
+    widen: () => ({}),
+    topicPrefix: () => '',
+    topics: () => [''],
+    matches: () => true,
+    revision: ({ seq }) => seq,
+    sizeBytes: ({ data }) => changeOverheadBytes + data.length,
+  },
   auth: {
     widen: () => ({}),
     topicPrefix: () => '',

@@ -11,7 +11,7 @@ import { refusalError } from '../connection/server-calls.ts';
 import type { ServerDirectory } from '../connection/server-directory.ts';
 
 export type WatchSpec<Name extends WatchName> = {
-  /** The state machine to watch: `keys`, `jobs` or `services`. */
+  /** The state machine to watch: `keys`, `journal`, `jobs` or `services`. */
   readonly machine: Name;
   readonly token?: ForwardedToken;
   /** Selects the changes to deliver. */
@@ -63,6 +63,8 @@ export class GrpcWatchStream<Name extends WatchName> {
   #isPaused = false;
   /** Number of consecutive servers that turned out to belong to another cluster. */
   #wrongClusterCount = 0;
+  /** Number of servers that could not read the next change from disk. */
+  #unreadableCount = 0;
 
   constructor(options: StreamOptions<Name>) {
     this.#options = options;
@@ -138,6 +140,7 @@ export class GrpcWatchStream<Name extends WatchName> {
       return;
     }
     this.#wrongClusterCount = 0;
+    if (changes.length > 0) this.#unreadableCount = 0;
     const decoded = this.#decode(changes, through);
     if (decoded === undefined) return;
     const previousRevision = this.#deliveredRevision ?? -1;
@@ -162,11 +165,16 @@ export class GrpcWatchStream<Name extends WatchName> {
     }
   }
 
-  /** Whether a refusal ends the watch. "Wrong cluster" does so only if all servers report it. */
+  /**
+   * Whether a refusal ends the watch. "Wrong cluster" and "unreadable" do so only if all servers
+   * report them.
+   */
   #isFinal({ reason }: Refused): boolean {
     if (reason === 'REFUSAL_WRONG_CLUSTER') this.#wrongClusterCount += 1;
+    if (reason === 'REFUSAL_UNREADABLE') this.#unreadableCount += 1;
     const { connections } = this.#options.directory;
-    return finalRefusals.has(reason) || this.#wrongClusterCount >= connections.length;
+    const refusalCount = Math.max(this.#wrongClusterCount, this.#unreadableCount);
+    return finalRefusals.has(reason) || refusalCount >= connections.length;
   }
 
   #resetIdleTimer(): void {

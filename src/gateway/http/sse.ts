@@ -1,3 +1,4 @@
+import { noLeaderComment } from '../../api/core/problem.ts';
 import { formatEvent, formatProgress } from '../../api/watch-events.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { ReadOptions } from '../../client/read/query.ts';
@@ -39,7 +40,7 @@ export type AccessProbe = (
 /** Streams server-sent events until the connection closes. */
 export async function streamEvents<Name extends WatchName>(
   ctx: Exchange,
-  { watches, client }: GatewayContext,
+  { watches, client, gatewayClient }: GatewayContext,
   { subject, after, sendsProgress, initialEvents = '' }: EventStream<Name>,
 ): Promise<SseResponse> {
   ctx.respond = false;
@@ -55,6 +56,8 @@ export async function streamEvents<Name extends WatchName>(
   const pingTimer = setInterval(() => {
     if (sendsProgress) reader.write(formatProgress(reader.seen));
     else reader.ping();
+    // This gateway may be cut off from the cluster, and its client may know another one.
+    if (gatewayClient.leader === undefined) reader.write(`:${noLeaderComment}\n\n`);
   }, pingMs);
   // The client may disconnect before `join` resolves.
   let unsubscribe: (() => void) | undefined;

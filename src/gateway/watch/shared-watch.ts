@@ -34,7 +34,7 @@ export type OpenWatch<Name extends WatchName> = (
 export type WatchSubject<Name extends WatchName> = {
   readonly machine: Name;
   readonly filter: WatchFilter<Name>;
-  readonly serialize: EventSerializer<WatchChange<Name>>;
+  readonly serialize: EventSerializer<WatchChange<Name>, object | string>;
 };
 
 /** The size of the replay buffer, which holds recent events for reconnecting clients. */

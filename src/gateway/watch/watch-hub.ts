@@ -1,5 +1,6 @@
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import type { ReadOptions } from '../../client/read/query.ts';
+import { journalBounds } from '../../client/read/read-journal.ts';
 import { revisionProbe } from '../../machines/kv/key-range.ts';
 import type { WatchName } from '../../machines/runtime/registry.ts';
 import { SharedWatch, type WatchReader, type WatchSubject } from './shared-watch.ts';
@@ -86,6 +87,10 @@ export class WatchHub {
     readOptions: ReadOptions,
     timeoutMs: number,
   ): Promise<number> {
+    if (machine === 'journal') {
+      const read = await caller.query('journal.entries', journalBounds, readOptions, timeoutMs);
+      return read.answer.lastSeq;
+    }
     if (machine === 'jobs' || machine === 'jobs.details') {
       const { answer } = await caller.query('jobs.newest', {}, readOptions, timeoutMs);
       return answer.revision;

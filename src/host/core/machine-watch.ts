@@ -23,7 +23,7 @@ export type WatchLimits = {
   readonly backlogMaxBytes: number;
 };
 
-const defaultLimits: WatchLimits = {
+export const defaultWatchLimits: WatchLimits = {
   messageMaxBytes: mebibyte,
   backlogMaxBytes: 4 * mebibyte,
 };
@@ -52,7 +52,7 @@ export class MachineWatch<Name extends WatchName> {
       readonly filter: WatchFilter<Name>;
       readonly after: number | undefined;
     },
-    limits = defaultLimits,
+    limits = defaultWatchLimits,
   ) {
     this.#watcher = watcher;
     this.#state = state;

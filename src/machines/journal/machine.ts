@@ -12,6 +12,7 @@ import { storedBatchText } from '../../common/codec/stored-json.ts';
 import { quoteToken } from '../../common/tokenize.ts';
 import type { Draft, Slot } from '../contract/draft.ts';
 import {
+  changeFeed,
   machine,
   noLeases,
   noTimers,
@@ -101,19 +102,32 @@ const batch = query({
   }),
 });
 
+const entryFields = { seq: count(), term: count(), data: bytes() };
+
 /**
  * Reads entries from a sequence number. The host serves this query from the log and the archive.
  */
 const entries = query({
   input: { from: count({ min: 1 }), limit: count({ max: pageMaxEntries }) },
   output: {
-    entries: list(fields({ seq: count(), term: count(), data: bytes() })),
+    entries: list(fields(entryFields)),
     /** Sequence number of the latest entry, or 0 if there is none. */
     lastSeq: count(),
     /** Sequence number of the oldest retained entry. */
     firstKept: count(),
   },
   permission: needs.readJournal,
+});
+
+/** The feed of new entries, which the host serves too. The cursor is a sequence number. */
+const changes = changeFeed({
+  input: {},
+  output: entryFields,
+  permission: needs.readJournal,
+  cursor: ({ lastSeq }: JournalState) => lastSeq,
+  after: () => {
+    throw new RangeError('journal entries are not in the state; the host must read them');
+  },
 });
 
 const uint32 = count({ max: 2 ** 32 - 1 });
@@ -159,7 +173,7 @@ export const journal = machine(journalSlot, {
       },
     }),
   },
-  changes: undefined,
+  changes,
   afterRestore: state => state,
   // The table of log positions (`places`) is not counted. Its size differs between replicas,
   // because each trims it when it takes a snapshot.

@@ -1,5 +1,7 @@
 import type { ServerWritableStream } from '@grpc/grpc-js';
 import { MalformedBytes } from '../../common/codec/byte-reader.ts';
+import type { JournalEntry } from '../../host/core/journal-reader.ts';
+import { JournalWatch } from '../../host/core/journal-watch.ts';
 import { MachineWatch, type Watcher } from '../../host/core/machine-watch.ts';
 import { rejectIfUpgrading } from '../../host/core/upgrading.ts';
 import { authorizeWatch } from '../../machines/runtime/authorize.ts';
@@ -60,12 +62,12 @@ function streamChanges<Name extends WatchName>(
     end(reason: Refused): void;
   },
 ): void {
-  const { requests, applyLoop, host, queries, access } = context;
+  const { requests, host, access } = context;
   const { name, filter, end, caller, rule } = watch;
   const writer = new CountedWriter<WatchReply>(call);
   const watcher: Watcher<WatchChange<Name>> = {
     get isClosed() {
-      return call.writableEnded;
+      return !writer.isOpen;
     },
     get waitingBytes() {
       return writer.waitingBytes;
@@ -80,13 +82,13 @@ function streamChanges<Name extends WatchName>(
     end: refusal => end(refusedByHost(refusal)),
   };
   const { after } = call.request;
-  const source = { state: applyLoop.state, view: () => queries.view() };
-  const machineWatch = new MachineWatch(watcher, source, { name, filter, after });
+  const onFailure = (error: unknown): void => end(reportFailure(context, error));
+  const machineWatch = createWatch(context, watcher, { name, filter, after, onFailure });
   const advance = (): void => {
     try {
       machineWatch.advance();
     } catch (error) {
-      end(reportFailure(context, error));
+      onFailure(error);
     }
   };
   const unsubscribe = requests.onAdvance(advance);
@@ -108,6 +110,21 @@ function streamChanges<Name extends WatchName>(
   advance();
   // Report at once that the watch has caught up, even if no change matched its filter.
   machineWatch.ping();
+}
+
+function createWatch<Name extends WatchName>(
+  { applyLoop: { state }, queries, log, archive, timers }: ServerContext,
+  watcher: Watcher<WatchChange<Name>>,
+  watch: {
+    readonly name: Name;
+    readonly filter: WatchFilter<Name>;
+    readonly after: number | undefined;
+    readonly onFailure: (error: unknown) => void;
+  },
+): Pick<MachineWatch<Name>, 'ping' | 'advance'> {
+  return watch.name === 'journal'
+    ? new JournalWatch(watcher as Watcher<JournalEntry>, { state, log, archive, timers }, watch)
+    : new MachineWatch(watcher, { state, view: () => queries.view() }, watch);
 }
 
 const estimateBytes = (changes: readonly Uint8Array[]): number =>

@@ -131,6 +131,7 @@ export const permissionTable = {
   ],
   watches: [
     row('auth', everyone),
+    row('journal', readers, ['journal:read']),
     row('keys', readers, ['keys:read:app/']),
     row('keys', readers, ['locks:read:app/'], { start: '\0lock\0app/l', end: '\0lock\0app/l\0' }),
     row('jobs jobs.details', readers, ['queues:read:app/']),
