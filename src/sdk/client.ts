@@ -66,6 +66,7 @@ export type {
 } from '../machines/runtime/registry.ts';
 export type { Transaction, TransactionResult } from '../machines/runtime/transaction.ts';
 export type { ConsistencyName } from '../transport/wire/consistency.ts';
+export * from './client/index.ts';
 export type { ConnectOptions } from './connect.ts';
 export {
   ClusterClient,

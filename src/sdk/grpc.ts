@@ -13,5 +13,6 @@ export {
   toByteString,
 } from '../client/kv/key-helpers.ts';
 export { TextKeys } from '../client/kv/text-keys.ts';
+export { GrpcTransport } from './client/grpc-transport.ts';
 export { connect } from './connect.ts';
 export { GrpcBackend } from './jobs/grpc-backend.ts';

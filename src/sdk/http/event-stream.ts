@@ -13,6 +13,10 @@ export type EventStreamOptions = {
   readonly lastEventId?: string | undefined;
   /** The connection fails after this many milliseconds without data. Defaults to 25,000. */
   readonly idleTimeoutMs?: number | undefined;
+  /** Replaces `idleTimeoutMs` until the first data arrives. */
+  readonly connectTimeoutMs?: number | undefined;
+  /** Receives each comment. If it throws, the stream fails. */
+  readonly onComment?: (comment: string) => void;
 };
 
 /**
@@ -22,32 +26,33 @@ export type EventStreamOptions = {
  */
 export async function* readEventStream(
   url: string,
-  { send, signal, lastEventId, idleTimeoutMs = defaultIdleTimeoutMs }: EventStreamOptions,
+  options: EventStreamOptions,
 ): AsyncGenerator<EventSourceMessage, void> {
+  const { send, signal, lastEventId, onComment, idleTimeoutMs = defaultIdleTimeoutMs } = options;
   const connection = new AbortController();
   const disconnect = (): void => connection.abort();
-  const startIdleTimer = (): NodeJS.Timeout =>
+  const startIdleTimer = (limitMs: number): NodeJS.Timeout =>
     setTimeout(() => {
-      const message = `${url} sent nothing for ${idleTimeoutMs} ms`;
+      const message = `${url} sent nothing for ${limitMs} ms`;
       connection.abort(new ClusterError('serverUnreachable', message));
-    }, idleTimeoutMs);
+    }, limitMs);
   signal.throwIfAborted();
   signal.addEventListener('abort', disconnect);
-  let idleTimer = startIdleTimer();
+  let idleTimer = startIdleTimer(options.connectTimeoutMs ?? idleTimeoutMs);
   try {
     const headers = lastEventId === undefined ? {} : { 'last-event-id': lastEventId };
     const response = await send(url, { headers, signal: connection.signal });
     if (!response.ok || response.body === null)
       throw toError(response.status, await response.text());
     const events: EventSourceMessage[] = [];
-    const parser = createParser({ onEvent: event => events.push(event) });
+    const parser = createParser({ onEvent: event => events.push(event), onComment });
     const decoder = new TextDecoder();
     for await (const chunk of response.body) {
       // Time that the caller spends on an event is not silence of the gateway.
       clearTimeout(idleTimer);
       parser.feed(decoder.decode(chunk, { stream: true }));
       yield* events.splice(0);
-      idleTimer = startIdleTimer();
+      idleTimer = startIdleTimer(idleTimeoutMs);
     }
   } finally {
     clearTimeout(idleTimer);

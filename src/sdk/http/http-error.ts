@@ -13,20 +13,27 @@ import {
 /** Converts a gateway's error response to the error that the gRPC backend would throw. */
 export function toError(status: number, text: string): Error {
   if (text === httpsRequiredMessage) return new ClusterError('refused', text.trim());
-  const { code = '', detail = '', hint = '' } = parseProblem(text) ?? {};
-  if (Object.hasOwn(clusterErrors, code)) return new ClusterError(code as ClusterErrorCode, detail);
-  // These statuses can come from a proxy or a connection limit, so the outcome is unknown.
+  const { code = '', detail = '', hint = '', oldest_revision: oldest } = parseProblem(text) ?? {};
+  if (Object.hasOwn(clusterErrors, code))
+    return new ClusterError(code as ClusterErrorCode, detail, { oldest });
+  // The gateway did not pass the request on, and a retry may succeed.
+  if (code === 'tooManyConnections' || code === 'requestTimeout')
+    return new ClusterError('overloaded', detail);
+  // These statuses can come from a proxy, so the outcome is unknown.
   if (status >= 500 || status === 408) {
     const message = detail || text.slice(0, 200);
     return new ClusterError('outcomeUnknown', `request failed with HTTP ${status}: ${message}`);
   }
   if (code !== '') return new RequestProblem(code as RequestProblemCode, detail, hint);
-  return new Error(`the response does not come from a gateway: ${text.slice(0, 200)}`);
+  const message = `the response does not come from a gateway: HTTP ${status} ${text.slice(0, 200)}`;
+  return new ClusterError('notUnderstood', message);
 }
 
-function parseProblem(text: string): Partial<Problem> | undefined {
+type ProblemBody = Partial<Problem> & { readonly oldest_revision?: number };
+
+function parseProblem(text: string): ProblemBody | undefined {
   try {
-    return JSON.parse(text) as Partial<Problem>;
+    return JSON.parse(text) as ProblemBody;
   } catch {
     return undefined;
   }

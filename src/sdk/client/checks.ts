@@ -1,0 +1,149 @@
+import {
+  describeValue,
+  InvalidArgumentError,
+  suggestName,
+} from '../../common/errors/invalid-argument.ts';
+
+/* Argument checks. They do without zod, which takes longer to import than the rest of the client. */
+
+/** Throws an InvalidArgumentError unless `value` is valid. `path` names it, as in `kv.put: key`. */
+export type Check = (value: unknown, path: string) => void;
+export type FieldChecks = Readonly<Record<string, Check>>;
+
+export function reject(path: string, value: unknown, expected: string): never {
+  throw new InvalidArgumentError(`${path} is ${describeValue(value)}, expected ${expected}`);
+}
+
+export const expect =
+  (expected: string, isValid: (value: unknown) => boolean): Check =>
+  (value, path) => {
+    if (!isValid(value)) reject(path, value, expected);
+  };
+
+export const optional =
+  (check: Check): Check =>
+  (value, path) => {
+    if (value !== undefined) check(value, path);
+  };
+
+export const integer = (min: number, max = Number.MAX_SAFE_INTEGER, noun = 'an integer'): Check =>
+  expect(
+    max === Number.MAX_SAFE_INTEGER
+      ? `${noun} of at least ${min}`
+      : `${noun} from ${min} to ${max}`,
+    value => Number.isSafeInteger(value) && Number(value) >= min && Number(value) <= max,
+  );
+
+export const milliseconds = (min: number, max?: number): Check =>
+  integer(min, max, 'an integer number of milliseconds');
+
+export const boolean = expect('true or false', value => typeof value === 'boolean');
+export const callback = expect('a function', value => typeof value === 'function');
+
+export const text: Check = (value, path) => {
+  if (typeof value !== 'string') reject(path, value, 'a string');
+  // Every unpaired surrogate encodes as U+FFFD, so different strings would collide.
+  if (!value.isWellFormed()) reject(path, value, 'a string without unpaired surrogates');
+};
+
+export const nonEmptyText: Check = (value, path) => {
+  text(value, path);
+  if (value === '') reject(path, value, 'at least one character');
+};
+
+/** A name that becomes a segment of a URL path, where `.` and `..` would be resolved. */
+export const pathName: Check = (value, path) => {
+  nonEmptyText(value, path);
+  if (value === '.' || value === '..') reject(path, value, 'a name other than "." and ".."');
+};
+
+export const oneOf =
+  (names: readonly string[]): Check =>
+  (value, path) => {
+    if (typeof value !== 'string') reject(path, value, `one of ${names.join(', ')}`);
+    if (names.includes(value)) return;
+    throw new InvalidArgumentError(
+      `${path} is ${describeValue(value)}; ${suggestName(value, names)}`,
+    );
+  };
+
+export const arrayOf =
+  (check: Check, { min = 0 } = {}): Check =>
+  (value, path) => {
+    if (!Array.isArray(value)) reject(path, value, 'an array');
+    if (value.length < min) throw new InvalidArgumentError(`${path} is empty, expected elements`);
+    for (const [index, element] of value.entries()) check(element, `${path}.${index}`);
+  };
+
+export const isRecord = (value: unknown): value is Readonly<Record<string, unknown>> =>
+  typeof value === 'object' && value !== null && !Array.isArray(value);
+
+/** An object with only the given fields. `advice` has hints for the names of other libraries. */
+export function object(fields: FieldChecks, advice: Readonly<Record<string, string>> = {}): Check {
+  const names = Object.keys(fields);
+  const checks = Object.entries(fields);
+  return (value, path) => {
+    if (!isRecord(value) || value instanceof AbortSignal) {
+      reject(path, value, `an object { ${names.join(', ')} }`);
+    }
+    // Report a misspelled field first, because it usually explains a missing one.
+    const unknown = Object.keys(value).find(name => !Object.hasOwn(fields, name));
+    if (unknown !== undefined) {
+      const hint = Object.hasOwn(advice, unknown) ? advice[unknown] : suggestName(unknown, names);
+      const message = `${path} has an unknown option ${describeValue(unknown)}; ${hint}`;
+      throw new InvalidArgumentError(message);
+    }
+    for (const [name, check] of checks) check(value[name], `${path}.${name}`);
+  };
+}
+
+export const all =
+  (...checks: readonly Check[]): Check =>
+  (value, path) => {
+    for (const check of checks) check(value, path);
+  };
+
+/** Requires exactly one of the fields of an object, or at most one if `isOptional`. */
+export const exclusive =
+  (names: readonly string[], { isOptional = false } = {}): Check =>
+  (value, path) => {
+    const given = names.filter(name => isRecord(value) && value[name] !== undefined);
+    if (given.length === 1 || (isOptional && given.length === 0)) return;
+    const found = given.length === 0 ? 'none' : given.join(' and ');
+    const count = isOptional ? 'at most' : 'exactly';
+    throw new InvalidArgumentError(
+      `${path} needs ${count} one of ${names.join(', ')}; got ${found}`,
+    );
+  };
+
+/** Deeper data is almost certainly circular. The servers allow the same depth. */
+const jsonDepthMax = 100;
+
+/** Data that `JSON.stringify` does not corrupt. Undefined fields are left out, as usual. */
+export const json: Check = (value, path) => checkJson(value, [path]);
+
+function checkJson(value: unknown, path: (string | number)[]): void {
+  if (value === null || ['string', 'boolean'].includes(typeof value)) return;
+  if (Number.isFinite(value)) return;
+  if (typeof value !== 'object') reject(path.join('.'), value, 'JSON data');
+  const type = Object.prototype.toString.call(value).slice('[object '.length, -1);
+  if (type === 'Date' && Number.isFinite(Number(value))) return;
+  if (type !== 'Object' && type !== 'Array') {
+    throw new InvalidArgumentError(`${path.join('.')} has the type ${type}, expected JSON data`);
+  }
+  if (typeof Reflect.get(value, 'toJSON') !== 'function') checkMembers(value, path);
+}
+
+function checkMembers(value: object, path: (string | number)[]): void {
+  if (path.length > jsonDepthMax) {
+    throw new InvalidArgumentError(
+      `${path[0]} is circular or has more than ${jsonDepthMax} levels`,
+    );
+  }
+  const isArray = Array.isArray(value);
+  for (const [name, member] of isArray ? value.entries() : Object.entries(value)) {
+    path.push(name);
+    if (isArray || member !== undefined) checkJson(member, path);
+    path.pop();
+  }
+}

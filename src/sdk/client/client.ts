@@ -1,0 +1,82 @@
+import { ClusterInfo } from './cluster-status.ts';
+import { Election } from './election.ts';
+import { Journal } from './journal.ts';
+import { KeyValueStore } from './key-value.ts';
+import { Leases } from './leases.ts';
+import { type HeldLock, type LockOptions, Locks, runWithLock } from './locks.ts';
+import type { TxnOperation } from './operations.ts';
+import { Services } from './services.ts';
+import type { Session } from './session.ts';
+import {
+  type FencedWriteOptions,
+  runTransaction,
+  type TxnRequest,
+  type TxnResult,
+} from './transaction.ts';
+import { automaticFormat } from './values.ts';
+
+/**
+ * A client from `createClient`. Calls retry across failovers until their deadline, and a write takes
+ * effect at most once. A failed write had no effect unless the error's `outcome` is `unknown`.
+ */
+export class Client {
+  readonly #session: Session;
+  /** The key-value store. */
+  readonly kv: KeyValueStore;
+  /** The journal. */
+  readonly log: Journal;
+  readonly leases: Leases;
+  readonly locks: Locks;
+  readonly services: Services;
+  readonly cluster: ClusterInfo;
+
+  constructor(session: Session) {
+    this.#session = session;
+    this.kv = new KeyValueStore(session, automaticFormat);
+    this.log = new Journal(session);
+    this.leases = new Leases(session);
+    this.locks = new Locks(session);
+    this.services = new Services(session);
+    this.cluster = new ClusterInfo(session);
+  }
+
+  /**
+   * Runs `success` if all comparisons hold, and `failure` otherwise. If an operation fails, the call
+   * rejects and none takes effect.
+   */
+  transaction<
+    const Success extends readonly TxnOperation[] = [],
+    const Failure extends readonly TxnOperation[] = [],
+  >(
+    request: TxnRequest<Success, Failure>,
+    options: FencedWriteOptions = {},
+  ): Promise<TxnResult<Success, Failure>> {
+    return runTransaction(this.#session, request, options);
+  }
+
+  /**
+   * Waits for a lock, runs the function while renewing the lock, and releases it. Returns the
+   * function's result, or rejects with a LeaseLostError if the lock was lost before it returned. The
+   * function's signal also aborts with `options.signal`. Locks are not reentrant.
+   */
+  lock<Result>(
+    name: string,
+    run: (lock: HeldLock) => Result,
+    options: LockOptions = {},
+  ): Promise<Awaited<Result>> {
+    return runWithLock(this.#session, name, run, options);
+  }
+
+  /** Returns the election with this name, in which processes can campaign or which they observe. */
+  election(name: string): Election {
+    return new Election(this.#session, name);
+  }
+
+  /**
+   * Ends all streams and pending calls, and gives up this client's locks, leaderships and leases. It
+   * waits at most 2 s for the cluster. Afterwards, the client does not keep the process alive.
+   */
+  close(): Promise<void> {
+    return this.#session.close();
+  }
+}

@@ -1,0 +1,249 @@
+import { createHash } from 'node:crypto';
+import { hostname } from 'node:os';
+import { z } from 'zod';
+import { abortProblem } from '../../api/abort-problem.ts';
+import { toStatusBody } from '../../api/cluster/status-body.ts';
+import { expectResult, type ResultFor } from '../../api/core/operation-result.ts';
+import { type ValidationErrorFormat, validateInput } from '../../api/core/validate.ts';
+import { listSchema, readKeyPage } from '../../api/kv/key-page.ts';
+import { keyField, lockName } from '../../api/kv/key-parameters.ts';
+import { rangeFields, toKeyBounds } from '../../api/kv/key-range.ts';
+import { toDeploymentBody, toPublishedPorts } from '../../api/services/deployment-body.ts';
+import { deploymentName, replicas, serviceName } from '../../api/services/deployment-fields.ts';
+import { parseDeploymentRequest } from '../../api/services/parse-deployment.ts';
+import { collectLoadReports, listPlacedServices } from '../../api/services/placed-services.ts';
+import { parseTransaction } from '../../api/txn/parse.ts';
+import { toTransactionBody } from '../../api/txn/response.ts';
+import { transactionSchema } from '../../api/txn/schema.ts';
+import { createKeySerializer, serializeLockEvent } from '../../api/watch-events.ts';
+import { fetchClusterView } from '../../client/cluster/cluster-view.ts';
+import {
+  type ClusterClient,
+  type TransactOptions,
+  uncheckedClient,
+} from '../../client/cluster-client.ts';
+import { decodeUtf8Bytes, endOfKey } from '../../common/codec/byte-string.ts';
+import { revisionProbe } from '../../machines/kv/key-range.ts';
+import { lockKey } from '../../machines/kv/reserved.ts';
+import type {
+  Operation,
+  QueryFields,
+  QueryName,
+  QueryResult,
+  WatchChange,
+} from '../../machines/runtime/registry.ts';
+import { singleOperation } from '../../machines/runtime/transaction.ts';
+import { readWatch } from './grpc-streams.ts';
+import { unlessAborted } from './signals.ts';
+import {
+  type Attempt,
+  type Batches,
+  type DeployBody,
+  type DeploymentBody,
+  type DeploymentChange,
+  type DeploymentPageBody,
+  type DeployRequest,
+  type EntryBody,
+  type EntryPageBody,
+  type EntryRange,
+  formatParameters,
+  type HolderBody,
+  type KeyEventBody,
+  type KeyFilter,
+  type KeyPageBody,
+  type LeaseBody,
+  type LockEvent,
+  type QueryParameters,
+  type StatusBody,
+  type TransactionResponseBody,
+  type Transport,
+} from './transport.ts';
+
+const parameterFormat: ValidationErrorFormat = {
+  code: 'badParameter',
+  describePath: path => (path === '' ? 'the name' : `the parameter "${path}"`),
+  noun: 'parameter',
+  hint: 'Correct the argument.',
+};
+const parse = <Schema extends z.ZodType>(schema: Schema, value: unknown): z.output<Schema> =>
+  validateInput(schema, value, parameterFormat);
+
+const filterSchema = z.object({ key: keyField().optional(), ...rangeFields });
+const streamStartTimeoutMs = 5000;
+const deploymentsPerPage = 100;
+
+/** Does what a gateway would do for each request, with a gRPC client that batches the writes. */
+export class GrpcTransport implements Transport {
+  readonly endpointCount = 1;
+  /** The gRPC client limits pending writes by their size. */
+  readonly concurrencyMax = Number.POSITIVE_INFINITY;
+  readonly retriesItself = true;
+  readonly #cluster: ClusterClient;
+
+  constructor(cluster: ClusterClient) {
+    this.#cluster = uncheckedClient(cluster);
+  }
+
+  async transact(text: string, attempt: Attempt): Promise<TransactionResponseBody> {
+    const body = validateInput(transactionSchema, JSON.parse(text));
+    const transaction = parseTransaction(body, Buffer.from(text));
+    const response = await this.#cluster.transact(transaction, toTransactOptions(attempt, text));
+    return toTransactionBody(body, response);
+  }
+
+  async listKeys(parameters: QueryParameters, { timeoutMs }: Attempt): Promise<KeyPageBody> {
+    const query = parse(listSchema, formatParameters(parameters));
+    return (await readKeyPage(this.#cluster, query, timeoutMs)).body as KeyPageBody;
+  }
+
+  async readEntries(range: EntryRange, { timeoutMs }: Attempt): Promise<EntryPageBody> {
+    const { entries, lastSeq, firstKept } = await this.#cluster.readEntries(range, timeoutMs);
+    return { entries: entries.map(toEntryBody), last: lastSeq, first_kept: firstKept };
+  }
+
+  async keepAlive(lease: number, attempt: Attempt): Promise<boolean> {
+    const { leases } = await this.#query('leases.keepAlive', { leases: [lease] }, attempt);
+    return leases.some(({ ttlMs }) => ttlMs > 0);
+  }
+
+  async getLease(lease: number, attempt: Attempt): Promise<LeaseBody | undefined> {
+    const { found } = await this.#query('leases.get', { lease }, attempt);
+    return found && { ttl_ms: found.ttlMs, remaining_ms: found.remainingMs ?? null };
+  }
+
+  async getLock(name: string, attempt: Attempt): Promise<HolderBody | undefined> {
+    const lock = parse(lockName, name);
+    return (await this.#query('keys.lock', { lock, limit: 1 }, attempt)).found;
+  }
+
+  async getStatus({ timeoutMs }: Attempt): Promise<StatusBody> {
+    const cluster = this.#cluster;
+    // The view treats a server that denies access as unreachable.
+    if (cluster.options.security !== undefined) {
+      await cluster.authorize('monitor', timeoutMs);
+    }
+    const settings = { clusterName: cluster.options.clusterName, nodes: {} };
+    return toStatusBody(await fetchClusterView(cluster), settings);
+  }
+
+  async deploy(request: DeployRequest, attempt: Attempt): Promise<DeployBody> {
+    const client = this.#cluster;
+    const sender = { client, workloads: undefined, nameOf: () => request.name, by: hostname() };
+    const { desired, warnings } = parseDeploymentRequest(Buffer.from(request.document), sender);
+    // The client does not know the placement mode, and fresh reports suit every mode.
+    await collectLoadReports(client, { placement: 'ballot' }, attempt.timeoutMs);
+    const answer = await this.#run({ op: 'services.deploy', ...desired }, attempt, request);
+    const instances = listPlacedServices(desired.units, answer.placed);
+    return { name: desired.name, changed: answer.isChanged, instances, warnings };
+  }
+
+  async changeDeployment(name: string, change: DeploymentChange, attempt: Attempt): Promise<void> {
+    await this.#run(toOperation(parse(deploymentName, name), change), attempt, [name, change]);
+  }
+
+  async getDeployment(name: string, attempt: Attempt): Promise<DeploymentBody | undefined> {
+    const [{ found, instances }, { nodes }] = await Promise.all([
+      this.#query('services.get', { name: parse(deploymentName, name) }, attempt),
+      this.#query('services.nodes', {}, attempt),
+    ]);
+    if (found === undefined) return undefined;
+    return { ...toDeploymentBody(found, instances), published: toPublishedPorts(found, nodes) };
+  }
+
+  async listDeployments(start: string | undefined, attempt: Attempt): Promise<DeploymentPageBody> {
+    const page = await this.#query('services.list', { start, limit: deploymentsPerPage }, attempt);
+    return { deployments: page.deployments, next: page.next ?? null };
+  }
+
+  watchKeys(keys: KeyFilter, after: number, signal: AbortSignal): Batches<KeyEventBody> {
+    const events = { puts: true, deletes: true, withPrevious: keys.prev };
+    const filter = { ...toKeyBounds(parse(filterSchema, keys)), ...events };
+    const serialize = createKeySerializer(events);
+    return readWatch(this.#cluster, { machine: 'keys', filter, after }, signal, change => {
+      const [event, body] = serialize(change);
+      return { event, body } as KeyEventBody;
+    });
+  }
+
+  tailEntries(after: number, signal: AbortSignal): Batches<EntryBody> {
+    return readWatch(this.#cluster, { machine: 'journal', filter: {}, after }, signal, toEntryBody);
+  }
+
+  async *watchLock(name: string, signal: AbortSignal): AsyncGenerator<LockEvent, void> {
+    const lock = parse(lockName, name);
+    const limit = { timeoutMs: streamStartTimeoutMs };
+    // Read the revision first, so that a change between the two reads is repeated rather than lost.
+    const { revision: after } = await unlessAborted(
+      this.#query('keys.range', revisionProbe, limit),
+      signal,
+    );
+    const { found } = await unlessAborted(
+      this.#query('keys.lock', { lock, limit: 1 }, limit),
+      signal,
+    );
+    yield found ?? { revision: after };
+    const start = lockKey(lock);
+    const filter = { start, end: endOfKey(start), puts: true, deletes: true, withPrevious: false };
+    const toEvent = (change: WatchChange<'keys'>) => serializeLockEvent(change)[1] as LockEvent;
+    const subject = { machine: 'keys', filter, after } as const;
+    for await (const { changes } of readWatch(this.#cluster, subject, signal, toEvent))
+      yield* changes;
+  }
+
+  close(): void {
+    // A client from `withToken` shares its connections with others.
+    if (this.#cluster.token === undefined) this.#cluster.close();
+  }
+
+  async #query<Name extends QueryName>(
+    name: Name,
+    query: QueryFields<Name>,
+    { timeoutMs }: Pick<Attempt, 'timeoutMs'>,
+  ): Promise<QueryResult<Name>> {
+    return (await this.#cluster.query(name, query, { consistency: 'lease' }, timeoutMs)).answer;
+  }
+
+  /** Runs one operation. `request` identifies it for the idempotency key. */
+  async #run<Op extends Operation['op']>(
+    operation: Operation & { readonly op: Op },
+    attempt: Attempt,
+    request: object,
+  ): Promise<ResultFor<Op>> {
+    const options = toTransactOptions(attempt, JSON.stringify(request));
+    const { result } = await this.#cluster.transact(singleOperation(operation), options);
+    if (result.type === 'aborted') throw abortProblem(result.reason);
+    return expectResult(operation.op, result.answers[0]);
+  }
+}
+
+function toTransactOptions(
+  { timeoutMs, idempotencyKey: key }: Attempt,
+  request: string,
+): TransactOptions {
+  if (key === undefined) return { timeoutMs };
+  const fingerprint = createHash('sha256').update(request).digest('base64url');
+  return { timeoutMs, idempotency: { key, fingerprint } };
+}
+
+const toEntryBody = ({ seq, data }: WatchChange<'journal'>): EntryBody => ({
+  seq,
+  data: JSON.parse(decodeUtf8Bytes(data)),
+});
+
+function toOperation(name: string, change: DeploymentChange): Operation {
+  const by = hostname();
+  switch (change.type) {
+    case 'scale': {
+      const scale = validateInput(z.object({ service: serviceName, replicas }), change);
+      return { op: 'services.scale', name, ...scale, by };
+    }
+    case 'restart': {
+      const { service } = validateInput(z.object({ service: serviceName.optional() }), change);
+      return { op: 'services.restart', name, service, by };
+    }
+    case 'rollback':
+      return { op: 'services.rollBack', name, by };
+    case 'remove':
+      return { op: 'services.remove', name, by };
+  }
+}

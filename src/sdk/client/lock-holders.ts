@@ -1,0 +1,58 @@
+import { randomBytes } from 'node:crypto';
+import type { CallOptions } from './call-options.ts';
+import { all, expect, nonEmptyText } from './checks.ts';
+import type { Session } from './session.ts';
+import type { StreamCall } from './subscription.ts';
+import type { HolderBody } from './transport.ts';
+
+/** The holder of a lock, or the leader of an election. */
+export type LockHolder = {
+  /** The name that it passed as `holder`, or to `campaign`. */
+  readonly holder: string;
+  /** Its fencing token. */
+  readonly token: number;
+};
+
+const holderMaxLength = 200;
+export const checkHolder = all(
+  nonEmptyText,
+  expect(`at most ${holderMaxLength} characters`, name => String(name).length <= holderMaxLength),
+);
+
+/** Makes a name unique. The cluster would let two requests with the same name share the lock. */
+export const createHolderId = (name: string): string => `${name}#${randomBytes(8).toString('hex')}`;
+
+export const decodeHolder = ({ holder, token }: HolderBody): LockHolder => ({
+  holder: holder.replace(/#[0-9a-f]{16}$/, ''),
+  token,
+});
+
+export async function readHolder(
+  session: Session,
+  name: string,
+  options: CallOptions,
+): Promise<LockHolder | undefined> {
+  const body = await session.read(options, (transport, attempt) =>
+    transport.getLock(name, attempt),
+  );
+  return body && decodeHolder(body);
+}
+
+/**
+ * Yields the current holder and each new one, or undefined when the lock is free. It never goes back
+ * in time, but it skips holders that came and went while it was disconnected.
+ */
+export async function* followHolders(
+  session: Session,
+  name: string,
+  call: StreamCall,
+): AsyncGenerator<HolderBody | undefined, void> {
+  let last: { readonly revision: number; readonly token: number | undefined } | undefined;
+  const events = session.follow(call, transport => transport.watchLock(name, call.signal));
+  for await (const { revision, holder = '', token } of events) {
+    if (last !== undefined && revision < last.revision) continue;
+    const isNew = last === undefined || token !== last.token;
+    last = { revision, token };
+    if (isNew) yield token === undefined ? undefined : { holder, token };
+  }
+}

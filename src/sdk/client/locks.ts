@@ -1,0 +1,103 @@
+import { hostname } from 'node:os';
+import { type AcquireOptions, acquireFields, acquireLock } from './acquire-lock.ts';
+import { type CallOptions, checkCallOptions } from './call-options.ts';
+import { callback, object, optional, pathName } from './checks.ts';
+import { defaultTtlMs } from './lease-keeper.ts';
+import { checkHolder, type LockHolder, readHolder } from './lock-holders.ts';
+import type { Session } from './session.ts';
+import { AbortScope } from './signals.ts';
+
+export type LockOptions = AcquireOptions & {
+  /** Tells others who holds the lock. It need not be unique. Defaults to `hostname/pid`. */
+  readonly holder?: string | undefined;
+};
+
+/** A lock that the client renews. Pass it as `fence` to reject writes once it is lost. */
+export type HeldLock = {
+  readonly name: string;
+  /** The fencing token. Each later holder gets a higher one. */
+  readonly token: number;
+  /**
+   * Aborts when the lock is lost. If renewals fail, it aborts before the lock can expire, unless
+   * this process is paused or its event loop is blocked.
+   */
+  readonly signal: AbortSignal;
+};
+
+export type AcquiredLock = HeldLock & {
+  /** Releases the lock, if it is still held. */
+  release(options?: CallOptions): Promise<void>;
+};
+
+const checkOptions = object(
+  { holder: optional(checkHolder), ...acquireFields },
+  { wait: 'use "waitMs"; 0 tries once' },
+);
+
+function acquire(session: Session, call: string, name: string, options: LockOptions) {
+  pathName(name, `${call}: name`);
+  checkOptions(options, `${call}: options`);
+  const { holder = `${hostname()}/${process.pid}` } = options;
+  return acquireLock(session, { ...options, name, holder });
+}
+
+/** Implements `client.lock`. */
+export async function runWithLock<Result>(
+  session: Session,
+  name: string,
+  run: (lock: HeldLock) => Result,
+  options: LockOptions,
+): Promise<Awaited<Result>> {
+  callback(run, 'lock: run');
+  const { token, keeper } = await acquire(session, 'lock', name, options);
+  const scope = new AbortScope(keeper.signal, options.signal);
+  try {
+    const result = await run({ name, token, signal: scope.signal });
+    // The function may have overlapped with another holder, so its result must not pass for success.
+    keeper.checkExpiry();
+    keeper.signal.throwIfAborted();
+    return result;
+  } catch (error) {
+    // Node.js APIs wrap the reason of a signal in an AbortError.
+    const isAbort = scope.signal.aborted && error instanceof Error && error.name === 'AbortError';
+    throw isAbort ? scope.signal.reason : error;
+  } finally {
+    if (keeper.signal.aborted) keeper.discard();
+    else {
+      // A lock that cannot be released expires, which is no reason to fail the finished work.
+      const { ttlMs = defaultTtlMs, timeoutMs = session.timeoutMs } = options;
+      await keeper.revoke({ timeoutMs: Math.min(ttlMs, timeoutMs) }).catch(() => undefined);
+    }
+    scope.detach();
+  }
+}
+
+/** Locks whose lifetime is not that of one function. Otherwise, prefer `client.lock`. */
+export class Locks {
+  readonly #session: Session;
+
+  constructor(session: Session) {
+    this.#session = session;
+  }
+
+  /** Waits for a lock, and renews it until it is released or lost, or the client closes. */
+  async acquire(name: string, options: LockOptions = {}): Promise<AcquiredLock> {
+    const { token, keeper } = await acquire(this.#session, 'locks.acquire', name, options);
+    return {
+      name,
+      token,
+      signal: keeper.signal,
+      async release(releaseOptions = {}) {
+        checkCallOptions(releaseOptions, 'lock.release: options');
+        await keeper.revoke(releaseOptions);
+      },
+    };
+  }
+
+  /** Returns the holder of a lock, or undefined if it is free. */
+  async get(name: string, options: CallOptions = {}): Promise<LockHolder | undefined> {
+    pathName(name, 'locks.get: name');
+    checkCallOptions(options, 'locks.get: options');
+    return await readHolder(this.#session, name, options);
+  }
+}

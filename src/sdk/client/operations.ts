@@ -1,0 +1,191 @@
+import type { JobInput } from '../../api/jobs/new-jobs.ts';
+import type { JobState } from '../../machines/jobs/job.ts';
+import {
+  all,
+  arrayOf,
+  type Check,
+  exclusive,
+  expect,
+  type FieldChecks,
+  integer,
+  isRecord,
+  json,
+  milliseconds,
+  nonEmptyText,
+  object,
+  oneOf,
+  optional,
+  reject,
+} from './checks.ts';
+import {
+  hasDeletableRange,
+  hasRange,
+  type KeyRange,
+  rangeFields,
+  rangeOfKey,
+  selectRange,
+} from './key-range.ts';
+import type { ItemBody } from './transport.ts';
+import {
+  automaticFormat,
+  decodeItem,
+  type KeyItem,
+  type Value,
+  type ValueFormat,
+} from './values.ts';
+
+/* The operations of a transaction. Each has an entry in `OperationTypes` and one in `operations`. */
+
+export type StoreOptions = {
+  /** Deletes the key after this many milliseconds. By default, it does not expire. */
+  readonly ttlMs?: number | undefined;
+  /** Deletes the key when this lease ends. Pass the lease or its ID. */
+  readonly lease?: number | { readonly id: number } | undefined;
+  /** Stored with the value. Defaults to the type for text, JSON or bytes. */
+  readonly contentType?: string | undefined;
+};
+
+export type PutResult = {
+  /** The revision of the write. */
+  readonly revision: number;
+  /** The number of writes since the key was created; 1 if this write created it. */
+  readonly version: number;
+};
+
+/** The sequence numbers of the first and the last appended entry. */
+export type AppendResult = { readonly first: number; readonly last: number };
+
+type OperationTypes = {
+  put: { input: { key: string; value: Value } & StoreOptions; result: PutResult };
+  get: { input: { key: string }; result: KeyItem | undefined };
+  /** Returns at most `limit` keys, 100 by default. */
+  list: { input: KeyRange & { limit?: number | undefined }; result: KeyItem[] };
+  /** Returns whether the key existed. */
+  delete: { input: { key: string }; result: boolean };
+  /** Returns the number of deleted keys. */
+  deleteRange: { input: KeyRange; result: number };
+  /** Returns the new value. `by` defaults to 1. */
+  increment: { input: { key: string; by?: number | undefined }; result: number };
+  append: { input: { entries: readonly object[] }; result: AppendResult };
+  addJobs: {
+    input: { jobs: readonly JobInput[] };
+    result: { readonly id: string; readonly state: JobState; readonly duplicate?: true }[];
+  };
+  completeJob: { input: { id: string; token: number; result?: unknown }; result: undefined };
+};
+
+type OperationName = keyof OperationTypes;
+type Input<Name extends OperationName> = Readonly<OperationTypes[Name]['input']>;
+
+/** An operation of `client.transaction`. */
+export type TxnOperation = {
+  [Name in OperationName]: { readonly op: Name } & Input<Name>;
+}[OperationName];
+
+/** The result of one operation. */
+export type TxnOperationResult<Operation> = Operation extends { op: infer Name }
+  ? OperationTypes[Name & OperationName]['result']
+  : never;
+
+type OperationRule<Name extends OperationName> = {
+  readonly check: Check;
+  /** Returns the operation of `POST /v1/txn`. */
+  encode(input: Input<Name>): object;
+  /** Converts its result. The parameter's type states what the response contains. */
+  decode(body: never): OperationTypes[Name]['result'];
+};
+
+const isLeaseId = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 1;
+export const storeFields: FieldChecks = {
+  ttlMs: optional(milliseconds(1)),
+  lease: optional(
+    expect('a lease or its ID', value => isLeaseId(isRecord(value) ? value['id'] : value)),
+  ),
+  contentType: optional(nonEmptyText),
+};
+export const hasOneExpiry = exclusive(['ttlMs', 'lease'], { isOptional: true });
+
+export function encodePut<Type>(
+  key: string,
+  value: Type,
+  { ttlMs, lease, contentType }: StoreOptions,
+  format: ValueFormat<Type>,
+): object {
+  const { type, ...stored } = format.encode(value);
+  const expiry = {
+    ttl: ttlMs === undefined ? undefined : ttlMs / 1000,
+    lease: typeof lease === 'object' ? lease.id : lease,
+  };
+  return { op: 'put', key, ...stored, type: contentType ?? type, ...expiry };
+}
+
+export const checkEntries = arrayOf(all(expect('an object', isRecord), json), { min: 1 });
+export const checkIncrement = optional(expect('an integer', Number.isSafeInteger));
+export const pageMaxItems = 10_000;
+
+const fields = (checks: FieldChecks): Check => object({ op: nonEmptyText, ...checks });
+const key = nonEmptyText;
+type RangeBody = { readonly keys: readonly ItemBody[] };
+
+export const operations: { readonly [Name in OperationName]: OperationRule<Name> } = {
+  put: {
+    check: all(fields({ key, value: automaticFormat.check, ...storeFields }), hasOneExpiry),
+    encode: input => encodePut(input.key, input.value, input, automaticFormat),
+    decode: ({ mod_revision: revision, version }: ItemBody) => ({ revision, version }),
+  },
+  get: {
+    check: fields({ key }),
+    // The result of the API's `get` lacks the content type.
+    encode: input => ({ op: 'range', ...rangeOfKey(input.key), limit: 1 }),
+    decode: ({ keys: [item] }: RangeBody) => item && decodeItem(item, automaticFormat),
+  },
+  list: {
+    check: all(fields({ ...rangeFields, limit: optional(integer(1, pageMaxItems)) }), hasRange),
+    encode: input => ({ op: 'range', ...selectRange(input), limit: input.limit }),
+    decode: ({ keys }: RangeBody) => keys.map(item => decodeItem(item, automaticFormat)),
+  },
+  delete: {
+    check: fields({ key }),
+    encode: input => ({ op: 'delete', key: input.key }),
+    decode: ({ deleted }: { deleted: boolean }) => deleted,
+  },
+  deleteRange: {
+    check: all(fields(rangeFields), hasDeletableRange),
+    encode: input => ({ op: 'delete', ...selectRange(input) }),
+    decode: ({ deleted }: { deleted: number }) => deleted,
+  },
+  increment: {
+    check: fields({ key, by: checkIncrement }),
+    encode: input => ({ op: 'incr', key: input.key, by: input.by }),
+    decode: ({ value }: { value: string }) => Number(value),
+  },
+  append: {
+    check: fields({ entries: checkEntries }),
+    encode: ({ entries }) => ({ op: 'put_all', entries }),
+    decode: ({ first, last }: AppendResult) => ({ first, last }),
+  },
+  addJobs: {
+    check: fields({ jobs: checkEntries }),
+    encode: ({ jobs }) => ({ op: 'add_jobs', jobs }),
+    decode: ({ jobs }: { jobs: OperationTypes['addJobs']['result'] }) => jobs,
+  },
+  completeJob: {
+    check: fields({ id: nonEmptyText, token: integer(0), result: optional(json) }),
+    encode: ({ id, token, result }) => ({ op: 'complete_job', job: id, token, result }),
+    decode: () => undefined,
+  },
+};
+
+const checkName = oneOf(Object.keys(operations));
+
+export const checkOperation: Check = (value, path) => {
+  if (!isRecord(value)) reject(path, value, "an operation such as { op: 'get', key }");
+  checkName(value['op'], `${path}.op`);
+  operations[value['op'] as OperationName].check(value, path);
+};
+
+export const encodeOperation = (operation: TxnOperation): object =>
+  operations[operation.op].encode(operation as never);
+
+export const decodeResult = ({ op }: TxnOperation, body: object | undefined): unknown =>
+  operations[op].decode(body as never);

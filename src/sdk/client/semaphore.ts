@@ -1,0 +1,41 @@
+import { onAbort } from './signals.ts';
+
+/** A first-in, first-out semaphore whose waits can be cancelled. */
+export class Semaphore {
+  #freeCount: number;
+  readonly #waiters = new Set<() => void>();
+
+  constructor(size: number) {
+    this.#freeCount = size;
+  }
+
+  /** Takes a permit if one is free. */
+  tryAcquire(): boolean {
+    if (this.#freeCount === 0) return false;
+    this.#freeCount -= 1;
+    return true;
+  }
+
+  /** Waits for the next free permit. Resolves with false after `timeoutMs` or an abort. */
+  acquire(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
+    if (signal.aborted) return Promise.resolve(false);
+    return new Promise(resolve => {
+      const settle = (isAcquired: boolean): void => {
+        this.#waiters.delete(grant);
+        clearTimeout(timer);
+        unsubscribe();
+        resolve(isAcquired);
+      };
+      const grant = (): void => settle(true);
+      const timer = setTimeout(() => settle(false), timeoutMs);
+      const unsubscribe = onAbort(signal, () => settle(false));
+      this.#waiters.add(grant);
+    });
+  }
+
+  release(): void {
+    const [grant] = this.#waiters;
+    if (grant === undefined) this.#freeCount += 1;
+    else grant();
+  }
+}

@@ -1,0 +1,120 @@
+import { type WriteOptions, writeFields } from './call-options.ts';
+import { arrayOf, expect, type FieldChecks, isRecord, object, optional } from './checks.ts';
+import { checkComparison, encodeComparison, type TxnComparison } from './comparisons.ts';
+import {
+  checkOperation,
+  decodeResult,
+  encodeOperation,
+  type TxnOperation,
+  type TxnOperationResult,
+} from './operations.ts';
+import type { Session } from './session.ts';
+import type { TransactionResponseBody } from './transport.ts';
+
+export type FencedWriteOptions = WriteOptions & {
+  /** A held lock or leadership. Once it is lost, the write is rejected with `staleToken`. */
+  readonly fence?: { readonly name: string; readonly token: number } | undefined;
+};
+
+type Operations = readonly TxnOperation[];
+
+export type TxnRequest<Success extends Operations, Failure extends Operations> = {
+  /** All comparisons must hold for `success` to run. Defaults to none. */
+  readonly compare?: readonly TxnComparison[] | undefined;
+  readonly success?: Success | undefined;
+  /** Runs instead of `success` if a comparison does not hold. */
+  readonly failure?: Failure | undefined;
+};
+
+type Results<Branch extends Operations> = {
+  -readonly [Index in keyof Branch]: TxnOperationResult<Branch[Index]>;
+};
+
+/** `results` has one element for each operation of the branch that ran. */
+export type TxnResult<Success extends Operations, Failure extends Operations> = {
+  /** The revision of the keys afterwards. Undefined if no operation involved keys. */
+  readonly revision: number | undefined;
+} & (
+  | { readonly succeeded: true; readonly results: Results<Success> }
+  | { readonly succeeded: false; readonly results: Results<Failure> }
+);
+
+const isFence = (value: unknown): boolean =>
+  isRecord(value) && typeof value['name'] === 'string' && Number.isSafeInteger(value['token']);
+
+export const fencedWriteFields: FieldChecks = {
+  ...writeFields,
+  fence: optional(expect('a held lock: { name, token }', isFence)),
+};
+export const checkFencedWriteOptions = object(fencedWriteFields);
+
+const checkRequest = object(
+  {
+    compare: optional(arrayOf(checkComparison)),
+    success: optional(arrayOf(checkOperation)),
+    failure: optional(arrayOf(checkOperation)),
+  },
+  Object.fromEntries([
+    ['if', 'use "compare"'],
+    ['then', 'use "success"'],
+    ['else', 'use "failure"'],
+  ]),
+);
+
+/** Implements `client.transaction`. */
+export async function runTransaction<Success extends Operations, Failure extends Operations>(
+  session: Session,
+  request: TxnRequest<Success, Failure>,
+  options: FencedWriteOptions,
+): Promise<TxnResult<Success, Failure>> {
+  checkRequest(request, 'transaction: request');
+  checkFencedWriteOptions(options, 'transaction: options');
+  const { compare = [], success = [], failure = [] } = request;
+  const encoded = {
+    compare: compare.map(encodeComparison),
+    success: success.map(encodeOperation),
+    failure: failure.map(encodeOperation),
+  };
+  const { succeeded, revision, results } = await sendTransaction(session, encoded, options);
+  const branch: Operations = succeeded ? success : failure;
+  return {
+    succeeded,
+    revision: revision ?? undefined,
+    results: branch.map((operation, index) => decodeResult(operation, results[index])),
+  } as TxnResult<Success, Failure>;
+}
+
+/** A transaction whose parts have the shape of `POST /v1/txn`. */
+type EncodedTransaction = {
+  readonly [Part in 'compare' | 'success' | 'failure']?: readonly object[];
+};
+type SendOptions = FencedWriteOptions & Parameters<Session['write']>[0];
+
+export function sendTransaction(
+  session: Session,
+  { compare = [], success = [], failure = [] }: EncodedTransaction,
+  options: SendOptions,
+): Promise<TransactionResponseBody> {
+  const { fence } = options;
+  // The guard aborts the whole transaction, so it can come last and leave the positions unchanged.
+  const guard = fence === undefined ? [] : [{ op: 'guard', lock: fence.name, token: fence.token }];
+  // Serialize once, because a retry must be identical even if the caller changes its objects.
+  const body = JSON.stringify({
+    compare,
+    // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
+    then: [...success, ...guard],
+    else: [...failure, ...guard],
+  });
+  return session.write(options, (transport, attempt) => transport.transact(body, attempt));
+}
+
+/** Runs one encoded operation. `decode` states and converts the body of its result. */
+export async function sendOperation<Body, Result>(
+  session: Session,
+  operation: object,
+  options: SendOptions,
+  decode: (body: Body) => Result,
+): Promise<Result> {
+  const { results } = await sendTransaction(session, { success: [operation] }, options);
+  return decode(results[0] as Body);
+}

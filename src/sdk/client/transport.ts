@@ -1,0 +1,138 @@
+import type { toStatusBody } from '../../api/cluster/status-body.ts';
+import type { toDeploymentBody, toPublishedPorts } from '../../api/services/deployment-body.ts';
+import type { PlacedService } from '../../api/services/placed-services.ts';
+
+/*
+ * The interface below the client's features. Requests and responses have the shape of the HTTP API,
+ * whose parsers the gRPC transport shares, so that both validate and behave alike.
+ */
+
+/** One attempt to send a request. The session decides about retries. */
+export type Attempt = {
+  readonly timeoutMs: number;
+  readonly signal: AbortSignal;
+  /** The same for all attempts of a write. */
+  readonly idempotencyKey: string | undefined;
+  /** Without a response by then, other requests go to the next endpoint. This one runs on. */
+  readonly failOverAfterMs?: number;
+};
+
+export type Transport = {
+  /** Number of endpoints that attempts can go to. */
+  readonly endpointCount: number;
+  /** Maximum number of requests in flight. */
+  readonly concurrencyMax: number;
+  /** True if one attempt fails over and deduplicates by itself, until its timeout. */
+  readonly retriesItself: boolean;
+
+  transact(request: TransactionRequestBody, attempt: Attempt): Promise<TransactionResponseBody>;
+  listKeys(parameters: QueryParameters, attempt: Attempt): Promise<KeyPageBody>;
+  readEntries(range: EntryRange, attempt: Attempt): Promise<EntryPageBody>;
+  /** Returns false if the lease has ended. */
+  keepAlive(lease: number, attempt: Attempt): Promise<boolean>;
+  getLease(lease: number, attempt: Attempt): Promise<LeaseBody | undefined>;
+  getLock(name: string, attempt: Attempt): Promise<HolderBody | undefined>;
+  getStatus(attempt: Attempt): Promise<StatusBody>;
+  deploy(request: DeployRequest, attempt: Attempt): Promise<DeployBody>;
+  changeDeployment(name: string, change: DeploymentChange, attempt: Attempt): Promise<void>;
+  getDeployment(name: string, attempt: Attempt): Promise<DeploymentBody | undefined>;
+  listDeployments(start: string | undefined, attempt: Attempt): Promise<DeploymentPageBody>;
+
+  /*
+   * A stream may end or fail at any time, and the session then opens another. Its first item arrives
+   * once it is connected. While the caller does not read, it buffers a bounded amount.
+   */
+  watchKeys(filter: KeyFilter, after: number, signal: AbortSignal): Batches<KeyEventBody>;
+  tailEntries(after: number, signal: AbortSignal): Batches<EntryBody>;
+  /** Yields the current state, then changes. Changes before the current state may be repeated. */
+  watchLock(name: string, signal: AbortSignal): AsyncIterable<LockEvent>;
+
+  close(): void;
+};
+
+/** Changes of complete revisions. With each batch, all changes up to `through` are delivered. */
+export type Batch<Change> = { readonly changes: readonly Change[]; readonly through: number };
+export type Batches<Change> = AsyncIterable<Batch<Change>>;
+
+/** Undefined parameters are left out. */
+export type QueryParameters = Readonly<Record<string, string | number | boolean | undefined>>;
+
+/** Converts parameters to the strings of a URL's query. */
+export const formatParameters = (parameters: QueryParameters): Record<string, string> =>
+  Object.fromEntries(
+    Object.entries(parameters).flatMap(([name, value]) =>
+      value === undefined ? [] : [[name, String(value)]],
+    ),
+  );
+
+/** The body of `POST /v1/txn`, as JSON. */
+export type TransactionRequestBody = string;
+export type TransactionResponseBody = {
+  readonly succeeded: boolean;
+  readonly revision: number | null;
+  readonly results: readonly object[];
+};
+
+export type ItemBody = {
+  readonly key?: string;
+  readonly key_base64?: string;
+  readonly value?: string;
+  readonly value_base64?: string;
+  readonly type: string;
+  readonly version: number;
+  readonly create_revision: number;
+  readonly mod_revision: number;
+  readonly lease?: number;
+};
+export type KeyPageBody = {
+  readonly keys: readonly ItemBody[];
+  readonly count?: number;
+  readonly revision: number;
+  readonly cursor: string | null;
+};
+export type KeyFilter = {
+  readonly key?: string | undefined;
+  readonly prefix?: string | undefined;
+  readonly start?: string | undefined;
+  readonly end?: string | undefined;
+  readonly prev: boolean;
+};
+export type KeyEventBody = {
+  readonly event: string;
+  /** A `delete` event has only the key. */
+  readonly body: ItemBody & { readonly revision: number; readonly prev?: ItemBody | null };
+};
+
+export type EntryRange = { readonly from: number; readonly limit: number };
+export type EntryBody = { readonly seq: number; readonly data: unknown };
+export type EntryPageBody = {
+  readonly entries: readonly EntryBody[];
+  readonly last: number;
+  readonly first_kept: number;
+};
+
+export type LeaseBody = { readonly ttl_ms: number; readonly remaining_ms: number | null };
+export type HolderBody = { readonly holder: string; readonly token: number };
+/** A free lock has no holder and no token. */
+export type LockEvent = Partial<HolderBody> & { readonly revision: number };
+
+export type StatusBody = ReturnType<typeof toStatusBody>;
+
+export type DeployRequest = { readonly document: string; readonly name: string | undefined };
+export type DeployBody = {
+  readonly name: string;
+  readonly changed: boolean;
+  readonly instances: readonly PlacedService[];
+  readonly warnings: readonly string[];
+};
+export type DeploymentChange =
+  | { readonly type: 'scale'; readonly service: string; readonly replicas: number }
+  | { readonly type: 'restart'; readonly service: string | undefined }
+  | { readonly type: 'rollback' | 'remove' };
+export type DeploymentBody = ReturnType<typeof toDeploymentBody> & {
+  readonly published: ReturnType<typeof toPublishedPorts>;
+};
+export type DeploymentPageBody = {
+  readonly deployments: readonly { readonly name: string }[];
+  readonly next: string | null;
+};
