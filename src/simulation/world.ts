@@ -1,9 +1,9 @@
 import { setImmediate as turnOfTheOthers } from 'node:timers/promises';
 import type { ByteString } from '../common/codec/byte-string.ts';
-import { lastPosition } from '../consensus/invariants.ts';
 import { isMember, isMembershipStable } from '../consensus/state/quorum.ts';
-import type { Config, Message, NodeId } from '../consensus/state/types.ts';
+import type { Message, NodeId } from '../consensus/state/types.ts';
 import { InvariantChecker } from './checkers/invariant-checker.ts';
+import { describeServer } from './cluster/describe-server.ts';
 import type { Environment } from './cluster/environment.ts';
 import { SimulatedServer } from './cluster/server.ts';
 import { Coverage } from './core/coverage.ts';
@@ -49,8 +49,15 @@ export type WorldReport = {
   readonly coverage: Coverage;
 };
 
+/** Adds a caller's own clients and checks to a run. */
+export type WorldExtension = Pick<Environment, 'applied'> & {
+  createClients(servers: readonly SimulatedServer[], env: Environment): SimulatedClient[];
+};
+
 /** One simulation run: a cluster, its clients, the injected faults and the final checks. */
 export class World {
+  /** Writes a trace line with the virtual time. Undefined when tracing is off. */
+  readonly trace: Environment['trace'];
   readonly #options: SimulationOptions;
   readonly #queue = new EventQueue();
   readonly #checker: InvariantChecker;
@@ -58,6 +65,7 @@ export class World {
   readonly #network: Network;
   readonly #servers: readonly SimulatedServer[];
   readonly #clients: readonly SimulatedClient[];
+  readonly #extraClients: readonly SimulatedClient[];
   readonly #readers: readonly SimulatedReader[];
   readonly #storeReaders: readonly SimulatedStoreReader[];
   readonly #watchers: readonly SimulatedWatcher[];
@@ -74,8 +82,9 @@ export class World {
   #arePromisesFlushed = true;
   #violation: string | undefined;
 
-  constructor(options: SimulationOptions, trace: ((text: string) => void) | undefined) {
+  constructor(options: SimulationOptions, trace: Environment['trace'], extension?: WorldExtension) {
     this.#options = options;
+    this.trace = trace && (text => trace(`${this.#nowMs.toFixed(2).padStart(10)} ${text}`));
     this.#random = new Random(mix(options.seed, 6));
     this.#checker = new InvariantChecker(() => this.#nowMs, options.clockDrift, options.machines);
     const { serverCount, spareCount } = options;
@@ -102,10 +111,9 @@ export class World {
       flushPromises: () => {
         this.#arePromisesFlushed = false;
       },
-      fail: violation => {
-        this.#violation ??= violation;
-      },
-      trace: trace && (text => trace(`${this.#nowMs.toFixed(2).padStart(10)} ${text}`)),
+      fail: violation => this.fail(violation),
+      trace: this.trace,
+      applied: extension?.applied,
     };
     const initialMembers = serverIds.slice(0, serverCount);
     this.#servers = serverIds.map((_, index) => {
@@ -127,6 +135,7 @@ export class World {
     const { watcherCount, pipelineDepth, ttlMs, holderCount } = options.workload;
     const { hasStore, hasJobs, hasServices } = options.workload;
     this.#clients = createMany(options.clients.count, SimulatedClient);
+    this.#extraClients = extension?.createClients(this.#servers, env) ?? [];
     this.#readers = createMany(options.clients.readerCount, SimulatedReader);
     this.#holders = createMany(ttlMs > 0 ? holderCount : 0, SimulatedLeaseHolder);
     this.#watchers = createMany(watcherCount, SimulatedWatcher);
@@ -136,20 +145,14 @@ export class World {
     this.#serviceWorkloads = createMany(hasServices ? 1 : 0, ServiceWorkload);
   }
 
+  /** Ends the run with a violation after the current event. The first violation is kept. */
+  fail(violation: string): void {
+    this.#violation ??= violation;
+  }
+
   /** Returns one line per server with its role, term, log positions and configuration. */
   describe(): string[] {
-    return this.#servers.map(({ id, replica, appliedIndex, isPaused }) => {
-      if (replica === undefined) return `${id} is down`;
-      const { role, term, leader, vote, commit, log, durableIndex } = replica;
-      const pull = replica.pulling.stream;
-      const last = lastPosition(log);
-      return (
-        `${id} ${role}${isPaused ? ' (paused)' : ''} term ${term} vote ${vote} leader ${leader} ` +
-        `last ${last.term}.${last.index} durable ${durableIndex} commit ${commit.term}.` +
-        `${commit.index} applied ${appliedIndex} pulls ${pull?.path.join(' < ')} ` +
-        `config ${formatConfig(replica.config)}`
-      );
-    });
+    return this.#servers.map(describeServer);
   }
 
   /**
@@ -163,7 +166,7 @@ export class World {
     }
     this.#operator.start();
     this.#foreignCluster?.start();
-    for (const client of this.#clients) client.start();
+    for (const client of [...this.#clients, ...this.#extraClients]) client.start();
     for (const other of [...this.#readers, ...this.#watchers, ...this.#pipelines]) other.start();
     for (const other of [...this.#holders, ...this.#storeReaders, ...this.#jobWorkloads])
       other.start();
@@ -303,7 +306,7 @@ export class World {
   async #converge(): Promise<void> {
     this.#faults.repairAll();
     const writers = [...this.#clients, ...this.#pipelines, ...this.#holders, ...this.#jobWorkloads];
-    for (const writer of writers) writer.stop();
+    for (const writer of [...writers, ...this.#extraClients]) writer.stop();
     await this.#assertConvergence();
     this.#servers.find(({ isLeader }) => isLeader)?.crash(true);
     this.#faults.repairAll();
@@ -408,14 +411,4 @@ export class World {
       'liveness: the servers did not converge after all faults were repaired',
     );
   }
-}
-
-/** Formats a configuration as `2.5: n0 n1 (n2) -n3`, where n2 is a learner and n3 is leaving. */
-function formatConfig(config: Config | undefined): string {
-  if (config === undefined) return 'none';
-  const members = config.members.map(({ id, isVoter, isLeaving }) => {
-    const name = isVoter ? id : `(${id})`;
-    return isLeaving ? `-${name}` : name;
-  });
-  return `${config.id.term}.${config.id.version}: ${members.join(' ')}`;
 }

@@ -4,4 +4,8 @@
  */
 
 export type { TestClusterOptions } from './cluster-options.ts';
+export type { SimulatedCommand } from './machine-checker.ts';
+export type { SeededRandom } from './seeded-random.ts';
+export { SimulationError, type SimulationReport, simulateMachine } from './simulate-machine.ts';
+export type { InputGenerators, SimulateOptions } from './simulation-options.ts';
 export { startCluster, type TestCluster } from './test-cluster.ts';

@@ -1,4 +1,5 @@
-import type { NodeId } from '../../consensus/state/types.ts';
+import type { Entry, NodeId } from '../../consensus/state/types.ts';
+import type { AppliedItem, ReplicatedState } from '../../machines/runtime/replicated-state.ts';
 import type { InvariantChecker } from '../checkers/invariant-checker.ts';
 import type { Coverage } from '../core/coverage.ts';
 import type { EventQueue } from '../core/event-queue.ts';
@@ -33,6 +34,10 @@ export type Environment = {
   fail(violation: string): void;
   /** Writes a trace line. Undefined when tracing is off. */
   readonly trace: ((text: string) => void) | undefined;
+  /** Called after a server has applied an entry, before the built-in checks. */
+  readonly applied?:
+    | ((id: NodeId, entry: Entry, items: readonly AppliedItem[], state: ReplicatedState) => void)
+    | undefined;
 };
 
 /** Schedules work within one process lifetime. Pending work is dropped when the process exits. */

@@ -250,7 +250,9 @@ export class SimulatedProcess implements ProcessLifetime {
         },
       },
       observer: {
-        applied: ({ index }, items) => {
+        applied: (entry, items) => {
+          const { index } = entry;
+          env.applied?.(id, entry, items, this.host.applyLoop.state);
           env.checker.checkApply(id, index, items);
           if (workload.hasJobs && index % jobCheckInterval === 0) this.checkJobs();
         },
