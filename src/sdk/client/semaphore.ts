@@ -4,6 +4,8 @@ import { onAbort } from './signals.ts';
 export class Semaphore {
   #freeCount: number;
   readonly #waiters = new Set<() => void>();
+  /** A new iterator would have to skip the slots of all waiters that were deleted recently. */
+  #queue = this.#waiters.values();
 
   constructor(size: number) {
     this.#freeCount = size;
@@ -29,13 +31,13 @@ export class Semaphore {
       const grant = (): void => settle(true);
       const timer = setTimeout(() => settle(false), timeoutMs);
       const unsubscribe = onAbort(signal, () => settle(false));
+      if (this.#waiters.size === 0) this.#queue = this.#waiters.values();
       this.#waiters.add(grant);
     });
   }
 
   release(): void {
-    const [grant] = this.#waiters;
-    if (grant === undefined) this.#freeCount += 1;
-    else grant();
+    if (this.#waiters.size === 0) this.#freeCount += 1;
+    else this.#queue.next().value?.();
   }
 }

@@ -19,6 +19,8 @@ type RequestOptions = WriteOptions & {
   readonly outlivesClose?: boolean;
 };
 
+/** A write that is sent with less of its time left would probably end with an unknown outcome. */
+const queueShare = 0.9;
 /** How long `close` waits for the cluster to revoke leases. Otherwise they expire. */
 const cleanUpMaxMs = 2000;
 
@@ -73,9 +75,10 @@ export class Session {
     let hasPermit = false;
     try {
       if (!options.isUrgent) {
-        hasPermit = this.#permits.tryAcquire() || (await this.#permits.acquire(timeoutMs, signal));
+        const waitMs = Math.ceil(queueShare * timeoutMs);
+        hasPermit = this.#permits.tryAcquire() || (await this.#permits.acquire(waitMs, signal));
         signal.throwIfAborted();
-        if (!hasPermit) throw this.#overloadedError(timeoutMs);
+        if (!hasPermit) throw this.#overloadedError(waitMs);
       }
       const call = { signal, deadlineMs, onRetry: this.#onRetry };
       return await sendWithRetries(this.#transport, { ...request, ...call });
@@ -85,9 +88,9 @@ export class Session {
     }
   }
 
-  #overloadedError(timeoutMs: number): ClusterError {
+  #overloadedError(waitMs: number): ClusterError {
     const message =
-      `the request was not sent within ${timeoutMs} ms, because the client's limit of ` +
+      `the request was not sent within ${waitMs} ms, because the client's limit of ` +
       `${this.#transport.concurrencyMax} requests in flight was reached; send fewer at once`;
     return new ClusterError('overloaded', message);
   }

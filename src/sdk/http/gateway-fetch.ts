@@ -1,45 +1,118 @@
-import type { Agent } from 'undici';
+import { request as httpRequest, type IncomingMessage } from 'node:http';
+import { request as httpsRequest } from 'node:https';
 import { ClusterError } from '../../common/errors/cluster-error.ts';
 import { describeTlsError } from '../../security/tls-errors.ts';
 import type { AccessOptions } from './access-options.ts';
 
+/*
+ * The built-in fetch is not used. It has no option for a CA, does not tell whether a request was
+ * sent, and keeps connecting after an abort, which keeps the process alive.
+ */
+
+type GatewayRequest = {
+  readonly method?: string;
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body?: string | null;
+  /** Aborts the request and the reading of its response, with the signal's reason. */
+  readonly signal: AbortSignal;
+};
+
 export type GatewayFetch = (
   url: string,
-  request: {
-    readonly method?: string;
-    readonly headers: Readonly<Record<string, string>>;
-    readonly body?: string | null;
-    readonly signal: AbortSignal;
-  },
-) => Promise<Pick<Response, 'ok' | 'status' | 'body' | 'text'>>;
+  request: GatewayRequest,
+) => Promise<{
+  readonly ok: boolean;
+  readonly status: number;
+  readonly body: AsyncIterable<Uint8Array> | null;
+  text(): Promise<string>;
+}>;
+
+const redirectsMax = 5;
 
 /**
- * Returns a `fetch` that sends the token and trusts the CA. It rejects with a ClusterError if the
- * TLS handshake fails. Idle connections close by themselves and do not keep the process alive.
+ * Returns a `fetch` that sends the token and trusts the CA. It rejects with a ClusterError if it
+ * cannot connect. Idle connections close by themselves and do not keep the process alive.
  */
 export function createGatewayFetch({ token, ca }: AccessOptions): GatewayFetch {
   const authorization = token === undefined ? {} : { authorization: `Bearer ${token}` };
-  let dispatcher: Agent | undefined;
-  const send: GatewayFetch = async (url, request) => {
-    if (ca === undefined) return await fetch(url, request);
-    // The built-in fetch has no option for a CA.
-    const undici = await import('undici');
-    dispatcher ??= new undici.Agent({ connect: { ca } });
-    return await undici.fetch(url, { ...request, dispatcher });
+  return async (address, request) => {
+    const { origin } = new URL(address);
+    let url = new URL(address);
+    for (let redirects = 0; ; redirects += 1) {
+      // A redirect must not take the token to another host, or off TLS.
+      const headers = { ...request.headers, ...(url.origin === origin && authorization) };
+      const response = await send(url, { ...request, headers }, ca);
+      const { statusCode: status = 0 } = response;
+      const location = findRedirect(response, request);
+      if (location === undefined || redirects === redirectsMax) {
+        const ok = status >= 200 && status < 300;
+        return { ok, status, body: response, text: () => readText(response) };
+      }
+      response.destroy();
+      url = new URL(location, url);
+    }
   };
-  return (url, request) =>
-    send(url, { ...request, headers: { ...request.headers, ...authorization } }).catch(error => {
-      throw toHandshakeError(url, error) ?? error;
-    });
 }
 
-function toHandshakeError(url: string, error: Error): ClusterError | undefined {
-  const reason = describeTlsError(error);
-  if (reason === undefined) return undefined;
-  const cause = (error.cause ?? error) as NodeJS.ErrnoException;
+/** Returns the target of a redirect that keeps the request's method. */
+function findRedirect(
+  { statusCode = 0, headers }: IncomingMessage,
+  { method = 'GET' }: GatewayRequest,
+): string | undefined {
+  const statuses = method === 'GET' ? [301, 302, 303, 307, 308] : [307, 308];
+  return statuses.includes(statusCode) ? headers.location : undefined;
+}
+
+function send(
+  url: URL,
+  { method = 'GET', headers, body, signal }: GatewayRequest,
+  ca: string | undefined,
+): Promise<IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    signal.throwIfAborted();
+    const isTls = url.protocol === 'https:';
+    const request = (isTls ? httpsRequest : httpRequest)(url, {
+      method,
+      headers,
+      ...(ca && { ca }),
+    });
+    let isConnected = false;
+    let response: IncomingMessage | undefined;
+    const abort = (): void => void (response ?? request).destroy(signal.reason);
+    signal.addEventListener('abort', abort);
+    request.on('close', () => signal.removeEventListener('abort', abort));
+    request.on('socket', socket => {
+      // Unless the socket is new, as it may not be behind a proxy agent, assume that it is connected.
+      isConnected = request.reusedSocket || !socket.connecting;
+      if (isConnected) return;
+      socket.once(isTls ? 'secureConnect' : 'connect', () => {
+        isConnected = true;
+      });
+    });
+    request.on('error', error => reject(isConnected ? error : toConnectError(url, error)));
+    request.on('response', message => {
+      // The reader of the body gets the error too, also if it starts later.
+      response = message.on('error', () => undefined);
+      resolve(message);
+    });
+    request.end(body ?? undefined);
+  });
+}
+
+async function readText(response: IncomingMessage): Promise<string> {
+  const chunks: Buffer[] = [];
+  for await (const chunk of response) chunks.push(chunk);
+  return Buffer.concat(chunks).toString();
+}
+
+/** Describes a failure before the first byte of the request was sent. */
+function toConnectError({ origin }: URL, cause: NodeJS.ErrnoException): ClusterError {
+  const tlsReason = describeTlsError(cause);
   // A reset handshake is retryable, because a restarting gateway causes it. Any other TLS failure
   // would recur on a retry.
-  const code = cause.code === 'ECONNRESET' ? 'serverUnreachable' : 'refused';
-  const message = `cannot connect to the gateway at ${new URL(url).origin}: ${reason}`;
-  return Object.assign(new ClusterError(code, message), { cause });
+  const isPermanent = tlsReason !== undefined && cause.code !== 'ECONNRESET';
+  const reason = tlsReason ?? (cause.message || cause.code);
+  const message = `cannot connect to the gateway at ${origin}: ${reason}`;
+  const error = new ClusterError(isPermanent ? 'refused' : 'serverUnreachable', message);
+  return Object.assign(error, { cause });
 }

@@ -1,5 +1,5 @@
 import { ClusterError } from '../../common/errors/cluster-error.ts';
-import type { GatewayFetch } from '../http/gateway-fetch.ts';
+import type { GatewayFetch } from './gateway-fetch.ts';
 
 export type HttpAttempt = {
   readonly method: string;
@@ -34,20 +34,11 @@ export async function exchange(
   } catch (error) {
     if (error instanceof ClusterError) throw error;
     const cause = ((error as Error).cause ?? error) as NodeJS.ErrnoException;
-    const hasNoEffect = request.method === 'GET' || isConnectFailure(cause);
     const message = `no response from the gateway at ${url} (${cause.message || cause.code})`;
-    const code = hasNoEffect ? 'serverUnreachable' : 'outcomeUnknown';
+    const code = request.method === 'GET' ? 'serverUnreachable' : 'outcomeUnknown';
     throw Object.assign(new ClusterError(code, message), { cause });
   } finally {
     clearTimeout(timer);
     signal?.removeEventListener('abort', cancel);
   }
-}
-
-function isConnectFailure(error: NodeJS.ErrnoException): boolean {
-  if (error instanceof AggregateError) return error.errors.every(isConnectFailure);
-  const { syscall, code, message } = error;
-  if (syscall === 'connect' || syscall === 'getaddrinfo') return true;
-  // fetch blocks some port numbers and gives that error no code.
-  return code === 'UND_ERR_CONNECT_TIMEOUT' || message === 'bad port';
 }

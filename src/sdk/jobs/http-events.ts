@@ -1,7 +1,7 @@
 import { setTimeout as wait } from 'node:timers/promises';
 import { isAccessError } from '../../common/errors/cluster-error.ts';
 import { readEventStream } from '../http/event-stream.ts';
-import type { GatewayFetch } from '../http/gateway-fetch.ts';
+import { createGatewayFetch, type GatewayFetch } from '../http/gateway-fetch.ts';
 import { toError } from '../http/http-error.ts';
 import type { EventListener, QueueEvent } from './backend.ts';
 
@@ -21,7 +21,11 @@ export class HttpEvents {
   /** The next connection resumes after this event ID. */
   #lastEventId: string | undefined;
 
-  constructor(url: string, listener: EventListener, { idleTimeoutMs, send = fetch }: Options = {}) {
+  constructor(
+    url: string,
+    listener: EventListener,
+    { idleTimeoutMs, send = createGatewayFetch({}) }: Options = {},
+  ) {
     this.#send = send;
     this.#idleTimeoutMs = idleTimeoutMs;
     this.#url = url;
