@@ -99,7 +99,13 @@ test.serial(
   async t => {
     const cluster = await TestCluster.start(t, { count: 1, limits: { httpStreamsMax: 1 } });
     const [first] = await openStreams(t, cluster, ['/v1/watch']);
-    for (const path of ['watch', 'jobs/events', 'locks/l/watch', 'deployments/d/logs?follow=1']) {
+    for (const path of [
+      'watch',
+      'entries/tail',
+      'jobs/events',
+      'locks/l/watch',
+      'deployments/d/logs?follow=1',
+    ]) {
       const { body, headers } = await cluster.get<{ hint: string }>(`/v1/${path}`);
       t.like(body, { status: 503, code: 'tooManyConnections', outcome: 'rejected' }, path);
       t.regex(body.hint, /httpStreamsMax/);

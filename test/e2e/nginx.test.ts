@@ -50,12 +50,13 @@ async function openStream(t: ExecutionContext, url: string, accept = 'text/event
   return (part: string) => until(`${JSON.stringify(part)} from ${url}`, () => text.includes(part));
 }
 
-test('key watches, lock watches, job events and service logs stream through nginx with its default proxy settings', async t => {
+test('key watches, journal tails, lock watches, job events and service logs stream through nginx with its default proxy settings', async t => {
   const fleet = await ServiceCluster.start(t);
   const api = `${await startNginx(t, fleet.cluster)}/v1`;
   await fleet.deploy('shop', createProcessUnit('web'));
   const [instance] = await fleet.waitForHealthy(1);
   const keys = await openStream(t, `${api}/watch?key=a`);
+  const entries = await openStream(t, `${api}/entries/tail`);
   const locks = await openStream(t, `${api}/locks/l/watch`);
   const jobs = await openStream(t, `${api}/jobs/events`);
   const logs = await openStream(t, `${api}/deployments/shop/logs?follow=1`);
@@ -63,6 +64,8 @@ test('key watches, lock watches, job events and service logs stream through ngin
 
   await fetch(`${api}/kv/a`, { method: 'PUT', body: '1' });
   await keys('event:put');
+  await fleet.cluster.put([{ hello: 'world' }]);
+  await entries('id:1\nevent:entry\ndata:{"seq":1,');
   await fetch(`${api}/locks/l/acquire`, { method: 'POST', body: '{"holder":"me","ttl":60}' });
   await locks('event:held');
   await fetch(`${api}/jobs`, { method: 'POST', body: '{"id":"mine","payload":1}' });
@@ -71,5 +74,5 @@ test('key watches, lock watches, job events and service logs stream through ngin
   await logs('event:log\ndata:{"line":"served /page"}');
   await plainLogs('served /page\n');
   // These comments keep an idle stream within nginx's 60 s read timeout.
-  for (const waitFor of [keys, locks, jobs, logs]) await waitFor('\n:\n\n');
+  for (const waitFor of [keys, entries, locks, jobs, logs]) await waitFor('\n:\n\n');
 });

@@ -1,3 +1,4 @@
+import { clientMutants } from './client-mutants.ts';
 import { httpAccessMutants } from './http-access-mutants.ts';
 import { inFile, type Mutant, withFocus } from './mutant.ts';
 
@@ -15,6 +16,7 @@ const idempotency = 'gateway/http/request/idempotency.ts';
 /** Mutants of the gateway and the client library. */
 export const gatewayMutants: readonly Mutant[] = [
   ...httpAccessMutants,
+  ...clientMutants,
   gatewayMutant(
     'a host name that starts with an IP address is allowed (DNS rebinding)',
     inFile(host, 'isIPv4(name) ||', '/^\\d+\\.\\d+\\.\\d+\\.\\d+/.test(name) ||'),

@@ -126,3 +126,25 @@ test('GET /v1/locks/:name/watch sends the current state of the lock, then an eve
     () => lateReader.ofType('held')[0]?.data['holder'] === 'y',
   );
 });
+
+test('a journal tail starts at "from" or after Last-Event-ID, and keeps large numbers exact', async t => {
+  const url = `${getCluster().url}/v1/entries/tail`;
+  await getCluster().put('[{"n":1},{"n":2},{"n":12345678901234567890}]');
+  const readers = [
+    new EventReader(`${url}?from=2`),
+    new EventReader(`${url}?from=1`, { 'last-event-id': '1' }),
+  ];
+  for (const reader of readers) {
+    t.teardown(() => reader.close());
+    await until('both entries', () => reader.ofType('entry').length >= 2);
+    t.like(reader.ofType('entry'), [{ id: 2, data: { seq: 2, data: { n: 2 } } }, { id: 3 }]);
+  }
+  let text = '';
+  for await (const chunk of (await fetch(`${url}?from=3`)).body ?? []) {
+    text += Buffer.from(chunk).toString();
+    if (text.endsWith('}}\n\n')) break;
+  }
+  t.true(text.includes('{"n":12345678901234567890}'), text);
+  t.regex(await (await fetch(`${url}?from=9`)).text(), /event:end\ndata:\{"code":"future"/);
+  t.is((await request('GET', '/v1/entries/tail?from=0')).status, 400);
+});

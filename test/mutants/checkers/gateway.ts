@@ -35,6 +35,15 @@ export const checkers: readonly Checker[] = [
     run: () => findFailingCase(watchMultiplexerCases),
   },
   { name: 'worker safety', focus: 'gateway', run: () => findFailingCase(workerSafetyCases) },
+  {
+    name: 'client safety',
+    focus: 'gateway',
+    run: async () => {
+      const { journalWatchCases } = await import('../../host/core/journal-watch-cases.ts');
+      const { clientSafetyCases } = await import('../../sdk/client/safety-cases.ts');
+      return findFailingCase([...journalWatchCases, ...clientSafetyCases]);
+    },
+  },
   { name: 'key selectors', focus: 'gateway', run: () => findFailingCase(keySelectorCases) },
   {
     name: 'HTTP access',

@@ -2,9 +2,10 @@ import test from 'ava';
 import { TeardownScope } from '../../fixtures/teardown-scope.ts';
 import { TestCluster } from '../../fixtures/test-cluster.ts';
 import { SecuredGateway } from '../../gateway/auth/secured-gateway.ts';
-import { aborted, openClient, runCase, take, transports } from './conformance.ts';
+import { openClient, runCase, transports } from './conformance.ts';
 import { coordinationCases } from './coordination-cases.ts';
 import { keyCases } from './key-cases.ts';
+import { aborted, take } from './streams.ts';
 
 const scope = new TeardownScope();
 let clusters: Record<'open' | 'secured', TestCluster>;

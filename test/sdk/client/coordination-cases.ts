@@ -1,13 +1,8 @@
 import assert from 'node:assert/strict';
 import { setTimeout as wait } from 'node:timers/promises';
 import { until } from '../../fixtures/until.ts';
-import {
-  aborted,
-  type ConformanceCase,
-  type ConformanceContext,
-  range,
-  take,
-} from './conformance.ts';
+import type { ConformanceCase, ConformanceContext } from './conformance.ts';
+import { aborted, range, take } from './streams.ts';
 
 /** The lock as the HTTP API shows it. */
 async function inspectLock({ cluster, name }: ConformanceContext) {

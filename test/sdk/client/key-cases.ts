@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { type ConformanceCase, range, take } from './conformance.ts';
+import type { ConformanceCase } from './conformance.ts';
+import { range, take } from './streams.ts';
 
 export const keyCases: readonly ConformanceCase[] = [
   {

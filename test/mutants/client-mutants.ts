@@ -1,0 +1,54 @@
+import { inFile, type Mutant, withFocus } from './mutant.ts';
+
+const clientMutant = withFocus('gateway');
+
+const retry = 'sdk/client/retry.ts';
+const keeper = 'sdk/client/lease-keeper.ts';
+
+/** Mutants of `createClient` and of the journal stream that it reads. */
+export const clientMutants: readonly Mutant[] = [
+  clientMutant(
+    'createClient: each attempt of a write has its own idempotency key',
+    inFile(
+      'sdk/client/gateway-pool.ts',
+      "'idempotency-key': idempotencyKey",
+      "'idempotency-key': idempotencyKey + this.#index",
+    ),
+  ),
+  clientMutant(
+    'createClient: a rejected retry hides the unknown outcome of an earlier attempt',
+    inFile(retry, 'this.#unknownOutcome = error;', ''),
+  ),
+  clientMutant(
+    'createClient: a write that is aborted in flight is not reported as unknown',
+    inFile(retry, 'call.isWrite ? abortedWriteError(signal) : signal.reason', 'signal.reason'),
+  ),
+  clientMutant(
+    'createClient: a watch delivers part of a revision, and repeats it after a reconnect',
+    inFile('sdk/client/http-transport.ts', 'if (position === through) yield', 'yield'),
+  ),
+  clientMutant(
+    'createClient: a lease is counted from the response to its renewal',
+    inFile(keeper, 'Math.max(this.#renewedAtMs, sentAtMs)', 'performance.now()'),
+  ),
+  clientMutant(
+    'createClient: a lock counts as held although the event loop was blocked past its TTL',
+    inFile('sdk/client/locks.ts', 'keeper.checkExpiry();', ''),
+  ),
+  clientMutant(
+    'createClient: two requests for a lock share a holder name',
+    inFile('sdk/client/acquire-lock.ts', 'createHolderId(request.holder)', 'request.holder'),
+  ),
+  clientMutant(
+    'createClient: an observer goes back to an earlier leader',
+    inFile('sdk/client/lock-holders.ts', 'revision < last.revision', 'revision < 0'),
+  ),
+  clientMutant(
+    'createClient: a redirect takes the token to another origin',
+    inFile('sdk/http/gateway-fetch.ts', 'url.origin === origin && authorization', 'authorization'),
+  ),
+  clientMutant(
+    'a journal watch skips the entries that retention has dropped',
+    inFile('host/core/journal-watch.ts', 'entries[0]?.seq !== from', 'entries.length === 0'),
+  ),
+];

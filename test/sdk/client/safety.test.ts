@@ -1,0 +1,63 @@
+import type { ServerResponse } from 'node:http';
+import test from 'ava';
+import { until } from '../../fixtures/until.ts';
+import {
+  failWith,
+  type MockGateway,
+  respond,
+  respondWithResult,
+  withMockGateways,
+} from './mock-gateways.ts';
+import { clientSafetyCases } from './safety-cases.ts';
+import { range } from './streams.ts';
+
+for (const { title, run } of clientSafetyCases) {
+  test.serial(title, t => t.notThrowsAsync(async () => run()));
+}
+
+test('at the deadline, a hung write is unknown, while a read and an unsent write are rejected', async t => {
+  const options = { timeoutMs: 300 };
+  const hangOnWrites: MockGateway = ({ body }, response) => body || respond(response, { keys: [] });
+  await withMockGateways([hangOnWrites], async ({ client }) => {
+    // With an open connection, the write is sent before any timer can fire.
+    await client.kv.get('a');
+    t.like(await t.throwsAsync(client.kv.put('a', '', options)), { outcome: 'unknown' });
+  });
+  await withMockGateways([failWith(502)], async ({ client }) => {
+    t.like(await t.throwsAsync(client.kv.get('a', options)), { outcome: 'rejected' });
+  });
+  await withMockGateways(['dead'], async ({ client }) => {
+    const unreachable = { code: 'serverUnreachable', message: /127\.0\.0\.1/ };
+    await t.throwsAsync(client.kv.put('a', '', options), unreachable);
+    await t.throwsAsync(client.log.tail(options).next(), unreachable);
+    await t.throwsAsync(client.election('a').observe(options).next(), unreachable);
+  });
+});
+
+test('a response from a program that is not a gateway is reported as such', async t => {
+  await withMockGateways([failWith(404)], async ({ client }) => {
+    await t.throwsAsync(client.kv.get('a'), { code: 'notUnderstood', message: /HTTP 404/ });
+  });
+  await withMockGateways([(_, response) => respond(response, {})], async ({ client }) => {
+    await t.throwsAsync(client.kv.get('a', { timeoutMs: 100 }), { code: 'serverUnreachable' });
+  });
+});
+
+test('at most 128 requests are in flight, and the others wait within their deadline', async t => {
+  const held: ServerResponse[] = [];
+  let isOpen = false;
+  const answer = (response: ServerResponse): void => respondWithResult(response, { value: '1' });
+  await withMockGateways(
+    [(_, response) => (isOpen ? answer(response) : held.push(response))],
+    async ({ client, requests }) => {
+      const { signal } = new AbortController();
+      const writes = range(140).map(() => client.kv.increment('a', 1, { signal }));
+      await until('128 requests', () => held.length >= 128);
+      await t.throwsAsync(client.kv.put('a', '', { timeoutMs: 50 }), { code: 'overloaded' });
+      t.is(requests.length, 128);
+      isOpen = true;
+      for (const response of held) answer(response);
+      t.deepEqual(await Promise.all(writes), new Array(140).fill(1));
+    },
+  );
+});
