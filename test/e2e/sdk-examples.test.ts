@@ -19,7 +19,10 @@ for (const { path, text } of pages) {
       copyFileSync(join(cwd, 'client.json'), join(cwd, 'cluster-configuration.json'));
       mkdirSync(join(cwd, 'node_modules'));
       symlinkSync(process.cwd(), join(cwd, 'node_modules/gossip-raft'));
-      writeFileSync(join(cwd, 'example.mjs'), example.replaceAll('http://127.0.0.1:8000', cluster.url));
+      writeFileSync(
+        join(cwd, 'example.mjs'),
+        example.replaceAll('http://127.0.0.1:8000', cluster.url),
+      );
       const { stderr } = await run(process.execPath, ['example.mjs'], { cwd, timeout: 60_000 });
       t.is(stderr, '');
     });

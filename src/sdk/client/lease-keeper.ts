@@ -121,7 +121,7 @@ export class LeaseKeeper {
 
   #sendRevocation({ signal, timeoutMs = this.#session.timeoutMs }: CallOptions): Promise<void> {
     const operation = { op: 'revoke', leases: [this.id] };
-    const options = { signal, timeoutMs, isUrgent: true, outlivesClose: true };
+    const options = { signal, timeoutMs, isUrgent: true, isRepeatable: true, outlivesClose: true };
     const revocation = sendOperation(this.#session, operation, options, () => undefined);
     this.#session.cleanUp(revocation);
     revocation.catch(() => {

@@ -6,6 +6,8 @@ import type { Attempt, Transport } from './transport.ts';
 export type Call<Result> = {
   readonly send: (transport: Transport, attempt: Attempt) => Promise<Result>;
   readonly isWrite: boolean;
+  /** Whether it may be sent again after an attempt with an unknown outcome. */
+  readonly isRepeatable: boolean;
   readonly idempotencyKey: string | undefined;
   readonly signal: AbortSignal;
   /** On the clock of `performance.now()`. */
@@ -90,10 +92,10 @@ class RetryPolicy {
 
   /** Records a failed attempt. Returns the delay before the next, or undefined to give up. */
   onFailure(error: unknown, elapsedMs: number): number | undefined {
-    const { isWrite, idempotencyKey, deadlineMs, onRetry } = this.#call;
+    const { isWrite, isRepeatable, deadlineMs, onRetry } = this.#call;
     if (isWrite && isUnknown(error)) {
       this.#unknownOutcome = error;
-      if (idempotencyKey === undefined) return undefined;
+      if (!isRepeatable) return undefined;
     }
     if (isEndpointFault(error)) this.#endpointFaults += 1;
     else if (!isTransient(error)) return undefined;

@@ -15,6 +15,8 @@ export type SessionOptions = {
 type RequestOptions = WriteOptions & {
   /** Skips the concurrency limit, so that a burst of requests cannot make a lease expire. */
   readonly isUrgent?: boolean;
+  /** A write that does no harm if it is applied twice, and so needs no idempotency record. */
+  readonly isRepeatable?: boolean;
   /** Lets the request run while the client is closing. */
   readonly outlivesClose?: boolean;
 };
@@ -52,19 +54,25 @@ export class Session {
 
   /** Sends a request that is safe to repeat and whose outcome does not matter after a failure. */
   read<Result>(options: RequestOptions, send: Call<Result>['send']): Promise<Result> {
-    return this.#request(options, { send, isWrite: false, idempotencyKey: undefined });
+    return this.#request(options, {
+      send,
+      isWrite: false,
+      isRepeatable: true,
+      idempotencyKey: undefined,
+    });
   }
 
   /** Sends a request that takes effect at most once, however often it is retried. */
   write<Result>(options: RequestOptions, send: Call<Result>['send']): Promise<Result> {
-    const idempotencyKey =
-      options.idempotencyKey ?? (this.#transport.retriesItself ? undefined : randomUUID());
-    return this.#request(options, { send, isWrite: true, idempotencyKey });
+    const needsKey = !options.isRepeatable && !this.#transport.retriesItself;
+    const idempotencyKey = options.idempotencyKey ?? (needsKey ? randomUUID() : undefined);
+    const isRepeatable = options.isRepeatable ?? idempotencyKey !== undefined;
+    return this.#request(options, { send, isWrite: true, isRepeatable, idempotencyKey });
   }
 
   async #request<Result>(
     { signal: callerSignal, timeoutMs = this.timeoutMs, ...options }: RequestOptions,
-    request: Pick<Call<Result>, 'send' | 'isWrite' | 'idempotencyKey'>,
+    request: Pick<Call<Result>, 'send' | 'isWrite' | 'isRepeatable' | 'idempotencyKey'>,
   ): Promise<Result> {
     const deadlineMs = performance.now() + timeoutMs;
     const scope = new AbortScope(
