@@ -52,6 +52,8 @@ export type WorldReport = {
 /** Adds a caller's own clients and checks to a run. */
 export type WorldExtension = Pick<Environment, 'applied'> & {
   createClients(servers: readonly SimulatedServer[], env: Environment): SimulatedClient[];
+  /** Until it returns true, the clients get some more time after the faults are repaired. */
+  hasDoneEnough(): boolean;
 };
 
 /** One simulation run: a cluster, its clients, the injected faults and the final checks. */
@@ -66,6 +68,7 @@ export class World {
   readonly #servers: readonly SimulatedServer[];
   readonly #clients: readonly SimulatedClient[];
   readonly #extraClients: readonly SimulatedClient[];
+  readonly #extension: WorldExtension | undefined;
   readonly #readers: readonly SimulatedReader[];
   readonly #storeReaders: readonly SimulatedStoreReader[];
   readonly #watchers: readonly SimulatedWatcher[];
@@ -135,6 +138,7 @@ export class World {
     const { watcherCount, pipelineDepth, ttlMs, holderCount } = options.workload;
     const { hasStore, hasJobs, hasServices } = options.workload;
     this.#clients = createMany(options.clients.count, SimulatedClient);
+    this.#extension = extension;
     this.#extraClients = extension?.createClients(this.#servers, env) ?? [];
     this.#readers = createMany(options.clients.readerCount, SimulatedReader);
     this.#holders = createMany(ttlMs > 0 ? holderCount : 0, SimulatedLeaseHolder);
@@ -182,6 +186,10 @@ export class World {
     for (const workload of this.#serviceWorkloads) {
       this.#faults.repairAll();
       await workload.converge(runUntil);
+    }
+    if (this.#extension !== undefined) {
+      this.#faults.repairAll();
+      await runUntil(this.#nowMs + 50 * electionTimeoutMs, this.#extension.hasDoneEnough);
     }
     await this.#converge();
     this.#checker.checkJournal();

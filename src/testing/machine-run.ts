@@ -29,6 +29,8 @@ export type RunProgress = {
 export type RunFailure = RunProgress & { readonly violation: string; readonly cause?: unknown };
 
 const clientCount = 3;
+/** Faults can keep a cluster unavailable, so a run continues without them up to this count. */
+const commandsMin = 100;
 /** Client indexes select random streams, so they must differ from those of other workloads. */
 const firstClientIndex = 900;
 
@@ -54,6 +56,9 @@ export class MachineRun {
     });
     this.#world = new World(this.#options, scenario.trace, {
       createClients: (servers, env) => this.#createClients(servers, env),
+      hasDoneEnough: () =>
+        this.#checker.latest?.version === machine.version &&
+        this.#checker.history.length >= commandsMin,
       applied: (...event) => this.#checker.applied(...event),
     });
   }

@@ -95,7 +95,7 @@ function findVacuity(
   { history, state }: Pick<RunFailure, 'history' | 'state'>,
 ): string | undefined {
   if (state?.version !== version) {
-    return `version ${version} never became active in any run; check what migrate returns`;
+    return `version ${version} never became active; try more runs, and check what migrate returns`;
   }
   return history.some(({ error }) => error === undefined)
     ? undefined
