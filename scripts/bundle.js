@@ -4,6 +4,7 @@
  */
 import { readdirSync, rmSync } from 'node:fs';
 import { build } from 'esbuild';
+import './bundle-grpc.js';
 
 const folder = 'dist';
 const threads = [

@@ -1,15 +1,16 @@
 /**
- * `gossip-raft/client`: the gRPC client of a cluster.
+ * `gossip-raft/client`: keys, locks, elections, the journal and your own state machines.
  *
  * ```js
- * import { connect, TextKeys } from 'gossip-raft/client';
+ * import { createClient } from 'gossip-raft/client';
  *
- * const client = connect({ config: 'cluster-configuration.json' });
- * const keys = new TextKeys(client, { timeoutMs: 5000 });
- * await keys.set('greeting', 'hello');
- * console.log(await keys.get('greeting'));
- * client.close();
+ * const client = createClient({ endpoints: ['http://127.0.0.1:8000'] });
+ * await client.kv.put('greeting', 'hello');
+ * console.log((await client.kv.get('greeting')).value);
+ * await client.close();
  * ```
+ *
+ * `connect()` returns the gRPC client, which is loaded on first use.
  */
 
 export type {

@@ -3,14 +3,30 @@
  * both Node.js and bundlers follow.
  */
 
-module.exports = function requireGrpc(): unknown {
+module.exports = function requireGrpc(sharedModules: object): unknown {
   // grpc-js is CommonJS and requires built-in modules while it loads. In an ES module bundle,
   // esbuild passes those calls to a global `require`, and throws if there is none.
   const lendsRequire = !Reflect.has(globalThis, 'require');
   if (lendsRequire) Reflect.set(globalThis, 'require', process.getBuiltinModule);
   try {
     return require('./grpc.js');
+  } catch (error) {
+    return requireCommonJsBuild(sharedModules, error);
   } finally {
     if (lendsRequire) Reflect.deleteProperty(globalThis, 'require');
   }
 };
+
+/**
+ * `require()` cannot load ES modules in Jest or before Node.js 22.12, except in 20.19 and later. In
+ * Node.js 20 and 22 it also fails while an `import()` of the same module, such as zod, is pending.
+ */
+function requireCommonJsBuild(sharedModules: object, firstError: unknown): unknown {
+  // A variable, so that bundlers leave this second copy out. scripts/bundle.js writes the file.
+  const name = 'grpc-commonjs.cjs';
+  try {
+    return require(require('node:path').join(__dirname, name))(sharedModules);
+  } catch (error) {
+    throw new AggregateError([firstError, error], `cannot load the gRPC client: ${firstError}`);
+  }
+}

@@ -1,6 +1,10 @@
 import { execFile } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
 import test from 'ava';
+import * as sdk from '../../src/sdk/client.ts';
+import * as jobs from '../../src/sdk/jobs/index.ts';
+import { captureAll } from '../docs/pages.ts';
 
 const run = promisify(execFile);
 
@@ -17,9 +21,10 @@ async function listLoadedFiles(program: string, ...flags: readonly string[]): Pr
   return stdout.split('\n').flatMap(url => /(?:node_modules|dist\/src)\/.*/.exec(url) ?? []);
 }
 
-const listPackages = (files: readonly string[]): string[] => [
-  ...new Set(files.flatMap(file => /^node_modules\/((?:@.+?\/)?.+?)\//.exec(file)?.[1] ?? [])),
-];
+const listPackages = (files: readonly string[]): string[] =>
+  [
+    ...new Set(files.flatMap(file => /^node_modules\/((?:@.+?\/)?.+?)\//.exec(file)?.[1] ?? [])),
+  ].sort((a, b) => a.localeCompare(b));
 
 /** The program talks to a stub of the gateway, which rejects every request. */
 const withGateway = (program: string): string => `
@@ -30,6 +35,7 @@ const withGateway = (program: string): string => `
   ${program}
   gateway.close().closeAllConnections();`;
 
+const lightPackages = ['eventsource-parser', 'p-limit', 'yocto-queue'];
 const serverModules =
   /^dist\/src\/(client|transport|config|consensus|host|server|storage|gateway|orchestrator)\//;
 
@@ -42,7 +48,7 @@ test('gossip-raft/client over HTTP loads no gRPC, schema library, state machine 
       await client.close();`),
   );
   t.true(files.includes('dist/src/sdk/client.js'));
-  t.deepEqual(listPackages(files), ['eventsource-parser']);
+  t.deepEqual(listPackages(files), lightPackages);
   t.deepEqual(
     files.filter(file => serverModules.test(file) || file.startsWith('dist/src/machines/')),
     [],
@@ -55,10 +61,7 @@ test('gossip-raft/jobs over HTTP loads no gRPC or server code', async t => {
       const { Queue } = await import('gossip-raft/jobs');
       await assert.rejects(new Queue(url, 'mail').add('welcome', {}));`),
   );
-  t.deepEqual(
-    listPackages(files).sort((a, b) => a.localeCompare(b)),
-    ['eventsource-parser', 'zod'],
-  );
+  t.deepEqual(listPackages(files), [...lightPackages, 'zod']);
   t.deepEqual(
     files.filter(file => serverModules.test(file) || file.endsWith('runtime/registry.js')),
     [],
@@ -71,7 +74,7 @@ const usesGrpc = `
   const client = jobs.connect();
   assert.ok(client instanceof sdk.ClusterClient);
   assert.ok(!({} instanceof sdk.ClusterClient));
-  assert.equal(sdk.ClusterClient.name, 'ClusterClient');
+  assert.equal(sdk.ClusterClient.prototype, Object.getPrototypeOf(client));
 
   class Settings extends sdk.TextKeys {}
   const settings = new Settings(client, { timeoutMs: 1 });
@@ -88,7 +91,28 @@ test('connect() loads gRPC synchronously, and classes keep their identity across
   t.true(listPackages(await listLoadedFiles(usesGrpc)).includes('@grpc/grpc-js'));
 });
 
-test('connect() works where require() cannot load ES modules', async t => {
+test('connect() uses the CommonJS build where require() cannot load ES modules', async t => {
   const files = await listLoadedFiles(usesGrpc, '--no-experimental-require-module');
-  t.true(files.includes('dist/src/sdk/eager/preload.js'));
+  t.true(files.includes('dist/src/sdk/grpc-commonjs.cjs'));
+});
+
+test('the CommonJS build contains no copy of an exported error class', t => {
+  const build = readFileSync('dist/src/sdk/grpc-commonjs.cjs', 'utf8');
+  const classes = captureAll(build, /^var (\w+?)\d* = class\b.* extends /gm);
+  t.true(classes.includes('MalformedBytes'));
+  const exported = [...Object.keys(sdk), ...Object.keys(jobs)];
+  t.deepEqual(
+    classes.filter(name => exported.includes(name)),
+    [],
+  );
+});
+
+test('connect() works while an import() of the modules that it needs is pending', async t => {
+  const program = `
+    import { connect } from 'gossip-raft/client';
+    const pending = import('gossip-raft');
+    await new Promise(resolve => setTimeout(resolve, 30));
+    connect().close();
+    assert.equal(typeof (await pending).runServer, 'function');`;
+  await t.notThrowsAsync(listLoadedFiles(program));
 });

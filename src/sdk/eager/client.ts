@@ -1,3 +1,0 @@
-import './preload.ts';
-
-export * from '../client.ts';
