@@ -6,6 +6,7 @@ import { checkTtl, defaultTtlMs, type LeaseKeeper, requestLease } from './lease-
 import { createHolderId, followHolders } from './lock-holders.ts';
 import type { Session } from './session.ts';
 import { AbortScope } from './signals.ts';
+import type { StreamCall } from './subscription.ts';
 
 export type AcquireOptions = {
   /**
@@ -74,7 +75,8 @@ async function joinQueue(
   );
   const scope = new AbortScope(waiting, keeper.signal);
   try {
-    const token = body.token ?? (await waitForToken(session, name, holder, scope.signal));
+    const call = { signal: scope.signal, timeoutMs };
+    const token = body.token ?? (await waitForToken(session, name, holder, call));
     await keeper.guard({ signal, timeoutMs });
     return { token, keeper };
   } catch (error) {
@@ -91,10 +93,10 @@ async function waitForToken(
   session: Session,
   name: string,
   holder: string,
-  signal: AbortSignal,
+  call: StreamCall,
 ): Promise<number> {
-  // A waiter outlasts an outage, so there is no limit for connecting either.
-  const holders = followHolders(session, name, { signal, timeoutMs: Number.POSITIVE_INFINITY });
-  for await (const current of holders) if (current?.holder === holder) return current.token;
-  throw signal.reason;
+  for await (const current of followHolders(session, name, call)) {
+    if (current?.holder === holder) return current.token;
+  }
+  throw call.signal.reason;
 }

@@ -110,7 +110,7 @@ export class Session {
 
   /**
    * Yields the items of a stream, and reopens it until `signal` aborts or an error is permanent.
-   * `timeoutMs` limits only the attempts to connect for the first time.
+   * `timeoutMs` limits the attempts to connect for the first time, or despite a stream limit.
    */
   async *follow<Item>(
     { signal, timeoutMs = this.timeoutMs }: RequestOptions & { readonly signal: AbortSignal },
@@ -128,6 +128,9 @@ export class Session {
       } catch (error) {
         signal.throwIfAborted();
         if (!this.#canReopen(error) || performance.now() > deadlineMs) throw error;
+        // Unlike an outage, a stream limit may never end. A waiter could then hold a lock unawares.
+        if (error.code === 'overloaded')
+          deadlineMs = Math.min(deadlineMs, performance.now() + timeoutMs);
         this.#onRetry(error);
       }
       await sleep(backoffMs(failures, this.#transport), signal);

@@ -1,5 +1,6 @@
 import type { ServerResponse } from 'node:http';
 import test from 'ava';
+import { formatEvent } from '../../../src/api/watch-events.ts';
 import { until } from '../../fixtures/until.ts';
 import {
   failWith,
@@ -60,4 +61,19 @@ test('at most 128 requests are in flight, and the others wait within their deadl
       t.deepEqual(await Promise.all(writes), new Array(140).fill(1));
     },
   );
+});
+
+test('a waiter that the stream limit keeps from watching its lock gives up its lease', async t => {
+  let streams = 0;
+  const gateway: MockGateway = ({ url }, response) => {
+    if (!url.endsWith('/watch')) return respondWithResult(response, { lease: 7 });
+    streams += 1;
+    if (streams > 1) return respond(response, { code: 'tooManyConnections' }, 503);
+    respond(response, formatEvent('held', 1, { holder: 'other', token: 1, revision: 1 }));
+  };
+  await withMockGateways([gateway], async ({ client, requests }) => {
+    const options = { ttlMs: 600_000, waitMs: 600_000, timeoutMs: 1500 };
+    await t.throwsAsync(client.locks.acquire('a', options), { code: 'overloaded' });
+    await until('the revocation', () => requests.some(({ body }) => body.includes('"leases":[7]')));
+  });
 });
