@@ -9,6 +9,7 @@ import {
   type Workload,
 } from './core/options.ts';
 import { mix, Random } from './core/random.ts';
+import { sampleMachine } from './models/sample-machine.ts';
 
 /** Returns whether the seed is tuned to expose stale lease reads from a deposed leader. */
 export const targetsLeaderLeases = (seed: number): boolean =>
@@ -31,9 +32,10 @@ export function optionsForSeed(seed: number): SimulationOptions {
   const withDiskFaults = withDiskRollback(
     withForeignCluster(withLogLoss({ ...chosenOptions, timings })),
   );
-  return withServices(
+  const withWorkloads = withServices(
     withJobs(withStore(withUpgrades(withSmallIdempotencyTable(withLostSnapshots(withDiskFaults))))),
   );
+  return withSampleMachine(withWorkloads);
 }
 
 /**
@@ -129,6 +131,14 @@ function withDiskRollback(options: SimulationOptions): SimulationOptions {
   const isChosen = new Random(mix(options.seed, 75)).chance(0.12);
   if (isIncompatible || kinds.includes('wipe') || !isChosen) return options;
   return { ...options, faultKinds: [...kinds, 'olderDisk'] };
+}
+
+/** Sometimes loads a custom state machine. A rolling upgrade then also migrates it. */
+function withSampleMachine(options: SimulationOptions): SimulationOptions {
+  // The salt 1340 was picked so that the seeds used in regression tests do not get this workload.
+  const random = new Random(mix(options.seed, 1340));
+  const isChosen = random.chance(options.upgradesAtMs.length > 0 ? 0.2 : 0.04);
+  return isChosen ? { ...options, machines: [sampleMachine] } : options;
 }
 
 /** Sometimes schedules a rolling upgrade. */

@@ -7,6 +7,7 @@ import { sessionsMemoryBytes } from '../../src/machines/runtime/sessions.ts';
 import { putKey } from '../fixtures/commands.ts';
 import { ServicesHarness } from '../fixtures/services-harness.ts';
 import { addJob, claimJobs, createBatch, stateFillers } from '../fixtures/state-fillers.ts';
+import { activate, call, define } from './custom/machine-log.ts';
 
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
@@ -20,6 +21,19 @@ const estimate = ({ state, keys }: ServicesHarness): number =>
   machinesBytes(state.states) + keys.history.bytes + sessionsMemoryBytes(state.sessions);
 
 type Grow = (log: ServicesHarness, step: number) => unknown;
+
+/** Fills a custom state machine with the values that `create` returns. */
+const fillMachine =
+  (create: (step: number) => unknown): Grow =>
+  (log, step) => {
+    if (step === 0) {
+      const add = (state: Record<string, unknown>, n: number) =>
+        Reflect.set(state, `key ${n}`, create(n));
+      log.state.definitions = [define({ commands: { add } })];
+      log.tick([activate(1)]);
+    }
+    log.do(call('add', step));
+  };
 
 const workloads: Readonly<Record<string, Grow>> = {
   ...Object.fromEntries<Grow>(
@@ -40,6 +54,8 @@ const workloads: Readonly<Record<string, Grow>> = {
     log.renewNodes(['n0', 'n1', 'n2']);
     log.deploy(1000, `d${step}`);
   },
+  'numbers of a custom state machine': fillMachine(step => step + 0.5),
+  'records of a custom state machine': fillMachine(step => ({ step, tags: [`tag ${step}`] })),
   'abandoned client sessions': log => {
     log.open();
     log.do(...Array.from({ length: 10 }, () => putKey('key', 'value')));

@@ -91,6 +91,11 @@ export class RequestProblem extends Error {
     this.hint = hint;
     this.more = more;
   }
+
+  /** For `machineFailed`: the `code` of the error that the state machine threw, if it had one. */
+  get reason(): string | undefined {
+    return this.more['reason'];
+  }
 }
 
 /** The body of an error response (RFC 9457), extended with `code`, `outcome` and `hint`. */

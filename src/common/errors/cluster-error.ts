@@ -43,7 +43,7 @@ export const clusterErrors = {
     status: 503,
     outcome: 'rejected',
     title: 'Feature not supported by all servers',
-    hint: 'Upgrade the listed servers; GET /v1/cluster shows the version of each.',
+    hint: 'Upgrade the listed servers, or start them with the named state machine.',
   },
   serverUnreachable: {
     status: 503,

@@ -1,10 +1,13 @@
 import { z } from 'zod';
-import { abortProblem } from '../../api/abort-problem.ts';
-import { integerParam } from '../../api/core/fields.ts';
 import { parseJsonBody } from '../../api/core/parse-json.ts';
 import { machineName, toInputText, toResultField } from '../../api/custom/call-fields.ts';
+import {
+  minVersionParam,
+  queryNamesSchema,
+  queryParametersSchema,
+  runMachineQuery,
+} from '../../api/custom/run-query.ts';
 import { anyJson } from '../../api/jobs/job-fields.ts';
-import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
 import { customLimits } from '../../machines/custom/limits.ts';
 import { checkCsrf, requireJson } from '../http/guards/origin-check.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
@@ -12,8 +15,6 @@ import { type BodyReader, formatCurlFlags } from '../http/request/bodies.ts';
 import { readBody } from '../http/request/read-body.ts';
 import { type Route, route } from '../http/route.ts';
 import { runOperation } from '../http/transact.ts';
-
-const minVersion = integerParam({ min: 1, max: Number.MAX_SAFE_INTEGER }).optional();
 
 /** Reads any JSON value as text. An empty body means that the call has no input. */
 const inputBody: BodyReader<string | undefined> = {
@@ -34,7 +35,7 @@ const runCommand = route({
   path: '/v1/machines/:machine/commands/:command',
   permission: 'machines:write',
   params: z.strictObject({ machine: machineName, command: machineName }),
-  query: z.strictObject({ minVersion }),
+  query: z.strictObject({ minVersion: minVersionParam }),
   body: inputBody,
   isWrite: true,
   retryHint: 'Query the state before retrying, or the command may run twice.',
@@ -51,16 +52,13 @@ const queryRoute = (method: 'get' | 'post'): Route =>
     method,
     path: '/v1/machines/:machine/queries/:query',
     permission: 'machines:read',
-    params: z.strictObject({ machine: machineName, query: machineName }),
-    query: z.strictObject({ ...readOptionFields, minVersion }).superRefine(checkReadOptions),
+    params: queryNamesSchema,
+    query: queryParametersSchema,
     ...(method === 'post' && { body: inputBody }),
     async handle(ctx, { client }, { params, query, body: input, deadlineMs }) {
-      const { minVersion, ...readOptions } = query;
-      const read = { ...params, input, minVersion };
-      const { answer, view } = await client.query('custom.read', read, readOptions, deadlineMs);
+      const { body, view } = await runMachineQuery(client, { ...params, input }, query, deadlineMs);
       setReadHeaders(ctx, view);
-      if (answer.failure !== undefined) throw abortProblem(answer.failure);
-      ctx.body = { ...toResultField(answer.result), index: view.appliedIndex };
+      ctx.body = body;
     },
   });
 

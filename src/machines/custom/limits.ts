@@ -9,7 +9,7 @@ export const customLimits = {
   versions: 8,
   nameLength: 64,
   /** Estimated memory of one machine's state. */
-  stateBytes: 64 * 1024 * 1024,
+  stateBytes: 256 * 1024 * 1024,
   /** Nesting levels of a state or result. */
   depth: 100,
   /** The JSON input of a command or query. */

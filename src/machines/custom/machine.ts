@@ -6,6 +6,7 @@ import { Aborted, type Draft, reasonMaxBytes } from '../contract/draft.ts';
 import { derived, machine, noLeases, noTimers, operation, query } from '../contract/machine.ts';
 import { sumBytes } from '../contract/memory-estimate.ts';
 import { needs } from '../contract/permission.ts';
+import { hashValue } from './hash-value.ts';
 import { customLevel, customLimits } from './limits.ts';
 import { createState, runCommand, runQuery } from './run.ts';
 import { recordsSection } from './snapshot.ts';
@@ -21,7 +22,6 @@ import {
   weighRecord,
   withRecord,
 } from './state.ts';
-import { hashValue } from './stored-value.ts';
 
 const name = text({ min: 1, max: customLimits.nameLength });
 const version = count({ min: 1 });

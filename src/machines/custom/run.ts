@@ -4,6 +4,7 @@ import type {
   MachineQueryContext,
 } from '../contract/definition.ts';
 import { Aborted } from '../contract/draft.ts';
+import { hashValue } from './hash-value.ts';
 import { customLimits } from './limits.ts';
 import { InvalidData, ignoreRejection, storeValue } from './store-value.ts';
 import {
@@ -35,7 +36,7 @@ export function runCommand(
     const returned = command(draft as never, parseInput(input), context);
     const result = storeResult(returned);
     const changed = storeState(draft);
-    if (changed === state && wasEnumerated(draft) && isModifiedCopy(result, state)) {
+    if (wasEnumerated(draft) && isModifiedCopy(result, state) && isEqual(changed, state)) {
       throw new InvalidData(
         'the command returned a new state; assign to its state argument instead, because the ' +
           'return value is only sent to the caller',
@@ -120,12 +121,14 @@ function isModifiedCopy(result: StoredValue | undefined, state: MachineState): b
   if (!isContainer(result) || !result.properties || !state.properties) return false;
   const before = state.properties;
   if (result.properties.size !== before.size) return false;
-  const after = listProperties(result);
-  return (
-    after.every(({ key }) => before.has(key)) &&
-    after.some(({ key, value }) => before.get(key)?.value !== value)
-  );
+  return listProperties(result).every(({ key }) => before.has(key)) && !isEqual(result, state);
 }
+
+/**
+ * Compares content and not identity: parts of the state that share memory on one replica are
+ * separate copies on a replica that loaded a snapshot.
+ */
+const isEqual = (a: StoredValue, b: StoredValue): boolean => hashValue(a) === hashValue(b);
 
 /** Runs user code, and turns anything that it throws into `machineFailed CODE MESSAGE`. */
 export function guard<Result>(run: () => Result): Result {

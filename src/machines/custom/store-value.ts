@@ -20,11 +20,8 @@ export type StoreChild = (key: string | number, value: unknown) => StoredValue;
 export const storable = Symbol('storable');
 export type Storable = { store(storeChild: StoreChild): StoredValue };
 
-/**
- * The number of values that one conversion may visit. It exceeds what fits into a state, and ends
- * the traversal of data whose shared references expand exponentially.
- */
-const visitsMax = customLimits.stateBytes / 8;
+/** Lower bounds of the memory that a converted value adds to the state. */
+const minBytes = { scalar: 8, array: 120, object: 400 } as const;
 const shownPathMaxLength = 8;
 
 /**
@@ -34,15 +31,20 @@ const shownPathMaxLength = 8;
  */
 export function storeValue(data: unknown, name: string): StoredValue {
   const path: (string | number)[] = [];
-  let visits = 0;
+  // Bounds the work on data whose shared references expand exponentially.
+  let visitedBytes = 0;
   const tooDeep = (): InvalidData =>
     new InvalidData(`${name} is circular or has more than ${customLimits.depth} nested levels`);
   const storeChild: StoreChild = (key, value) => {
-    visits += 1;
-    if (visits > visitsMax) throw new InvalidData(`${name} has more than ${visitsMax} values`);
     if (path.push(key) > customLimits.depth) throw tooDeep();
     const stored = store(value);
     path.pop();
+    visitedBytes += getMinBytes(stored);
+    if (visitedBytes > customLimits.stateBytes) {
+      throw new InvalidData(
+        `${name} would use more than ${customLimits.stateBytes} bytes of memory`,
+      );
+    }
     return stored;
   };
   const store = (value: unknown): StoredValue => {
@@ -54,6 +56,11 @@ export function storeValue(data: unknown, name: string): StoredValue {
   const root = store(data);
   if (isDeeperThan(root, customLimits.depth)) throw tooDeep();
   return root;
+}
+
+function getMinBytes(value: StoredValue): number {
+  if (!isContainer(value)) return minBytes.scalar;
+  return value.properties ? minBytes.object : minBytes.array;
 }
 
 /** Returns undefined if the value is not JSON data. */

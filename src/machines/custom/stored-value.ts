@@ -1,5 +1,3 @@
-import { murmur3 } from '../../common/codec/murmur3.ts';
-import { TreeWeigher } from '../../common/collections/btree-weight.ts';
 import { PersistentMap } from '../../common/collections/persistent-map.ts';
 import { stringBytes } from '../contract/memory-estimate.ts';
 
@@ -44,11 +42,11 @@ export class StoredContainer {
   }
 }
 
-const objectBytes = 280;
+const objectBytes = 440;
 const arrayBytes = 120;
 const propertyBytes = 64;
 const itemBytes = 8;
-const numberBytes = 8;
+const numberBytes = 16;
 const noItems: readonly StoredValue[] = [];
 
 export const isContainer = (value: unknown): value is StoredObject | StoredArray =>
@@ -65,11 +63,26 @@ const weighProperty = (property: Property | undefined): number =>
 
 const getHeight = (value: StoredValue): number => (isContainer(value) ? value.height : 0);
 
-export function createArray(items: readonly StoredValue[]): StoredArray {
-  let bytes = arrayBytes + itemBytes * items.length;
-  let height = 1;
-  for (const item of items) {
-    bytes += estimateBytes(item);
+const emptyArray = new StoredContainer({
+  properties: undefined,
+  items: noItems,
+  nextOrder: 0,
+  bytes: arrayBytes,
+  height: 1,
+}) as StoredArray;
+
+export const createArray = (items: readonly StoredValue[]): StoredArray =>
+  updateArray(emptyArray, items);
+
+/** Creates an array of `items`, and weighs only those that differ from the items of `base`. */
+export function updateArray(base: StoredArray, items: readonly StoredValue[]): StoredArray {
+  let { bytes, height } = base;
+  bytes += itemBytes * (items.length - base.items.length);
+  for (let index = Math.max(items.length, base.items.length) - 1; index >= 0; index -= 1) {
+    const item = items[index] ?? null;
+    const old = base.items[index] ?? null;
+    if (item === old) continue;
+    bytes += estimateBytes(item) - estimateBytes(old);
     height = Math.max(height, getHeight(item) + 1);
   }
   const fields = { properties: undefined, items, nextOrder: 0, bytes, height };
@@ -108,7 +121,7 @@ export function updateObject(
 
 /** Lists an object's properties, sorted by key. */
 export const listProperties = ({ properties }: StoredObject): Property[] =>
-  Array.from(properties.entries(), ([, property]) => property);
+  Array.from(properties.entries(), entry => entry[1]);
 
 /**
  * Whether the value has more than `depthMax` levels. The result is exact, because `height` differs
@@ -120,30 +133,6 @@ export function isDeeperThan(value: StoredValue, depthMax: number): boolean {
   const children = value.properties ? listProperties(value).map(({ value }) => value) : value.items;
   return children.some(child => isDeeperThan(child, depthMax - 1));
 }
-
-/** Returns a 32-bit hash of the content. Parts that were hashed before are not visited again. */
-export function hashValue(value: StoredValue): number {
-  if (!isContainer(value)) return murmur3(`${typeof value} ${value}`)[0];
-  value.hash ??= murmur3(
-    value.properties ? `{${sumPropertyHashes(value)}` : `[${foldItemHashes(value)}`,
-  )[0];
-  return value.hash;
-}
-
-const hashProperty = ({ key, value }: Property): number => murmur3(`${hashValue(value)} ${key}`)[0];
-
-const propertyHasher = new TreeWeigher(hashProperty);
-/** For smaller objects, caching the sum per tree node costs more than it saves. */
-const cachedSumMinSize = 64;
-
-/** A sum does not depend on the shape of the tree. It is exact for any state within the limit. */
-const sumPropertyHashes = (object: StoredObject): number =>
-  object.properties.size >= cachedSumMinSize
-    ? object.properties.weigh(propertyHasher)
-    : listProperties(object).reduce((sum, property) => sum + hashProperty(property), 0);
-
-const foldItemHashes = ({ items }: StoredArray): number =>
-  items.reduce<number>((hash, item) => (Math.imul(hash, 0x01000193) + hashValue(item)) | 0, 1);
 
 /** Serializes a value. Returns undefined if the JSON would have more than `maxBytes`. */
 export function stringifyValue(root: StoredValue, maxBytes: number): string | undefined {

@@ -1,12 +1,12 @@
 import { type Storable, type StoreChild, storable } from './store-value.ts';
 import {
-  createArray,
   isContainer,
   listProperties,
   type Property,
   type StoredArray,
   type StoredObject,
   type StoredValue,
+  updateArray,
   updateObject,
 } from './stored-value.ts';
 
@@ -129,6 +129,8 @@ class ObjectDraft implements ProxyHandler<object>, Storable {
   }
 }
 
+/** A gap must be filled before the command ends. Copying a huge one would stall the server. */
+const gapMaxLength = 65_536;
 const indexEnd = 2 ** 32 - 1;
 const isIndex = (key: string): boolean => /^(?:0|[1-9]\d*)$/.test(key) && Number(key) < indexEnd;
 
@@ -158,10 +160,12 @@ class ArrayDraft implements ProxyHandler<unknown[]>, Storable {
   }
 
   set(items: unknown[], key: string | symbol, value: unknown): boolean {
-    if (key === 'length' || (typeof key === 'string' && isIndex(key))) {
-      return Reflect.set(items, key, value);
+    if (key !== 'length' && (typeof key !== 'string' || !isIndex(key))) {
+      throw new TypeError(`an array in the state cannot have the property "${String(key)}"`);
     }
-    throw new TypeError(`an array in the state cannot have the property "${String(key)}"`);
+    const position = Number(key === 'length' ? value : key);
+    if (position <= items.length + gapMaxLength) return Reflect.set(items, key, value);
+    throw new RangeError(`position ${position} is beyond the end of an array of ${items.length}`);
   }
 
   getOwnPropertyDescriptor(items: unknown[], key: string | symbol): PropertyDescriptor | undefined {
@@ -172,14 +176,15 @@ class ArrayDraft implements ProxyHandler<unknown[]>, Storable {
 
   store(storeChild: StoreChild): StoredValue {
     const before = this.#base.items;
-    const after: StoredValue[] = [];
-    let isChanged = this.items.length !== before.length;
-    for (let index = 0; index < this.items.length; index += 1) {
-      const [item, old] = [this.items[index], before[index]];
-      const stored = old !== undefined && item === old ? old : storeChild(index, item);
-      isChanged ||= stored !== old;
-      after.push(stored);
+    const after = this.items.slice();
+    let isChanged = after.length !== before.length;
+    for (let index = 0; index < after.length; index += 1) {
+      const item = after[index];
+      // Zero is converted again, because `===` cannot tell it from -0.
+      if (item === before[index] && item !== undefined && item !== 0) continue;
+      if (!isContainer(item)) after[index] = storeChild(index, item);
+      isChanged ||= after[index] !== before[index];
     }
-    return isChanged ? createArray(after) : this.#base;
+    return isChanged ? updateArray(this.#base, after as StoredValue[]) : this.#base;
   }
 }

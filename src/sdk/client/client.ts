@@ -1,9 +1,11 @@
+import type { MachineDefinition } from '../../machines/contract/definition.ts';
 import { ClusterInfo } from './cluster-status.ts';
 import { Election } from './election.ts';
 import { Journal } from './journal.ts';
 import { KeyValueStore } from './key-value.ts';
 import { Leases } from './leases.ts';
 import { type HeldLock, type LockOptions, Locks, runWithLock } from './locks.ts';
+import { createMachineClient, type MachineClient } from './machine.ts';
 import type { TxnOperation } from './operations.ts';
 import { Services } from './services.ts';
 import type { Session } from './session.ts';
@@ -65,6 +67,14 @@ export class Client {
     options: LockOptions = {},
   ): Promise<Awaited<Result>> {
     return runWithLock(this.#session, name, run, options);
+  }
+
+  /**
+   * Returns the commands and queries of a custom state machine, typed from its definition. Calls are
+   * refused while the servers run an older version.
+   */
+  machine<Definition extends MachineDefinition>(definition: Definition): MachineClient<Definition> {
+    return createMachineClient(this.#session, definition);
   }
 
   /** Returns the election with this name, in which processes can campaign or which they observe. */

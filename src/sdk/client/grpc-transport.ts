@@ -5,6 +5,12 @@ import { abortProblem } from '../../api/abort-problem.ts';
 import { toStatusBody } from '../../api/cluster/status-body.ts';
 import { expectResult, type ResultFor } from '../../api/core/operation-result.ts';
 import { type ValidationErrorFormat, validateInput } from '../../api/core/validate.ts';
+import { toInputText } from '../../api/custom/call-fields.ts';
+import {
+  queryNamesSchema,
+  queryParametersSchema,
+  runMachineQuery,
+} from '../../api/custom/run-query.ts';
 import { listSchema, readKeyPage } from '../../api/kv/key-page.ts';
 import { keyField, lockName } from '../../api/kv/key-parameters.ts';
 import { rangeFields, toKeyBounds } from '../../api/kv/key-range.ts';
@@ -53,6 +59,7 @@ import {
   type KeyPageBody,
   type LeaseBody,
   type LockEvent,
+  type MachineQuery,
   type QueryParameters,
   type StatusBody,
   type TransactionResponseBody,
@@ -114,6 +121,16 @@ export class GrpcTransport implements Transport {
   async getLock(name: string, attempt: Attempt): Promise<HolderBody | undefined> {
     const lock = parse(lockName, name);
     return (await this.#query('keys.lock', { lock, limit: 1 }, attempt)).found;
+  }
+
+  async queryMachine(
+    { input: json, parameters, ...names }: MachineQuery,
+    { timeoutMs }: Attempt,
+  ): Promise<{ readonly result?: unknown }> {
+    const input = toInputText(json === undefined ? json : Buffer.from(json), 'the input');
+    const call = { ...parse(queryNamesSchema, names), input };
+    const options = parse(queryParametersSchema, formatParameters(parameters));
+    return (await runMachineQuery(this.#cluster, call, options, timeoutMs)).body;
   }
 
   async getStatus({ timeoutMs }: Attempt): Promise<StatusBody> {

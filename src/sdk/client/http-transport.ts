@@ -38,6 +38,11 @@ export function createHttpTransport(pool: GatewayPool): Transport {
       const lock = await get<HolderBody & { readonly held: boolean }>(path, 'held', attempt);
       return lock.held ? lock : undefined;
     },
+    queryMachine({ machine, query, input: body = '', parameters }, attempt) {
+      const route = `/v1/machines/${encodeURIComponent(machine)}/queries/${encodeURIComponent(query)}`;
+      const path = withQuery(route, parameters);
+      return pool.request({ method: 'POST', path, body, expects: 'index' }, attempt);
+    },
     getStatus: attempt => get('/v1/cluster', 'health', attempt),
     deploy({ document: body, name }, attempt) {
       const path = withQuery('/v1/deployments', { name });

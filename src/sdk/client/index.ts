@@ -15,7 +15,8 @@ export type { KeyChange, KeyWatchOptions } from './key-watch.ts';
 export type { Lease, LeaseOptions, LeaseStatus, Leases } from './leases.ts';
 export type { LockHolder } from './lock-holders.ts';
 export type { AcquiredLock, HeldLock, LockOptions, Locks } from './locks.ts';
-export type { AppendResult, PutResult, TxnOperation } from './operations.ts';
+export type { MachineClient, MachineQueryOptions } from './machine.ts';
+export type { AppendResult, MachineOperation, PutResult, TxnOperation } from './operations.ts';
 export type {
   Deployment,
   DeployOptions,

@@ -72,6 +72,11 @@ type OperationTypes = {
     result: { readonly id: string; readonly state: JobState; readonly duplicate?: true }[];
   };
   completeJob: { input: { id: string; token: number; result?: unknown }; result: undefined };
+  /** Runs a command of a custom state machine. `client.machine` builds these with their types. */
+  call: {
+    input: { machine: string; command: string; input?: unknown; minVersion?: number | undefined };
+    result: unknown;
+  };
 };
 
 type OperationName = keyof OperationTypes;
@@ -82,10 +87,21 @@ export type TxnOperation = {
   [Name in OperationName]: { readonly op: Name } & Input<Name>;
 }[OperationName];
 
+declare const resultType: unique symbol;
+
+/** A command of a custom state machine, which carries the type of its result. */
+export type MachineOperation<Result> = Input<'call'> & {
+  readonly op: 'call';
+  readonly [resultType]?: Result;
+};
+
 /** The result of one operation. */
-export type TxnOperationResult<Operation> = Operation extends { op: infer Name }
-  ? OperationTypes[Name & OperationName]['result']
-  : never;
+export type TxnOperationResult<Operation> =
+  Operation extends MachineOperation<infer Result>
+    ? Result
+    : Operation extends { op: infer Name }
+      ? OperationTypes[Name & OperationName]['result']
+      : never;
 
 type OperationRule<Name extends OperationName> = {
   readonly check: Check;
@@ -173,6 +189,16 @@ export const operations: { readonly [Name in OperationName]: OperationRule<Name>
     check: fields({ id: nonEmptyText, token: integer(0), result: optional(json) }),
     encode: ({ id, token, result }) => ({ op: 'complete_job', job: id, token, result }),
     decode: () => undefined,
+  },
+  call: {
+    check: fields({
+      machine: nonEmptyText,
+      command: nonEmptyText,
+      input: optional(json),
+      minVersion: optional(integer(1)),
+    }),
+    encode: ({ minVersion, ...call }) => ({ ...call, op: 'call', min_version: minVersion }),
+    decode: ({ result }: { result?: unknown }) => result,
   },
 };
 

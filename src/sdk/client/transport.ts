@@ -32,6 +32,7 @@ export type Transport = {
   keepAlive(lease: number, attempt: Attempt): Promise<boolean>;
   getLease(lease: number, attempt: Attempt): Promise<LeaseBody | undefined>;
   getLock(name: string, attempt: Attempt): Promise<HolderBody | undefined>;
+  queryMachine(request: MachineQuery, attempt: Attempt): Promise<{ readonly result?: unknown }>;
   getStatus(attempt: Attempt): Promise<StatusBody>;
   deploy(request: DeployRequest, attempt: Attempt): Promise<DeployBody>;
   changeDeployment(name: string, change: DeploymentChange, attempt: Attempt): Promise<void>;
@@ -115,6 +116,14 @@ export type LeaseBody = { readonly ttl_ms: number; readonly remaining_ms: number
 export type HolderBody = { readonly holder: string; readonly token: number };
 /** A free lock has no holder and no token. */
 export type LockEvent = Partial<HolderBody> & { readonly revision: number };
+
+export type MachineQuery = {
+  readonly machine: string;
+  readonly query: string;
+  /** JSON text. */
+  readonly input: string | undefined;
+  readonly parameters: QueryParameters;
+};
 
 export type StatusBody = ReturnType<typeof toStatusBody>;
 

@@ -13,7 +13,13 @@ import {
 /** Converts a gateway's error response to the error that the gRPC backend would throw. */
 export function toError(status: number, text: string): Error {
   if (text === httpsRequiredMessage) return new ClusterError('refused', text.trim());
-  const { code = '', detail = '', hint = '', oldest_revision: oldest } = parseProblem(text) ?? {};
+  const {
+    code = '',
+    detail = '',
+    hint = '',
+    oldest_revision: oldest,
+    reason,
+  } = parseProblem(text) ?? {};
   if (Object.hasOwn(clusterErrors, code))
     return new ClusterError(code as ClusterErrorCode, detail, { oldest });
   // The gateway did not pass the request on, and a retry may succeed.
@@ -24,12 +30,16 @@ export function toError(status: number, text: string): Error {
     const message = detail || text.slice(0, 200);
     return new ClusterError('outcomeUnknown', `request failed with HTTP ${status}: ${message}`);
   }
-  if (code !== '') return new RequestProblem(code as RequestProblemCode, detail, hint);
+  const more = reason === undefined ? {} : { reason };
+  if (code !== '') return new RequestProblem(code as RequestProblemCode, detail, hint, more);
   const message = `the response does not come from a gateway: HTTP ${status} ${text.slice(0, 200)}`;
   return new ClusterError('notUnderstood', message);
 }
 
-type ProblemBody = Partial<Problem> & { readonly oldest_revision?: number };
+type ProblemBody = Partial<Problem> & {
+  readonly oldest_revision?: number;
+  readonly reason?: string;
+};
 
 function parseProblem(text: string): ProblemBody | undefined {
   try {

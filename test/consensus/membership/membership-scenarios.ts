@@ -123,6 +123,18 @@ export const membershipScenarios: readonly Scenario[] = [
       return !isEarly && isTooOld && isAdmitted(server);
     },
   },
+  {
+    title: 'a joining server waits until it has loaded the active custom state machines',
+    holds: () => {
+      const server = leaderAdding('n3');
+      stepAt(server, 1115, { type: 'machines', loaded: 'a@1', required: ['a@1'], note: '' });
+      const fresh = { role: 'fresh', configId: server.config?.id as never } as const;
+      receiveFacts(server, 1120, nextFact('n3', { ...fresh, machines: 'a@10 aa@1' }));
+      const isEarly = isAdmitted(server);
+      receiveFacts(server, 1130, nextFact('n3', { ...fresh, machines: 'a@2 a@1' }));
+      return !isEarly && isAdmitted(server);
+    },
+  },
 ];
 
 const isAdmitted = ({ config }: Replica): boolean =>

@@ -4,6 +4,7 @@ import { featureLevelCases } from '../../host/core/feature-level-cases.ts';
 import { leaseReadCases } from '../../host/core/lease-read-cases.ts';
 import { quotaManagerCases } from '../../host/core/quota-manager-cases.ts';
 import { upgradingCases } from '../../host/core/upgrading-cases.ts';
+import { managerCases } from '../../host/custom/manager-cases.ts';
 import { expiryCases } from '../../host/expiry-cases.ts';
 import { jobDispatcherCases } from '../../host/jobs/dispatcher-cases.ts';
 import { schedulerCases } from '../../host/jobs/scheduler-cases.ts';
@@ -15,6 +16,7 @@ import type { Checker } from '../checker.ts';
 /** Checkers for the host and the orchestrator agent. */
 export const checkers: readonly Checker[] = [
   { name: 'quota selection', modules: ['host'], run: () => findFailingCase(quotaManagerCases) },
+  { name: 'machine rollout', modules: ['host'], run: () => findFailingCase(managerCases) },
   { name: 'lease reads', modules: ['host'], run: () => findFailingCase(leaseReadCases) },
   {
     name: 'lease checkpoints',

@@ -2,6 +2,8 @@ import { findFailingCase } from '../../fixtures/cases.ts';
 import { administrationCases } from '../../machines/auth/administration-cases.ts';
 import { enforcementCases } from '../../machines/auth/enforcement-cases.ts';
 import { permissionCases } from '../../machines/auth/permission-cases.ts';
+import { customCases } from '../../machines/custom/custom-cases.ts';
+import { checkDrafts } from '../../machines/custom/draft-check.ts';
 import { jobsCases } from '../../machines/jobs/jobs-cases.ts';
 import { checkJobs } from '../../machines/jobs/jobs-check.ts';
 import { checkCompaction } from '../../machines/kv/compaction-check.ts';
@@ -43,6 +45,8 @@ export const checkers: readonly Checker[] = [
     run: () => findFailingCase(administrationCases),
   },
   { name: 'memory quota', focus: 'machines', run: () => findFailingCase(quotaCases) },
+  { name: 'custom machines', focus: 'machines', run: () => findFailingCase(customCases) },
+  { name: 'custom machine drafts', focus: 'machines', run: () => checkDrafts(10) },
   { name: 'log clock', focus: 'machines', run: () => checkLogTime(300) },
   { name: 'entries from newer versions', focus: 'machines', run: checkUnreadable },
   { name: 'idempotency table model', focus: 'machines', run: () => checkIdempotencyTable(40) },

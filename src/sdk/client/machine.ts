@@ -1,0 +1,105 @@
+import { RequestProblem } from '../../api/core/problem.ts';
+import type { MachineDefinition } from '../../machines/contract/definition.ts';
+import { type CallOptions, callFields } from './call-options.ts';
+import { expect, isRecord, json, milliseconds, object, oneOf, optional } from './checks.ts';
+import type { KeyReadOptions } from './key-pages.ts';
+import type { MachineOperation } from './operations.ts';
+import { encodeOperation } from './operations.ts';
+import type { Session } from './session.ts';
+import { checkFencedWriteOptions, type FencedWriteOptions, sendOperation } from './transaction.ts';
+
+export type MachineQueryOptions = CallOptions &
+  Pick<KeyReadOptions, 'consistency' | 'maxStalenessMs'>;
+
+/** The function's input parameter. It is optional if the function takes none or accepts undefined. */
+type Input<Run> = Run extends (state: never, ...rest: infer Rest) => unknown
+  ? Rest extends []
+    ? [input?: undefined]
+    : undefined extends Rest[0]
+      ? [input?: Rest[0]]
+      : [input: Rest[0]]
+  : never;
+type Result<Run> = Run extends (...parameters: never) => infer Returned ? Returned : never;
+type Remote<Functions, Options> = {
+  readonly [Name in keyof Functions]: (
+    ...parameters: [...Input<Functions[Name]>, options?: Options]
+  ) => Promise<Result<Functions[Name]>>;
+};
+
+/**
+ * Calls a custom state machine. If your code throws, the call rejects with a RequestProblem whose
+ * `code` is `machineFailed`, and the state is unchanged.
+ */
+export type MachineClient<Definition extends MachineDefinition> = {
+  /** Each takes the input and options, and runs the command exactly once. */
+  readonly commands: Remote<Definition['commands'], FencedWriteOptions>;
+  /** Each takes the input and options, and runs the query. */
+  readonly queries: Remote<Definition['queries'], MachineQueryOptions>;
+  /** Each returns a command as an operation for `client.transaction`, and sends nothing. */
+  readonly operations: {
+    readonly [Name in keyof Definition['commands']]: (
+      ...input: Input<Definition['commands'][Name]>
+    ) => MachineOperation<Result<Definition['commands'][Name]>>;
+  };
+};
+
+const checkDefinition = expect(
+  'the result of defineMachine',
+  value =>
+    isRecord(value) &&
+    typeof value['name'] === 'string' &&
+    Number.isSafeInteger(value['version']) &&
+    isRecord(value['commands']) &&
+    isRecord(value['queries']),
+);
+const checkInput = optional(json);
+const checkQueryOptions = object({
+  ...callFields,
+  consistency: optional(oneOf(['lease', 'quorum', 'bounded', 'local'])),
+  maxStalenessMs: optional(milliseconds(1)),
+});
+
+/** Implements `client.machine`. */
+export function createMachineClient<Definition extends MachineDefinition>(
+  session: Session,
+  definition: Definition,
+): MachineClient<Definition> {
+  checkDefinition(definition, 'machine: definition');
+  const { name: machine, version: minVersion } = definition;
+  const toOperation = (command: string, input: unknown): MachineOperation<unknown> => {
+    checkInput(input, `${machine}.${command}: input`);
+    return { op: 'call', machine, command, input, minVersion };
+  };
+  const runCommand = async (command: string, input: unknown, options: FencedWriteOptions = {}) => {
+    const operation = encodeOperation(toOperation(command, input));
+    checkFencedWriteOptions(options, `${machine}.${command}: options`);
+    return sendOperation(session, operation, options, getResult).catch(dropPosition);
+  };
+  const runQuery = async (query: string, input: unknown, options: MachineQueryOptions = {}) => {
+    checkInput(input, `${machine}.${query}: input`);
+    checkQueryOptions(options, `${machine}.${query}: options`);
+    const { consistency, maxStalenessMs } = options;
+    const parameters = { consistency, maxStalenessMs, minVersion };
+    const request = { machine, query, input: JSON.stringify(input), parameters };
+    return getResult(
+      await session.read(options, (transport, attempt) => transport.queryMachine(request, attempt)),
+    );
+  };
+  return {
+    commands: bindNames(definition.commands, runCommand),
+    queries: bindNames(definition.queries, runQuery),
+    operations: bindNames(definition.commands, toOperation),
+  } as MachineClient<Definition>;
+}
+
+const getResult = ({ result }: { readonly result?: unknown }): unknown => result;
+
+const bindNames = (functions: object, run: (name: string, ...rest: never[]) => unknown): object =>
+  Object.fromEntries(Object.keys(functions).map(name => [name, run.bind(undefined, name)]));
+
+/** A single command is sent as a transaction, but its error should be the one that it threw. */
+function dropPosition(error: unknown): never {
+  if (!(error instanceof RequestProblem)) throw error;
+  const message = error.message.replace(/^operation \d+ \(counted from 0\): /, '');
+  throw new RequestProblem(error.code, message, error.hint, error.more);
+}
