@@ -2,7 +2,7 @@
  * Bundles the CLI into a few files, which cuts its load time by a third. The package's library
  * entry points use the unbundled TypeScript output.
  */
-import { readdirSync, rmSync } from 'node:fs';
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { build } from 'esbuild';
 import './bundle-grpc.js';
 
@@ -48,3 +48,31 @@ const { metafile } = await build({
 for (const name of readdirSync(folder).filter(file => /\.js(?:\.map)?$/.test(file))) {
   if (metafile.outputs[`${folder}/${name}`] === undefined) rmSync(`${folder}/${name}`);
 }
+
+// A user's bundle does not contain the lease renewal thread's file, so the SDK carries a copy of
+// the thread as text. The copy reads no event streams, so it leaves out their parser.
+const withoutEventParser = {
+  name: 'without-event-parser',
+  setup(plugin) {
+    plugin.onResolve({ filter: /^eventsource-parser$/ }, ({ path }) => ({
+      path,
+      namespace: 'empty',
+    }));
+    plugin.onLoad({ filter: /./, namespace: 'empty' }, () => ({ contents: 'module.exports = {}' }));
+  },
+};
+const { outputFiles } = await build({
+  entryPoints: ['src/sdk/jobs/lease-renewer-embedded.ts'],
+  bundle: true,
+  minify: true,
+  write: false,
+  platform: 'node',
+  target: 'node20',
+  format: 'cjs',
+  plugins: [withoutEventParser],
+  logLevel: 'warning',
+});
+writeFileSync(
+  `${folder}/src/sdk/jobs/lease-renewer-source.js`,
+  `export const embeddedThreadSource = ${JSON.stringify(outputFiles[0].text)};\n`,
+);

@@ -61,6 +61,9 @@ class Comparison {
     if (before === 'void' || (after === 'unknown' && direction === 'input')) return [];
     const oldVariants = listVariants(this.#releasedGraph, before);
     const newVariants = listVariants(this.#current, after);
+    // Code that handles an unknown output also handles one whose type the caller chooses.
+    if (before === 'unknown' && direction === 'output' && newVariants.includes('generic'))
+      return [];
     const breaks = oldVariants.flatMap(old => this.#findVariant(old, newVariants, direction));
     if (direction !== 'output' || breaks.length > 0) return breaks;
     const expected = new Set(oldVariants.map(widen));

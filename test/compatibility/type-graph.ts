@@ -117,6 +117,9 @@ class GraphBuilder {
   #add(type: ts.Type): TypeReference {
     // A literal with spaces is a message, which may be reworded.
     if (type.isStringLiteral() && type.value.includes(' ')) return 'string';
+    // A program that omits a type argument gets its default.
+    const fallback = type.flags & ts.TypeFlags.TypeParameter ? type.getDefault() : undefined;
+    if (fallback !== undefined && fallback.flags & ts.TypeFlags.String) return 'string';
     if (type.flags & ts.TypeFlags.InstantiableNonPrimitive) return 'generic';
     if (!(type.flags & ts.TypeFlags.StructuredType)) return this.#checker.typeToString(type);
     const primitives = ts.TypeFlags.StringLike | ts.TypeFlags.NumberLike;

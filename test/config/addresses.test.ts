@@ -56,7 +56,7 @@ for (const { input, host, url } of hosts) {
     for (const address of [`${input}:${port}`, `http://${input}:${port}/`]) {
       t.deepEqual(parseNode(address), { host, port });
       t.like(parseXml(1, address).own, { host, port });
-      t.like(createBackend(address).address, { url });
+      t.like(createBackend('new Queue', address, {}).address, { urls: [url] });
       // Releases up to 0.3 cannot parse brackets in the stored form.
       const stored = `${host}:${port}`;
       t.is(writeMemberChange({ type: 'put', id: 'n0' as NodeId, address }).putAddress, stored);

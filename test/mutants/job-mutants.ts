@@ -280,6 +280,10 @@ export const jobMutants: readonly Mutant[] = [
     inFile('sdk/jobs/http-backend.ts', 'unknownOutcome ?? error', 'error'),
   ),
   sdkMutant(
+    'jobs SDK: a bulk retry is repeated after an unknown outcome',
+    inFile('sdk/jobs/http-backend.ts', "if (isBulk && outcome === 'unknown') return false;", ''),
+  ),
+  sdkMutant(
     'jobs SDK: leases are not renewed without the thread',
     inFile('sdk/jobs/lease-renewer-handle.ts', 'else this.#fallback.handle(command);', ''),
   ),

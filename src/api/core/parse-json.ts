@@ -1,4 +1,4 @@
-import { createScanner } from 'jsonc-parser';
+import { createScanner } from '#jsonc-parser';
 import { endOfString } from '../../common/codec/split-json-array.ts';
 import { jsonDepthMax } from '../../machines/runtime/input-rules.ts';
 import { RequestProblem } from './problem.ts';

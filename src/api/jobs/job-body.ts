@@ -3,7 +3,8 @@ import { readStoredJson } from '../../common/codec/stored-json.ts';
 import type { NewJob } from '../../machines/jobs/add.ts';
 import { type Attempt, getJobId } from '../../machines/jobs/job.ts';
 import { dateMaxMs } from '../../machines/runtime/input-rules.ts';
-import type { ClaimedJob, OperationResult, QueryResult } from '../../machines/runtime/registry.ts';
+import type { ClaimedJob, QueryResult } from '../../machines/runtime/registry.ts';
+import type { AddResult } from './add-operation.ts';
 import { toRetryPolicyBody } from './retry-policy.ts';
 
 /* Response bodies for jobs. Payloads, progress and results keep their original JSON bytes. */
@@ -106,14 +107,14 @@ export type ClaimedBody = ReturnType<typeof toClaimedJob> & {
   readonly progress?: unknown;
 };
 
-/** Returns the ID and state of each added job, in request order. */
-export const toAddedJobs = (
-  jobs: readonly Pick<NewJob, 'name'>[],
-  answer: Extract<OperationResult, { readonly op: 'jobs.add' }>,
-) =>
+/**
+ * Returns the ID and state of each added job, in request order. The state is `removed` for a
+ * throttled duplicate of a job that no longer exists.
+ */
+export const toAddedJobs = (jobs: readonly Pick<NewJob, 'name'>[], answer: AddResult) =>
   answer.jobs.map(({ number, state, isDuplicate }, index) => ({
     id: getJobId({ name: jobs[index]?.name, number }),
-    state,
+    state: state ?? ('removed' as const),
     ...(isDuplicate ? { duplicate: true } : {}),
   }));
 

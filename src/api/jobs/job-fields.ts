@@ -6,8 +6,8 @@ import {
   errorMaxBytes,
   nameMaxBytes,
 } from '../../machines/jobs/job.ts';
+import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
 import type { JobCursor } from '../../machines/jobs/queue-index.ts';
-import { jobsPerClaimMax } from '../../machines/jobs/worker-operations.ts';
 import {
   dateMaxMs,
   findNameProblem,

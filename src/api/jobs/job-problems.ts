@@ -30,3 +30,10 @@ export const wrongState = (state: JobState | undefined, action: AdminAction): Re
     `the job is ${state}; "${action}" requires one of these states: ${formatAllowedStates(action)}`,
     "Check the job's state with GET /v1/jobs/{id}.",
   );
+
+export const scheduleNotFound = (id: string): RequestProblem =>
+  new RequestProblem(
+    'scheduleNotFound',
+    `there is no schedule ${JSON.stringify(id)}`,
+    'List the schedules with GET /v1/schedules.',
+  );

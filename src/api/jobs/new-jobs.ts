@@ -1,12 +1,14 @@
 import { z } from 'zod';
 import { type ByteString, encodeUtf8 } from '../../common/codec/byte-string.ts';
-import { jobsPerAddMax, type NewJob } from '../../machines/jobs/add.ts';
+import { jobsPerAddMax } from '../../machines/jobs/add.ts';
 import { customIdMaxBytes, parentsMax, payloadMaxBytes } from '../../machines/jobs/job.ts';
 import { isReservedId } from '../../machines/runtime/input-rules.ts';
 import { formatJobIndex } from '../abort-problem.ts';
 import { RequestProblem } from '../core/problem.ts';
 import type { JsonSizeLimit } from '../core/raw-json.ts';
 import { validateInput } from '../core/validate.ts';
+import type { JobToAdd } from './add-operation.ts';
+import { deduplicationSchema, toDeduplication } from './deduplication.ts';
 import {
   anyJson,
   boundedName,
@@ -41,6 +43,7 @@ const newJobSchema = z
       .max(parentsMax, { error: `expected at most ${parentsMax} ids` })
       .optional(),
     ifDead: z.enum(['wait', 'cancel', 'run']).optional(),
+    deduplication: deduplicationSchema.optional(),
   })
   .refine(({ delayMs, runAt }) => delayMs === undefined || runAt === undefined, {
     path: ['runAt'],
@@ -53,7 +56,19 @@ const newJobSchema = z
   .refine(({ after, ifDead }) => ifDead === undefined || after !== undefined, {
     path: ['ifDead'],
     error: 'but it requires "after", which is missing',
-  });
+  })
+  .refine(({ id, deduplication }) => id === undefined || deduplication === undefined, {
+    path: ['id'],
+    error: 'but "deduplication" is also set: use only one of them',
+  })
+  .refine(
+    ({ deduplication, delayMs, runAt, after }) =>
+      deduplication?.debounceMs === undefined || (delayMs ?? runAt ?? after) === undefined,
+    {
+      path: ['deduplication', 'debounceMs'],
+      error: 'which is the delay of the job, so it excludes "delayMs", "runAt" and "after"',
+    },
+  );
 type NewJobBody = z.output<typeof newJobSchema>;
 /** A job to add. Only `payload` is required. */
 export type JobInput = z.input<typeof newJobSchema>;
@@ -76,7 +91,7 @@ export function parseNewJobs(
   values: readonly unknown[],
   payloadAt: (index: number) => PayloadReader,
   { isSingle }: { readonly isSingle: boolean },
-): readonly NewJob[] {
+): readonly JobToAdd[] {
   const bodies = validateInput(newJobsSchema, values, {
     code: 'wrongShape',
     describePath: path => describePath(path, isSingle),
@@ -97,8 +112,8 @@ function describePath(path: string, isSingle: boolean): string {
 }
 
 /** Converts a validated job for `jobs.add`. `label` identifies the job in error messages. */
-export function toNewJob(body: NewJobBody, payload: PayloadReader, label = ''): NewJob {
-  const { id, after, ifDead = 'wait' } = body;
+export function toNewJob(body: NewJobBody, payload: PayloadReader, label = ''): JobToAdd {
+  const { id, after, ifDead = 'wait', deduplication } = body;
   if (id !== undefined && isReservedId(id)) {
     const detail = `"id"${label} is ${JSON.stringify(id)}, which is reserved by the cluster`;
     throw new RequestProblem(
@@ -109,7 +124,8 @@ export function toNewJob(body: NewJobBody, payload: PayloadReader, label = ''): 
   }
   return {
     name: id,
-    delayMs: body.delayMs ?? 0,
+    deduplication: deduplication && toDeduplication(deduplication),
+    delayMs: body.delayMs ?? deduplication?.debounceMs ?? 0,
     startsAtMs: body.runAt ?? 0,
     after: after && { ids: after, ifDead },
     ...toJobTemplate(body, payload, label),

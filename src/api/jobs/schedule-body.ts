@@ -8,11 +8,19 @@ import { toRetryPolicyBody } from './retry-policy.ts';
 
 type Schedule = QueryResult<'schedules.list'>['schedules'][number];
 
+/** The JSON body of `GET /v1/schedules/{id}`. */
+export type ScheduleBody<Data = unknown> = ReturnType<typeof toScheduleFields> & {
+  readonly payload: Data;
+};
+
 /** Serializes a schedule to JSON. The payload keeps its original bytes. */
-export function serializeSchedule(schedule: Schedule): string {
+export const serializeSchedule = (schedule: Schedule): string =>
+  stringifyWithRaw(toScheduleFields(schedule), { payload: schedule.payload });
+
+function toScheduleFields(schedule: Schedule) {
   const { id, timing, queue, type, group, priority, ttlMs, rules, missed } = schedule;
   const nextMs = nextOccurrence(timing, schedule.throughMs, cronCalendar);
-  const body = {
+  return {
     id,
     ...toTimingBody(timing),
     next_at: nextMs === undefined ? null : formatDate(nextMs),
@@ -26,7 +34,6 @@ export function serializeSchedule(schedule: Schedule): string {
     ttl_ms: ttlMs ?? null,
     ...toRetryPolicyBody(rules),
   };
-  return stringifyWithRaw(body, { payload: schedule.payload });
 }
 
 const toTimingBody = (timing: Recurrence) =>

@@ -36,6 +36,7 @@ export const scheduleSchema = z
     error: cronError,
   });
 type ScheduleBody = z.output<typeof scheduleSchema>;
+export type ScheduleInput = z.input<typeof scheduleSchema>;
 const defaultTimezone = 'UTC';
 
 export const scheduleName = boundedName(nameMaxBytes);

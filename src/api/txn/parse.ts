@@ -10,6 +10,7 @@ import { countObjects } from '../core/parse-json.ts';
 import { RequestProblem } from '../core/problem.ts';
 import { extractRawMember, type JsonSizeLimit } from '../core/raw-json.ts';
 import { toInputText } from '../custom/call-fields.ts';
+import { toAddOperation } from '../jobs/add-operation.ts';
 import { toNewJob } from '../jobs/new-jobs.ts';
 import { parseKey, parseStoredKey } from '../kv/key-parameters.ts';
 import { toKeyBounds, validateBounds } from '../kv/key-range.ts';
@@ -66,7 +67,7 @@ function parseRawOperation(body: RawJsonOperation, text: Uint8Array, path: strin
           ` of "${path}.jobs.${index}"`,
         ),
       );
-      return { op: 'jobs.add', jobs };
+      return toAddOperation(jobs);
     }
     case 'complete_job': {
       const limit: JsonSizeLimit = { maxBytes: resultMaxBytes, fieldName: `"${path}.result"` };

@@ -4,6 +4,7 @@ import type { OperationResult } from '../../machines/runtime/registry.ts';
 import { abortProblem } from '../abort-problem.ts';
 import { expectResult } from '../core/operation-result.ts';
 import { toResultField } from '../custom/call-fields.ts';
+import { expectAddResult } from '../jobs/add-operation.ts';
 import { toAddedJobs } from '../jobs/job-body.ts';
 import { toItemBody, toValueField, toVersionFields } from '../kv/item-body.ts';
 import type { OperationBody, TransactionBody } from './schema.ts';
@@ -75,7 +76,7 @@ function toResultFields(operation: OperationBody, result: OperationResult | unde
       return toLockBody(expectResult('keys.renew', result));
     case 'add_jobs': {
       const names = operation.jobs.map(({ id: name }) => ({ name }));
-      return { jobs: toAddedJobs(names, expectResult('jobs.add', result)) };
+      return { jobs: toAddedJobs(names, expectAddResult(result)) };
     }
     case 'call':
       return toResultField(expectResult('custom.call', result).result);

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import type { Readable } from 'node:stream';
-import { type Job, type JobEnded, UnrecoverableError } from '../../sdk/jobs/job.ts';
+import type { Job } from '../../sdk/jobs/active-job.ts';
+import { type JobEnded, UnrecoverableError } from '../../sdk/jobs/job.ts';
 
 /** Time between SIGTERM and SIGKILL when a command is aborted. */
 const graceMs = 10_000;

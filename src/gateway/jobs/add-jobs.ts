@@ -1,6 +1,6 @@
 import { abortProblem } from '../../api/abort-problem.ts';
-import { expectResult } from '../../api/core/operation-result.ts';
 import type { RequestProblem } from '../../api/core/problem.ts';
+import { expectAddResult, toAddOperation } from '../../api/jobs/add-operation.ts';
 import { toAddedJobs } from '../../api/jobs/job-body.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
 import type { GatewayContext } from '../http/context.ts';
@@ -16,10 +16,10 @@ export async function addJobs(
   { jobs, isSingle }: ParsedJobs,
   options: WriteOptions,
 ) {
-  const transaction = singleOperation({ op: 'jobs.add', jobs } as const);
+  const transaction = singleOperation(toAddOperation(jobs));
   const { result, leader, term, index } = await sendTransaction(ctx, context, transaction, options);
   if (result.type === 'aborted') throw toAddError(result.reason, isSingle);
-  const added = toAddedJobs(jobs, expectResult('jobs.add', result.answers[0]));
+  const added = toAddedJobs(jobs, expectAddResult(result.answers[0]));
   return { added, index, term, leader };
 }
 

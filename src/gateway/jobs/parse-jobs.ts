@@ -1,9 +1,9 @@
 import { parseJsonBody } from '../../api/core/parse-json.ts';
 import { RequestProblem } from '../../api/core/problem.ts';
 import { extractRawMember, type JsonSizeLimit } from '../../api/core/raw-json.ts';
+import type { JobToAdd } from '../../api/jobs/add-operation.ts';
 import { newJobsSchema, parseNewJobs } from '../../api/jobs/new-jobs.ts';
 import { splitJsonArray, trimJson } from '../../common/codec/split-json-array.ts';
-import type { NewJob } from '../../machines/jobs/add.ts';
 import { getMediaType, requireJson } from '../http/guards/origin-check.ts';
 import { type BodyReader, formatCurlFlags, largeBodyLimit } from '../http/request/bodies.ts';
 import { readBody } from '../http/request/read-body.ts';
@@ -22,7 +22,7 @@ type JsonValues = {
   readonly isSingle: boolean;
 };
 
-export type ParsedJobs = { readonly jobs: readonly NewJob[]; readonly isSingle: boolean };
+export type ParsedJobs = { readonly jobs: readonly JobToAdd[]; readonly isSingle: boolean };
 
 /** Reads one job, an array of jobs, or NDJSON. Payloads keep their original bytes. */
 export const jobsBody: BodyReader<ParsedJobs> = {

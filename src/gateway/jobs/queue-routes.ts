@@ -1,5 +1,6 @@
 import { z } from 'zod';
-import { integerParam } from '../../api/core/fields.ts';
+import { booleanParam, integerParam } from '../../api/core/fields.ts';
+import { serializeDetailedJobEvent } from '../../api/jobs/job-events.ts';
 import { jobId, queueName } from '../../api/jobs/job-fields.ts';
 import {
   queueSettingsSchema,
@@ -10,11 +11,13 @@ import {
 import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
 import { serializeJobEvent } from '../../api/watch-events.ts';
 import type { ServerDescription } from '../../client/cluster-client.ts';
+import type { WatchName } from '../../machines/runtime/registry.ts';
 import { setReadHeaders } from '../http/read-headers.ts';
 import { jsonBody } from '../http/request/bodies.ts';
 import { type Route, route } from '../http/route.ts';
 import { type AccessProbe, streamEventsFrom } from '../http/sse.ts';
 import { runOperation } from '../http/transact.ts';
+import type { WatchSubject } from '../watch/shared-watch.ts';
 
 type QueueActivity = ServerDescription['queues'][number];
 
@@ -116,26 +119,30 @@ const eventsRoute = route({
     queue: queueName.optional(),
     id: jobId.optional(),
     after: revision.optional(),
+    details: booleanParam().default(false),
   }),
   headers: z.strictObject({ 'Last-Event-ID': revision.optional() }),
-  async handle(ctx, context, { query: { queue, id, after }, headers, deadlineMs }) {
-    const subject = {
-      machine: 'jobs',
-      filter: { queue, id },
-      serialize: serializeJobEvent,
-    } as const;
+  async handle(ctx, context, { query: { queue, id, after, details }, headers, deadlineMs }) {
     // EventSource reconnects with the original URL, so Last-Event-ID takes precedence.
     const lastSeen = headers['Last-Event-ID'] ?? after;
     const filter = { queue, state: undefined, type: undefined, worker: undefined };
     const firstJob = { ...filter, limit: 1, from: { line: 0, place: 0 } };
     const probe: AccessProbe = (caller, ...options) =>
       caller.query('jobs.list', firstJob, ...options);
-    await streamEventsFrom(
-      ctx,
-      context,
-      { subject, probe, sendsProgress: false },
-      { seen: lastSeen, deadlineMs },
-    );
+    const stream = <Name extends WatchName>(subject: WatchSubject<Name>): Promise<void> =>
+      streamEventsFrom(
+        ctx,
+        context,
+        { subject, probe, sendsProgress: false },
+        { seen: lastSeen, deadlineMs },
+      );
+    await (details
+      ? stream({
+          machine: 'jobs.details',
+          filter: { queue, id },
+          serialize: serializeDetailedJobEvent,
+        })
+      : stream({ machine: 'jobs', filter: { queue, id }, serialize: serializeJobEvent }));
   },
 });
 

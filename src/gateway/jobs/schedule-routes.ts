@@ -1,6 +1,7 @@
 import { z } from 'zod';
 import { pageLimitParam } from '../../api/core/fields.ts';
-import { RequestProblem } from '../../api/core/problem.ts';
+import { queueName } from '../../api/jobs/job-fields.ts';
+import { scheduleNotFound } from '../../api/jobs/job-problems.ts';
 import { serializeSchedule } from '../../api/jobs/schedule-body.ts';
 import { scheduleName, scheduleSchema, toPutSchedule } from '../../api/jobs/schedule-fields.ts';
 import { checkReadOptions, readOptionFields } from '../../api/kv/key-parameters.ts';
@@ -52,14 +53,17 @@ const listRoute = route({
   permission: 'queues:read',
   query: z
     .strictObject({
+      queue: queueName.optional(),
       start: scheduleName.optional(),
       limit: pageLimitParam(),
       ...readOptionFields,
     })
     .superRefine(checkReadOptions),
-  async handle(ctx, { client }, { query: { start, limit, ...readOptions }, deadlineMs }) {
+  async handle(ctx, { client }, { query: { queue, start, limit, ...readOptions }, deadlineMs }) {
     const args = { start, limit };
-    const { answer, view } = await client.query('schedules.list', args, readOptions, deadlineMs);
+    const { answer, view } = await (queue === undefined
+      ? client.query('schedules.list', args, readOptions, deadlineMs)
+      : client.query('schedules.inQueue', { queue, ...args }, readOptions, deadlineMs));
     setReadHeaders(ctx, view);
     const { schedules, count, next = null } = answer;
     const schedulesJson = schedules.map(serializeSchedule).join(',');
@@ -82,13 +86,6 @@ const removeRoute = route({
     ctx.body = { id, leader };
   },
 });
-
-const scheduleNotFound = (id: string): RequestProblem =>
-  new RequestProblem(
-    'scheduleNotFound',
-    `there is no schedule ${JSON.stringify(id)}`,
-    'List the schedules with GET /v1/schedules.',
-  );
 
 /** Routes for schedules, which create recurring jobs. */
 export const scheduleRoutes: readonly Route[] = [putRoute, listRoute, getRoute, removeRoute];

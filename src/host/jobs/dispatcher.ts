@@ -1,9 +1,10 @@
 import type { LogIndex, NodeId, RequestResult } from '../../consensus/state/types.ts';
 import { getClaimCapacity } from '../../machines/jobs/configure.ts';
 import { getJobId } from '../../machines/jobs/job.ts';
+import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
 import { jobs } from '../../machines/jobs/machine.ts';
 import { type JobsState, jobsSlot } from '../../machines/jobs/state.ts';
-import { type ClaimRequest, jobsPerClaimMax } from '../../machines/jobs/worker-operations.ts';
+import type { ClaimRequest } from '../../machines/jobs/worker-operations.ts';
 import { type Command, encodeCommand } from '../../machines/runtime/command.ts';
 import type { Operation } from '../../machines/runtime/registry.ts';
 import type { HostContext } from '../core/host-context.ts';

@@ -31,11 +31,10 @@ import {
   workerName,
 } from './job.ts';
 import { assignJob, type Claimant, complete, fail, releaseJob, renew } from './lifecycle.ts';
+import { jobsPerClaimMax } from './limits.ts';
 import { needsClaims, needsJobs } from './permissions.ts';
 import { type JobsState, jobsSlot } from './state.ts';
 
-/** Maximum jobs per claim or settle operation, and maximum claim requests per operation. */
-export const jobsPerClaimMax = 1000;
 export const queuesPerClaimMax = 100;
 
 /**

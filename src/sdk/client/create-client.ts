@@ -18,6 +18,7 @@ import {
   optional,
 } from './checks.ts';
 import { Client } from './client.ts';
+import { type Connection, withConnection } from './connection.ts';
 import { GatewayPool } from './gateway-pool.ts';
 import { createHttpTransport } from './http-transport.ts';
 import { Session } from './session.ts';
@@ -94,13 +95,20 @@ const checkOptions = all(
 export function createClient(options: ClientOptions): Client {
   checkOptions(options, 'createClient: options');
   const { timeoutMs = defaultTimeoutMs, onRetry } = options;
-  return new Client(new Session(createTransport(options), { timeoutMs, onRetry }));
+  const connection = resolveConnection(options);
+  const session = new Session(createTransport(connection), { timeoutMs, onRetry });
+  return withConnection(new Client(session), connection);
 }
 
-function createTransport(options: ClientOptions): Transport {
+const createTransport = (connection: Connection): Transport =>
+  'cluster' in connection
+    ? new (loadGrpc().GrpcTransport)(connection.cluster)
+    : createHttpTransport(new GatewayPool(connection.urls, connection.access));
+
+function resolveConnection(options: ClientOptions): Connection {
   if (options.cluster !== undefined) {
     const { token, ca } = options as AccessOptions;
-    if ((token ?? ca) === undefined) return new (loadGrpc().GrpcTransport)(options.cluster);
+    if ((token ?? ca) === undefined) return { cluster: options.cluster };
     throw new InvalidArgumentError('createClient: with "cluster", pass token and ca to connect()');
   }
   const urls = options.endpoints.map(endpoint => parseGatewayUrl(endpoint) ?? endpoint);
@@ -108,6 +116,5 @@ function createTransport(options: ClientOptions): Transport {
     // A failover would send the token in the clear.
     throw new InvalidArgumentError('createClient: options.endpoints mixes http:// and https://');
   }
-  const access = resolveAccess('createClient', urls[0], options);
-  return createHttpTransport(new GatewayPool(urls, access));
+  return { urls, access: resolveAccess('createClient', urls[0], options) };
 }

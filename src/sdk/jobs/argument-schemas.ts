@@ -1,19 +1,32 @@
 import { z } from 'zod';
 import { validateInput } from '../../api/core/validate.ts';
-import { jobId } from '../../api/jobs/job-fields.ts';
+import {
+  boundedName,
+  integerBetween,
+  jobCursor,
+  jobId,
+  jobType,
+  milliseconds,
+} from '../../api/jobs/job-fields.ts';
 import { newJobsSchema } from '../../api/jobs/new-jobs.ts';
 import { queueSettingsSchema } from '../../api/jobs/queue-settings.ts';
+import { removableState } from '../../api/jobs/removal.ts';
 import { retryPolicyFields } from '../../api/jobs/retry-policy.ts';
 import { parseGatewayUrl } from '../../common/addresses.ts';
 import { assertArgument, optionsSchema, timeoutSchema } from '../../common/errors/arguments.ts';
+import { jobStates, nameMaxBytes } from '../../machines/jobs/job.ts';
+import { findConnection } from '../client/connection.ts';
 import {
   backoffAdvice,
+  deduplicationAdvice,
   jobAdvice,
   queueAdvice,
   queueEventsAdvice,
   rateAdvice,
+  scheduleAdvice,
+  spellingAdvice,
   workerAdvice,
-} from './bullmq-advice.ts';
+} from './bullmq/advice.ts';
 
 /**
  * Accepts any value here. The field is validated later, by the request schemas that the gateway
@@ -37,17 +50,29 @@ export const clusterSchema = z.custom(
   value =>
     typeof value === 'string'
       ? parseGatewayUrl(value) !== undefined
-      : typeof Object(value).transact === 'function',
-  { error: 'expected the result of connect() or a gateway URL such as "http://127.0.0.1:8000"' },
+      : findConnection(value) !== undefined || typeof Object(value).transact === 'function',
+  {
+    error:
+      'expected the result of createClient() or connect(), or a gateway URL such as "http://127.0.0.1:8000". It is the first argument, and replaces the "connection" option of BullMQ',
+  },
 );
 
 export const queueOptionsSchema = optionsSchema(
-  { requestTimeoutMs: limitMs, patienceMs: limitMs, ...accessFields },
+  {
+    requestTimeoutMs: limitMs,
+    patienceMs: limitMs,
+    defaultJobOptions: checkedLater,
+    ...accessFields,
+  },
   { ...queueAdvice, timeoutMs: 'use "requestTimeoutMs"' },
 ).refine(options => options.requestTimeoutMs === undefined || options.patienceMs === undefined, {
   path: ['patienceMs'],
   error: 'but "requestTimeoutMs" is also set; remove "patienceMs"',
 });
+export const flowOptionsSchema = optionsSchema(
+  { requestTimeoutMs: limitMs, ...accessFields },
+  queueAdvice,
+);
 export const queueEventsOptionsSchema = optionsSchema(accessFields, queueEventsAdvice).optional();
 export const finishedOptionsSchema = optionsSchema({
   // A wait computed from a deadline that has passed is negative, and means "do not wait".
@@ -58,11 +83,16 @@ export const finishedOptionsSchema = optionsSchema({
     .optional(),
 });
 export const closeOptionsSchema = optionsSchema({ graceMs: limitMs }, { force: 'use graceMs: 0' });
+export const pauseOptionsSchema = optionsSchema({
+  wait: z.boolean({ error: 'expected true or false' }).optional(),
+});
 export const workerOptionsSchema = optionsSchema(
   {
     concurrency: checkedLater,
     name: checkedLater,
     leaseMs: checkedLater,
+    lockDuration: checkedLater,
+    autorun: z.boolean({ error: 'expected true or false' }).optional(),
     abortGraceMs: timeoutSchema.optional(),
     ...accessFields,
   },
@@ -87,6 +117,10 @@ const { queue: _queue, type: _type, payload: _payload, ...jobFields } = newJobsS
 const jobOptionFields = {
   ...allowNames(jobFields),
   backoff,
+  deduplication: optionsSchema(
+    { id: checkedLater, throttleMs: checkedLater, debounceMs: checkedLater },
+    deduplicationAdvice,
+  ).optional(),
   runAt: z
     .custom(value => !(value instanceof Date && Number.isNaN(value.getTime())), {
       error: 'expected a valid date',
@@ -97,9 +131,94 @@ export const jobOptionsSchema = optionsSchema(jobOptionFields, jobAdvice);
 export const bulkJobsSchema = z.array(
   optionsSchema(
     { type: checkedLater, data: jsonValueSchema, ...jobOptionFields },
-    { ...jobAdvice, payload: 'use "data"' },
+    { ...jobAdvice, ...spellingAdvice, payload: 'use "data"' },
   ),
 );
+
+const { deduplication: _deduplication, ...flowJobFields } = jobOptionFields;
+export const flowListSchema = z.array(z.unknown(), { error: 'expected an array' });
+export const flowNodeSchema = optionsSchema(
+  {
+    queue: checkedLater,
+    type: jobType,
+    data: jsonValueSchema,
+    children: flowListSchema.optional(),
+    ...flowJobFields,
+  },
+  {
+    ...jobAdvice,
+    ...spellingAdvice,
+    queueName: 'use "queue"',
+    prefix: queueAdvice.prefix,
+    deduplication: 'give the jobs of the flow an "id"',
+  },
+);
+
+const templateFields = {
+  ...allowNames(retryPolicyFields),
+  backoff,
+  group: checkedLater,
+  ttlMs: checkedLater,
+};
+const defaultJobOptionsSchema = optionsSchema(
+  { ...templateFields, delayMs: checkedLater },
+  jobAdvice,
+);
+
+export function assertDefaultJobOptions(options: object | undefined): void {
+  if (options === undefined) return;
+  assertArgument('new Queue', 'options.defaultJobOptions', defaultJobOptionsSchema, options);
+  assertArgument('new Queue', 'options.defaultJobOptions', newJobsSchema.element, {
+    ...options,
+    payload: null,
+  });
+}
+
+export const scheduleIdSchema = boundedName(nameMaxBytes);
+export const scheduleOptionsSchema = optionsSchema(
+  {
+    ...templateFields,
+    ...allowNames({ cron: 0, timezone: 0, everyMs: 0, missed: 0, overlap: 0 }),
+    type: jobType,
+    data: jsonValueSchema,
+  },
+  { ...scheduleAdvice, attempts: spellingAdvice.attempts },
+);
+
+const filterFields = { state: z.enum(jobStates).optional(), type: jobType.optional() };
+export const jobFilterSchema = optionsSchema(filterFields);
+export const listOptionsSchema = optionsSchema({
+  ...filterFields,
+  limit: integerBetween(1, 1000).optional(),
+  cursor: jobCursor.nullish(),
+});
+
+const olderThanMs = milliseconds(0).optional();
+export const cleanOptionsSchema = optionsSchema({
+  state: removableState,
+  olderThanMs,
+  limit: integerBetween(1, Number.MAX_SAFE_INTEGER).optional(),
+});
+export const bullMqCleanSchema = z.object({
+  graceMs: milliseconds(0),
+  limit: z.custom(
+    value => value === Number.POSITIVE_INFINITY || (Number.isInteger(value) && Number(value) >= 0),
+    {
+      error: 'expected a number of jobs, or 0 for all',
+    },
+  ),
+  type: z.custom(value => value !== 'active', {
+    error: 'but a running job cannot be removed; use queue.cancel(id)',
+  }),
+});
+export const retryAllSchema = optionsSchema({
+  state: z.enum(['dead', 'cancelled', 'expired']),
+  olderThanMs,
+});
+export const promoteAllSchema = optionsSchema({
+  state: z.enum(['scheduled', 'failed']),
+  olderThanMs,
+});
 
 const settingNamesSchema = optionsSchema(
   {
@@ -107,10 +226,10 @@ const settingNamesSchema = optionsSchema(
     rate: optionsSchema({ count: checkedLater, perMs: checkedLater }, rateAdvice).nullish(),
     defaults: optionsSchema(
       { ...allowNames(retryPolicyFields), backoff },
-      { ...queueAdvice, attempts: jobAdvice.attempts },
+      { ...queueAdvice, attempts: spellingAdvice.attempts },
     ).nullish(),
   },
-  queueAdvice,
+  { ...queueAdvice, defaultJobOptions: 'use "defaults"' },
 );
 
 export function assertQueueSettings(settings: unknown): void {

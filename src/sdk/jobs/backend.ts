@@ -4,8 +4,9 @@ import type { QueueSettingsInput, toQueueBody } from '../../api/jobs/queue-setti
 import type { SettleRequest } from '../../api/jobs/settle-request.ts';
 import type { ClusterClientOptions } from '../../client/cluster-client.ts';
 import type { AdminAction } from '../../machines/jobs/admin-operations.ts';
-import type { JobState } from '../../machines/jobs/job.ts';
+import type { Attempt, JobState } from '../../machines/jobs/job.ts';
 import type { AccessOptions } from '../http/access-options.ts';
+import type { AdminBackend } from './admin-backend.ts';
 
 export type AddedJob = ReturnType<typeof toAddedJobs>[number];
 export type QueueBody = ReturnType<typeof toQueueBody>;
@@ -46,7 +47,7 @@ export type ClaimOptions = {
 };
 
 /** A job entered a new state or was deleted (`removed`). */
-export type QueueEvent = {
+export type QueueEvent<Result = unknown> = {
   readonly state: JobState | 'removed';
   readonly id: string;
   readonly queue: string;
@@ -55,9 +56,22 @@ export type QueueEvent = {
   readonly worker: string | null;
   readonly at: string;
   readonly revision: number;
+  /** The handler's return value, if the job is `done`. */
+  readonly result?: Result;
+  /** How the attempt ended, if this change ended one. */
+  readonly end?: Attempt['end'];
+  /** The error message of that attempt, or null if the handler threw none. */
+  readonly error?: string | null;
+};
+/** A progress report has the state `job_progress`. */
+export type StreamEvent = Omit<QueueEvent, 'state'> & {
+  readonly state: QueueEvent['state'] | 'job_progress';
+  readonly progress?: unknown;
 };
 export type EventListener = {
-  readonly onEvent: (event: QueueEvent) => void;
+  readonly onEvent: (event: StreamEvent) => void;
+  /** Called whenever the watch has a starting point, from which it receives all later events. */
+  readonly onOpen?: () => void;
   /** Called when events may have been missed. The watch reconnects unless access is denied. */
   readonly onError: (error: Error) => void;
 };
@@ -83,8 +97,12 @@ export type JobBackend = {
   settle(requests: readonly SettleRequest[]): Promise<readonly SettleResult[]>;
   /** Checks whether the workers still hold these jobs, without writing to the log. */
   checkHeld(jobs: readonly JobToken[]): Promise<readonly HoldState[]>;
-  /** Subscribes to a queue's future events and returns a function that unsubscribes. */
-  watch(queue: string, listener: EventListener): () => void;
+  /**
+   * Subscribes to a queue's future events and returns a function that unsubscribes. `withDetails`
+   * adds results, errors and progress; releases up to 0.3.0 reject it.
+   */
+  watch(queue: string, listener: EventListener, withDetails: boolean): () => void;
+  readonly admin: AdminBackend;
   /** Serializable address with which another thread can connect to the same cluster. */
   readonly address: BackendAddress;
   close(): void;
@@ -92,7 +110,7 @@ export type JobBackend = {
 
 export type BackendAddress =
   | { readonly type: 'cluster'; readonly options: ClusterClientOptions }
-  | { readonly type: 'http'; readonly url: string; readonly access?: AccessOptions };
+  | { readonly type: 'http'; readonly urls: readonly string[]; readonly access?: AccessOptions };
 
 /** Default time limit for a request, including retries. */
 export const defaultRequestTimeoutMs = 30_000;

@@ -1,9 +1,11 @@
 import pLimit from 'p-limit';
 import { abortProblem } from '../../api/abort-problem.ts';
-import { expectResult } from '../../api/core/operation-result.ts';
+import { expectResult, type ResultFor } from '../../api/core/operation-result.ts';
 import { serializeWithinLimit } from '../../api/core/raw-json.ts';
 import { validateInput } from '../../api/core/validate.ts';
+import { toAddOperation } from '../../api/jobs/add-operation.ts';
 import { type JobBody, serializeJob, toAddedJobs, toClaimedJob } from '../../api/jobs/job-body.ts';
+import { serializeDetailedJobEvent } from '../../api/jobs/job-events.ts';
 import { jobNotFound, wrongState } from '../../api/jobs/job-problems.ts';
 import { type JobInput, parseNewJobs } from '../../api/jobs/new-jobs.ts';
 import {
@@ -13,7 +15,6 @@ import {
   toQueueBody,
 } from '../../api/jobs/queue-settings.ts';
 import { type SettleRequest, toSettleInput } from '../../api/jobs/settle-request.ts';
-import { serializeJobEvent } from '../../api/watch-events.ts';
 import type { ClusterClient } from '../../client/cluster-client.ts';
 import { JobClaims } from '../../client/jobs/claims.ts';
 import { CompletionWaiters, type FoundJob } from '../../client/jobs/completion-waiters.ts';
@@ -21,8 +22,9 @@ import { readStoredJson } from '../../common/codec/stored-json.ts';
 import { ClusterError, isAccessError } from '../../common/errors/cluster-error.ts';
 import { timerMaxMs } from '../../common/types.ts';
 import type { AdminAction } from '../../machines/jobs/admin-operations.ts';
-import type { Operation, OperationResult } from '../../machines/runtime/registry.ts';
+import type { Operation } from '../../machines/runtime/registry.ts';
 import { singleOperation } from '../../machines/runtime/transaction.ts';
+import type { AdminBackend } from './admin-backend.ts';
 import {
   type AddedJob,
   type BackendAddress,
@@ -37,6 +39,7 @@ import {
   type QueueBody,
   type SettleResult,
 } from './backend.ts';
+import { createGrpcAdmin } from './grpc-admin.ts';
 import { waitAtMost } from './time-limit.ts';
 
 const leaseRead = { consistency: 'lease' } as const;
@@ -51,6 +54,13 @@ const timeoutMarginMs = 100;
 
 /** Job backend that connects directly to the leader over gRPC. */
 export class GrpcBackend implements JobBackend {
+  readonly admin: AdminBackend = createGrpcAdmin({
+    execute: operation => this.#execute<Operation['op']>(operation) as never,
+    query: async (name, fields) => {
+      const read = (timeoutMs: number) => this.#client.query(name, fields, leaseRead, timeoutMs);
+      return (await this.#read(this.#timeoutMs, read)).answer;
+    },
+  });
   readonly #client: ClusterClient;
   readonly #claims: JobClaims;
   readonly #completions: CompletionWaiters;
@@ -84,7 +94,7 @@ export class GrpcBackend implements JobBackend {
         isSingle,
       },
     );
-    return toAddedJobs(newJobs, await this.#execute({ op: 'jobs.add', jobs: newJobs }));
+    return toAddedJobs(newJobs, await this.#execute(toAddOperation(newJobs)));
   }
 
   async get(id: string, { waitMs, limitMs }: JobReadLimits): Promise<JobBody | undefined> {
@@ -197,28 +207,34 @@ export class GrpcBackend implements JobBackend {
     return answer.standings;
   }
 
-  watch(queue: string, { onEvent, onError }: EventListener): () => void {
+  watch(
+    queue: string,
+    { onEvent, onError, onOpen }: EventListener,
+    withDetails: boolean,
+  ): () => void {
     let isClosed = false;
     let close = (): void => undefined;
     const open = async (): Promise<void> => {
       const { answer } = await this.#client.query('jobs.newest', {}, leaseRead, this.#timeoutMs);
       if (isClosed) return;
       const watch = this.#client.watch({
-        machine: 'jobs',
+        // The plain feed has the same fields, without the optional details.
+        machine: (withDetails ? 'jobs.details' : 'jobs') as 'jobs.details',
         filter: { queue, id: undefined },
         after: answer.revision,
         onChanges: changes => {
-          for (const [state, event] of changes.map(serializeJobEvent))
+          for (const [state, event] of changes.map(serializeDetailedJobEvent))
             onEvent({ state, ...event } as never);
         },
         onEnd: retry,
       });
       close = () => watch.close();
+      onOpen?.();
     };
     const retry = (error: ClusterError): void => {
       if (isClosed) return;
       onError(error);
-      if (!isAccessError(error)) setTimeout(() => open().catch(retry), reopenDelayMs);
+      if (!isAccessError(error) && !isClosed) setTimeout(() => open().catch(retry), reopenDelayMs);
     };
     open().catch(retry);
     return () => {
@@ -234,7 +250,7 @@ export class GrpcBackend implements JobBackend {
 
   async #execute<Op extends Operation['op']>(
     operation: Operation & { readonly op: Op },
-  ): Promise<Extract<OperationResult, { readonly op: Op }>> {
+  ): Promise<ResultFor<Op>> {
     const { result } = await this.#client.transact(singleOperation(operation), {
       timeoutMs: this.#timeoutMs,
     });

@@ -12,6 +12,7 @@ import type { AccessOptions } from '../http/access-options.ts';
 import { createGatewayFetch, type GatewayFetch } from '../http/gateway-fetch.ts';
 import { toError } from '../http/http-error.ts';
 import { exchange } from '../http/http-exchange.ts';
+import type { AdminBackend } from './admin-backend.ts';
 import {
   type AddedJob,
   type BackendAddress,
@@ -26,6 +27,7 @@ import {
   type QueueBody,
   type SettleResult,
 } from './backend.ts';
+import { createHttpAdmin } from './http-admin.ts';
 import { HttpEvents } from './http-events.ts';
 
 const retryMs = 200;
@@ -43,6 +45,8 @@ const attemptMaxMs = 30_000;
  * another connection before a default lease expires.
  */
 const settleAttemptMaxMs = 10_000;
+/** With several gateways, an attempt that is unanswered for this long moves to the next one. */
+const failoverMs = 6000;
 const gatewayDeadlineMaxMs = 5000;
 /**
  * Fraction of the attempt's timeout that is sent to the gateway as its deadline. The gateway should
@@ -56,35 +60,42 @@ const gatewayDeadlineShare = 0.9;
 const pollMs = 100;
 
 type GatewayRequest = {
-  readonly method: 'GET' | 'POST' | 'PATCH' | 'DELETE';
+  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   readonly path: string;
   readonly body?: unknown;
   /** Duration of the long poll: how long the gateway may wait before it responds. */
   readonly waitMs?: number;
   readonly attemptMs?: number;
+  /** A long write that takes no idempotency key, so it is never repeated after an unknown outcome. */
+  readonly isBulk?: boolean;
 };
 
-/** Job backend that connects to a gateway over HTTP. */
+/** Job backend that connects to a gateway over HTTP, and moves to the next one when it fails. */
 export class HttpBackend implements JobBackend {
-  readonly #url: string;
+  readonly admin: AdminBackend = createHttpAdmin(
+    async (method, path, body, options) =>
+      (await this.#request({ method, path, body, ...options })) as never,
+  );
+  readonly #urls: readonly string[];
+  #urlIndex = 0;
   readonly #access: AccessOptions;
   readonly #fetch: GatewayFetch;
   readonly #requestTimeoutMs: number;
   readonly #signal: AbortSignal | undefined;
 
   constructor(
-    url: string,
+    urls: readonly string[],
     { requestTimeoutMs = defaultRequestTimeoutMs, signal, token, ca }: BackendOptions = {},
   ) {
     this.#access = { token, ca };
     this.#fetch = createGatewayFetch(this.#access);
     this.#signal = signal;
     this.#requestTimeoutMs = requestTimeoutMs;
-    this.#url = parseGatewayUrl(url) ?? url;
+    this.#urls = urls.map(url => parseGatewayUrl(url) ?? url);
   }
 
   get address(): BackendAddress {
-    return { type: 'http', url: this.#url, access: this.#access };
+    return { type: 'http', urls: this.#urls, access: this.#access };
   }
 
   async add(jobs: readonly JobInput[]): Promise<readonly AddedJob[]> {
@@ -156,9 +167,11 @@ export class HttpBackend implements JobBackend {
     );
   }
 
-  watch(queue: string, listener: EventListener): () => void {
-    const path = `/v1/jobs/events?queue=${encodeURIComponent(queue)}`;
-    const events = new HttpEvents(`${this.#url}${path}`, listener, { send: this.#fetch });
+  watch(queue: string, listener: EventListener, withDetails: boolean): () => void {
+    const details = withDetails ? '&details=true' : '';
+    const path = `/v1/jobs/events?queue=${encodeURIComponent(queue)}${details}`;
+    const urls = this.#urls.map(url => `${url}${path}`);
+    const events = new HttpEvents(urls, listener, { send: this.#fetch });
     return () => events.close();
   }
 
@@ -182,27 +195,58 @@ export class HttpBackend implements JobBackend {
         // A rejected retry does not prove that an earlier attempt had no effect.
         if (error.outcome === 'unknown') unknownOutcome = error;
         endsAtMs = Math.min(endsAtMs, performance.now() + this.#requestTimeoutMs);
-        if (!(await this.#waitForRetry(error, endsAtMs))) throw unknownOutcome ?? error;
+        if (!(await this.#waitForRetry(initial, error, endsAtMs))) throw unknownOutcome ?? error;
       }
     }
   }
 
   /** Resolves with false if the error is final or too little time is left for another request. */
-  async #waitForRetry({ code }: ClusterError, endsAtMs: number): Promise<boolean> {
+  async #waitForRetry(
+    { isBulk }: GatewayRequest,
+    { code, outcome }: ClusterError,
+    endsAtMs: number,
+  ): Promise<boolean> {
+    // A repeated bulk retry could requeue a job that has already run again.
+    if (isBulk && outcome === 'unknown') return false;
     if (!retryableCodes.has(code) || performance.now() + 2 * retryMs >= endsAtMs) return false;
     await wait(retryMs);
     return !this.#signal?.aborted && performance.now() < endsAtMs;
   }
 
+  /** Sends a request once. After a transient error, later requests use the next gateway. */
   async #attempt(
+    request: GatewayRequest,
+    headers: Readonly<Record<string, string>>,
+    remainingMs = Number.POSITIVE_INFINITY,
+  ): Promise<unknown> {
+    const index = this.#urlIndex;
+    const { length } = this.#urls;
+    const limitMs =
+      length > 1 && !request.isBulk ? (request.waitMs ?? 0) + failoverMs : remainingMs;
+    try {
+      return await this.#send(
+        this.#urls[index] ?? '',
+        request,
+        headers,
+        Math.min(limitMs, remainingMs),
+      );
+    } catch (error) {
+      const isTransient = error instanceof ClusterError && retryableCodes.has(error.code);
+      if (isTransient && index === this.#urlIndex) this.#urlIndex = (index + 1) % length;
+      throw error;
+    }
+  }
+
+  async #send(
+    url: string,
     { method, path, body, waitMs = 0, attemptMs = attemptMaxMs }: GatewayRequest,
     extraHeaders: Readonly<Record<string, string>>,
-    remainingMs = Number.POSITIVE_INFINITY,
+    remainingMs: number,
   ): Promise<unknown> {
     const responseMs = Math.max(1, Math.min(remainingMs - waitMs, attemptMs));
     const gatewayMs = Math.min(gatewayDeadlineMaxMs, Math.ceil(gatewayDeadlineShare * responseMs));
     const type = body === undefined ? {} : { 'content-type': 'application/json' };
-    const { status, text } = await exchange(this.#url, {
+    const { status, text } = await exchange(url, {
       method,
       path,
       headers: {
@@ -228,6 +272,6 @@ const retryableCodes: ReadonlySet<ClusterErrorCode> = new Set([
   'outcomeUnknown',
   'serverUnreachable',
 ]);
-const createIdempotencyHeader = ({ method }: GatewayRequest): Record<string, string> =>
-  method === 'GET' ? {} : { 'idempotency-key': randomUUID() };
+const createIdempotencyHeader = ({ method, isBulk }: GatewayRequest): Record<string, string> =>
+  method === 'GET' || isBulk ? {} : { 'idempotency-key': randomUUID() };
 const jobPath = (id: string): string => `/v1/jobs/${encodeURIComponent(id)}`;

@@ -3,7 +3,7 @@ import { isAccessError } from '../../common/errors/cluster-error.ts';
 import { readEventStream } from '../http/event-stream.ts';
 import { createGatewayFetch, type GatewayFetch } from '../http/gateway-fetch.ts';
 import { toError } from '../http/http-error.ts';
-import type { EventListener, QueueEvent } from './backend.ts';
+import type { EventListener, StreamEvent } from './backend.ts';
 
 const retryMs = 200;
 /** Stream control events, which do not describe a job. */
@@ -13,7 +13,9 @@ type Options = { readonly idleTimeoutMs?: number; readonly send?: GatewayFetch }
 
 /** Reads a queue's server-sent events and reconnects when the connection fails. */
 export class HttpEvents {
-  readonly #url: string;
+  /** Each connection uses the next URL. */
+  readonly #urls: readonly string[];
+  #connectionCount = 0;
   readonly #send: GatewayFetch;
   readonly #listener: EventListener;
   readonly #idleTimeoutMs: number | undefined;
@@ -22,13 +24,13 @@ export class HttpEvents {
   #lastEventId: string | undefined;
 
   constructor(
-    url: string,
+    urls: readonly string[],
     listener: EventListener,
     { idleTimeoutMs, send = createGatewayFetch({}) }: Options = {},
   ) {
     this.#send = send;
     this.#idleTimeoutMs = idleTimeoutMs;
-    this.#url = url;
+    this.#urls = urls;
     this.#listener = listener;
     this.#listen().catch(() => undefined);
   }
@@ -49,7 +51,9 @@ export class HttpEvents {
   }
 
   async #read(): Promise<void> {
-    const events = readEventStream(this.#url, {
+    const url = this.#urls[this.#connectionCount % this.#urls.length] ?? '';
+    this.#connectionCount += 1;
+    const events = readEventStream(url, {
       send: this.#send,
       signal: this.#closed.signal,
       lastEventId: this.#lastEventId,
@@ -62,8 +66,9 @@ export class HttpEvents {
         throw isAccessError(error) ? error : new Error(`events were missed: ${data}`);
       }
       this.#lastEventId = id ?? this.#lastEventId;
+      if (state === 'start') this.#listener.onOpen?.();
       if (!controlEvents.has(state))
-        this.#listener.onEvent({ state, ...JSON.parse(data) } as QueueEvent);
+        this.#listener.onEvent({ state, ...JSON.parse(data) } as StreamEvent);
     }
   }
 }

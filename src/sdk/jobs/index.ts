@@ -16,10 +16,15 @@
 
 export { RequestProblem } from '../../api/core/problem.ts';
 export type { JobBody } from '../../api/jobs/job-body.ts';
+export type { JobLogBody } from '../../api/jobs/job-log.ts';
+export type { ScheduleBody } from '../../api/jobs/schedule-body.ts';
 export { ClusterError } from '../../common/errors/cluster-error.ts';
 export { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
+export type { JobState } from '../../machines/jobs/job.ts';
 export type { AccessOptions } from '../http/access-options.ts';
 export { connect } from '../lazy-exports.ts';
+export type { Job } from './active-job.ts';
+export type { Dependency, JobPage, JobSummary } from './admin-backend.ts';
 export type {
   AddedJob,
   QueueBody,
@@ -27,15 +32,24 @@ export type {
   /** @deprecated Use `QueueEvent`. */
   QueueEvent as JobNews,
 } from './backend.ts';
+export type { BullMqJobOptions } from './bullmq/options.ts';
 export type { Cluster } from './create-backend.ts';
-export { type Job, JobEnded, RetryError, UnrecoverableError } from './job.ts';
-export {
-  type BulkJob,
+export { type FlowJob, type FlowNode, type FlowOptions, FlowProducer } from './flow-producer.ts';
+export { JobEnded, RetryError, UnrecoverableError } from './job.ts';
+export type { QueuedJob } from './job-handle.ts';
+export type { JobOptions, ScheduleOptions } from './job-options.ts';
+export type {
+  BulkJob,
   /** @deprecated Use `BulkJob`. */
-  type BulkJob as NewJobOfQueue,
-  type JobOptions,
-  Queue,
-  type QueueOptions,
-} from './queue.ts';
-export { QueueEvents } from './queue-events.ts';
-export { type Handler, type HandlerContext, Worker, type WorkerOptions } from './worker.ts';
+  BulkJob as NewJobOfQueue,
+  CleanOptions,
+  JobFilter,
+  ListOptions,
+  QueueOptions,
+  TypedJobBody,
+} from './native-queue.ts';
+export { Queue } from './queue.ts';
+export { type ProgressEvent, QueueEvents } from './queue-events.ts';
+export type { StoredJob } from './stored-job.ts';
+export { Worker } from './worker.ts';
+export type { Handler, HandlerContext, WorkerOptions } from './worker-types.ts';

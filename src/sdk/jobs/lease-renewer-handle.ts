@@ -1,4 +1,3 @@
-import { Worker as Thread } from 'node:worker_threads';
 import type { JobBackend } from './backend.ts';
 import {
   type HeldJob,
@@ -8,6 +7,7 @@ import {
   type RenewerCommand,
   type RenewerMessage,
 } from './lease-renewer.ts';
+import { openRenewalChannel, type RenewalChannel } from './renewal-thread.ts';
 
 const restartMinMs = 1000;
 const restartMaxMs = 60_000;
@@ -19,19 +19,24 @@ type RenewalListener = {
 };
 
 /**
- * The worker's handle to its lease renewal thread. The thread is started before any job is claimed,
- * because it takes time to start.
+ * A worker's handle to the shared lease renewal thread. It connects before any job is claimed,
+ * because the thread takes time to start.
  */
 export class LeaseRenewerHandle {
   readonly #backend: JobBackend;
   readonly #listener: RenewalListener;
   readonly #jobs = new Map<number, HeldJob>();
-  #thread: Thread | undefined;
+  #channel: RenewalChannel | undefined;
   /** Renews leases on this event loop from a thread's failure until its replacement is ready. */
   #fallback: LeaseRenewer | undefined;
   #restartMs = restartMinMs;
   #endedTokens: number[] = [];
   #isClosed = false;
+  #markStarted = (): void => undefined;
+  /** Resolves once the thread runs or has failed, or the handle is closed. */
+  readonly started = new Promise<void>(resolve => {
+    this.#markStarted = resolve;
+  });
 
   constructor(backend: JobBackend, listener: RenewalListener) {
     this.#backend = backend;
@@ -60,30 +65,26 @@ export class LeaseRenewerHandle {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.#markStarted();
     this.#fallback?.close();
-    await this.#thread?.terminate();
+    await this.#channel?.close();
   }
 
   #start(): void {
     if (this.#isClosed) return;
     try {
-      this.#thread = new Thread(new URL('./lease-renewer-thread.js', import.meta.url), {
-        workerData: this.#backend.address,
+      this.#channel = openRenewalChannel(this.#backend.address, {
+        onMessage: message => this.#receive(message),
+        onFailure: cause => this.#fallBack(cause),
       });
     } catch (error) {
       // Deferred so that the caller of `new Worker` can attach its error listener first.
       setImmediate(() => this.#fallBack(error));
-      return;
     }
-    let failure: unknown;
-    this.#thread.on('message', (message: RenewerMessage) => this.#receive(message));
-    this.#thread.on('error', error => {
-      failure = error;
-    });
-    this.#thread.once('exit', code => this.#fallBack(failure ?? `exit code ${code}`));
   }
 
   #fallBack(cause: unknown): void {
+    this.#markStarted();
     if (this.#isClosed) return;
     setTimeout(() => this.#start(), this.#restartMs).unref();
     this.#restartMs = Math.min(restartMaxMs, 2 * this.#restartMs);
@@ -91,7 +92,7 @@ export class LeaseRenewerHandle {
     const receive = (message: RenewerMessage): void => this.#receive(message);
     this.#handOver(new LeaseRenewer(this.#backend, receive, receive));
     const message =
-      `the lease renewal thread failed (${String(cause)}). Until it restarts, leases are renewed ` +
+      `the lease renewal thread failed (${String(cause)}). Until it runs, leases are renewed ` +
       "on the worker's event loop, so a handler that blocks the loop can lose its job.";
     this.#listener.onThreadFailure(new Error(message, { cause }));
   }
@@ -108,6 +109,7 @@ export class LeaseRenewerHandle {
 
   #receive(message: RenewerMessage): void {
     if (message === 'ready') {
+      this.#markStarted();
       if (this.#fallback !== undefined) this.#handOver(undefined);
     } else if ('standing' in message) {
       this.#jobs.delete(message.token);
@@ -121,7 +123,7 @@ export class LeaseRenewerHandle {
   }
 
   #send(command: RenewerCommand): void {
-    if (this.#fallback === undefined) this.#thread?.postMessage(command);
+    if (this.#fallback === undefined) this.#channel?.send(command);
     else this.#fallback.handle(command);
   }
 }

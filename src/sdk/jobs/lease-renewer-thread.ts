@@ -1,11 +1,6 @@
-import { parentPort, workerData } from 'node:worker_threads';
-import type { BackendAddress } from './backend.ts';
 import { reopenBackend } from './create-backend.ts';
-import { LeaseRenewer, type RenewerCommand, type RenewerMessage } from './lease-renewer.ts';
+import { serveRenewals } from './serve-renewals.ts';
 
-/* Entry point of the thread that renews a worker's job leases. */
+/* Entry point of the thread that renews the job leases of all workers in a process. */
 
-const post = (message: RenewerMessage): void => parentPort?.postMessage(message);
-const renewer = new LeaseRenewer(reopenBackend(workerData as BackendAddress), post, post);
-parentPort?.on('message', (command: RenewerCommand) => renewer.handle(command));
-post('ready');
+serveRenewals(reopenBackend);

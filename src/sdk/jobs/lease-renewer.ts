@@ -1,4 +1,4 @@
-import { jobsPerClaimMax } from '../../machines/jobs/worker-operations.ts';
+import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
 import type { HoldState, JobBackend, JobToken } from './backend.ts';
 
 export type HeldJob = JobToken & {

@@ -1,153 +1,329 @@
-import type { JobBody } from '../../api/jobs/job-body.ts';
-import { queueName } from '../../api/jobs/job-fields.ts';
-import type { JobInput } from '../../api/jobs/new-jobs.ts';
-import type { QueueSettingsInput } from '../../api/jobs/queue-settings.ts';
-import { assertArgument } from '../../common/errors/arguments.ts';
-import { isTerminal, type JobState } from '../../machines/jobs/job.ts';
-import { type AccessOptions, resolveAccess } from '../http/access-options.ts';
+import pLimit from 'p-limit';
+import { z } from 'zod';
+import type { ScheduleBody } from '../../api/jobs/schedule-body.ts';
+import { assertArgument, optionsSchema } from '../../common/errors/arguments.ts';
+import { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
+import type { JobState } from '../../machines/jobs/job.ts';
+import { scheduleAdvice, unsupportedQueueMembers } from './bullmq/advice.ts';
+import { type BullMqJobOptions, translateJobOptions } from './bullmq/options.ts';
 import {
-  assertJobId,
-  assertQueueSettings,
-  assertRequestFields,
-  bulkJobsSchema,
-  clusterSchema,
-  finishedOptionsSchema,
-  jobOptionsSchema,
-  jsonValueSchema,
-  queueOptionsSchema,
-} from './argument-schemas.ts';
-import {
-  type AddedJob,
-  defaultRequestTimeoutMs,
-  type JobBackend,
-  type QueueBody,
-} from './backend.ts';
-import { type Cluster, createBackend } from './create-backend.ts';
+  type BullMqJobType,
+  type BullMqState,
+  bullMqJobTypes,
+  bullMqStateOf,
+  toJobStates,
+} from './bullmq/states.ts';
+import { rejectMembers } from './bullmq/unsupported.ts';
+import type { ScheduleOptions } from './job-options.ts';
+import { NativeQueue } from './native-queue.ts';
+import type { StoredJob } from './stored-job.ts';
 
-/** Options of a job. docs/guides/jobs.md describes them. */
-export type JobOptions = Omit<JobInput, 'queue' | 'type' | 'payload' | 'runAt'> & {
-  /** Earliest start, as a Date, an ISO 8601 string or Unix milliseconds. Defaults to now. */
-  readonly runAt?: Date | string | number | undefined;
-};
-export type BulkJob<Data> = JobOptions & { readonly type: string; readonly data: Data };
-
-export type QueueOptions = AccessOptions & {
-  /** Time limit in milliseconds for each request, including retries. Defaults to 30000. */
-  readonly requestTimeoutMs?: number;
-  /** @deprecated Use `requestTimeoutMs`. */
-  readonly patienceMs?: number;
-};
-
-const longPollMaxMs = 30_000;
-/** Time that `finished` allows for reading the job once `waitMs` has passed. */
-const finalReadMaxMs = 2000;
-
-/** Adds jobs to one queue, and inspects and manages them. */
-export class Queue<Data = unknown> {
+/** A schedule in the form that BullMQ returns it. Times are in Unix milliseconds. */
+export type JobScheduler<Data> = {
+  readonly key: string;
+  readonly id: string;
   readonly name: string;
-  readonly #backend: JobBackend;
+  readonly pattern?: string;
+  readonly tz?: string;
+  readonly every?: number;
+  readonly next: number | undefined;
+  readonly template: { readonly data: Data };
+};
+type Repeat = { readonly pattern?: string; readonly tz?: string; readonly every?: number };
+type Template<Data, Type> = {
+  readonly name?: Type;
+  readonly data?: Data;
+  readonly opts?: BullMqJobOptions;
+};
 
-  constructor(cluster: Cluster, name: string, options: QueueOptions = {}) {
-    assertArgument('new Queue', 'cluster', clusterSchema, cluster);
-    assertArgument('new Queue', 'name', queueName, name);
-    assertArgument('new Queue', 'options', queueOptionsSchema, options);
-    this.name = name;
-    const requestTimeoutMs =
-      options.requestTimeoutMs ?? options.patienceMs ?? defaultRequestTimeoutMs;
-    const access = resolveAccess('new Queue', cluster, options);
-    this.#backend = createBackend(cluster, { ...access, requestTimeoutMs });
-  }
+/** `getJobs` lists a state from its start, so it is limited. `list` has no such limit. */
+const scannedJobsMax = 100_000;
+const concurrentReadsMax = 20;
+const any = z.unknown().optional();
+const rangeSchema = z.object({ start: z.int(), end: z.int() });
+const repeatSchema = optionsSchema({ pattern: any, tz: any, every: any }, scheduleAdvice);
+const templateSchema = optionsSchema({ name: any, data: any, opts: any });
+const retryJobsSchema = optionsSchema(
+  {
+    count: any,
+    state: z
+      .literal('failed', {
+        error: 'expected "failed"; use queue.add() to run a completed job again',
+      })
+      .optional(),
+  },
+  { timestamp: 'use queue.retryAll({ state, olderThanMs })' },
+);
+const obliterateSchema = optionsSchema({ force: z.boolean().optional(), count: any });
 
-  /** Adds a job. Resolves once a majority of the servers has it on disk. */
-  async add(type: string, data: Data, options: JobOptions = {}): Promise<AddedJob> {
-    assertRequestFields('Queue.add', 'data', jsonValueSchema, data);
-    assertRequestFields('Queue.add', 'options', jobOptionsSchema, options ?? {});
-    const [added] = await this.#add([{ ...options, type, data }]);
-    return added as AddedJob;
-  }
+/** Slices like Redis: `end` is inclusive, and negative indexes count from the end. */
+const sliceRange = <Item>(items: readonly Item[], start: number, end: number): Item[] =>
+  items.slice(start, end === -1 ? undefined : end + 1);
 
-  /** Adds up to 10,000 jobs atomically. */
-  async addBulk(jobs: readonly BulkJob<Data>[]): Promise<readonly AddedJob[]> {
-    assertRequestFields('Queue.addBulk', 'jobs', bulkJobsSchema, jobs);
-    return await this.#add(jobs);
-  }
-
-  #add(jobs: readonly BulkJob<Data>[]): Promise<readonly AddedJob[]> {
-    return this.#backend.add(
-      jobs.map(({ data = null, runAt, ...job }) =>
-        Object.assign(job, {
-          queue: this.name,
-          payload: data,
-          runAt: runAt instanceof Date ? runAt.toISOString() : runAt,
-        }),
-      ),
+/**
+ * Adds jobs to one queue, and inspects and manages them. The type parameters describe its jobs'
+ * data, results and types; they are not checked at run time. Methods that are named after BullMQ's,
+ * such as `getJobs`, take and return BullMQ's state names.
+ */
+export class Queue<
+  Data = unknown,
+  Result = unknown,
+  Type extends string = string,
+> extends NativeQueue<Data, Result, Type> {
+  /** Counts jobs by BullMQ state. Without arguments, counts all states. */
+  async getJobCounts(...types: BullMqJobType[]): Promise<Record<string, number>> {
+    const selected = (types.length === 0 ? bullMqJobTypes : types).map(
+      type => [type, toJobStates('Queue.getJobCounts', type)] as const,
+    );
+    const counts = await this.counts();
+    return Object.fromEntries(
+      selected.map(([type, states]) => [type, states.reduce((sum, one) => sum + counts[one], 0)]),
     );
   }
 
-  /** Returns the job as `GET /v1/jobs/{id}` does, or undefined if it does not exist. */
-  async get(id: string): Promise<JobBody | undefined> {
-    assertJobId('Queue.get', id);
-    return await this.#backend.get(id, { waitMs: 0, limitMs: Number.POSITIVE_INFINITY });
+  async getJobCountByTypes(...types: BullMqJobType[]): Promise<number> {
+    return Object.values(await this.getJobCounts(...types)).reduce((sum, one) => sum + one, 0);
+  }
+
+  /** Counts the jobs that wait to run, including delayed and blocked ones. */
+  count(): Promise<number> {
+    return this.getJobCountByTypes('waiting', 'delayed', 'waiting-children');
+  }
+
+  getWaitingCount(): Promise<number> {
+    return this.getJobCountByTypes('waiting');
+  }
+
+  getWaiting(start = 0, end = -1): Promise<StoredJob<Data, Result, Type>[]> {
+    return this.getJobs('waiting', start, end, true);
+  }
+
+  getWaitingChildrenCount(): Promise<number> {
+    return this.getJobCountByTypes('waiting-children');
+  }
+
+  getWaitingChildren(start = 0, end = -1): Promise<StoredJob<Data, Result, Type>[]> {
+    return this.getJobs('waiting-children', start, end, true);
+  }
+
+  getActiveCount(): Promise<number> {
+    return this.getJobCountByTypes('active');
+  }
+
+  getActive(start = 0, end = -1): Promise<StoredJob<Data, Result, Type>[]> {
+    return this.getJobs('active', start, end, true);
+  }
+
+  getDelayedCount(): Promise<number> {
+    return this.getJobCountByTypes('delayed');
+  }
+
+  getDelayed(start = 0, end = -1): Promise<StoredJob<Data, Result, Type>[]> {
+    return this.getJobs('delayed', start, end, true);
+  }
+
+  getCompletedCount(): Promise<number> {
+    return this.getJobCountByTypes('completed');
+  }
+
+  getCompleted(start = 0, end = -1): Promise<StoredJob<Data, Result, Type>[]> {
+    return this.getJobs('completed', start, end);
+  }
+
+  getFailedCount(): Promise<number> {
+    return this.getJobCountByTypes('failed');
+  }
+
+  getFailed(start = 0, end = -1): Promise<StoredJob<Data, Result, Type>[]> {
+    return this.getJobs('failed', start, end);
+  }
+
+  async getJobState(id: string): Promise<BullMqState | 'unknown'> {
+    const job = await this.get(id);
+    return job === undefined ? 'unknown' : bullMqStateOf[job.state];
   }
 
   /**
-   * Resolves when the job reaches a terminal state, or with its current state after `waitMs`
-   * (default: no limit). In an outage it rejects with a ClusterError within `waitMs` + 2 s.
+   * Returns jobs `start` to `end` (inclusive) of each state, newest first unless `asc` is set. It
+   * reads each job separately; `list` is cheaper.
    */
-  async finished(id: string, options: { waitMs?: number | undefined } = {}): Promise<JobBody> {
-    assertJobId('Queue.finished', id);
-    assertArgument('Queue.finished', 'options', finishedOptionsSchema, options);
-    const endsAt = performance.now() + (options.waitMs ?? Number.POSITIVE_INFINITY);
-    for (;;) {
-      const remainingMs = Math.max(0, Math.ceil(endsAt - performance.now()));
-      const limits = {
-        waitMs: Math.min(longPollMaxMs, remainingMs),
-        limitMs: remainingMs + finalReadMaxMs,
-      };
-      const job = await this.#backend.get(id, limits);
-      if (job === undefined) throw new Error(`job ${JSON.stringify(id)} does not exist`);
-      if (isTerminal({ state: job.state as JobState }) || performance.now() >= endsAt) return job;
+  async getJobs(
+    types: BullMqJobType | readonly BullMqJobType[] = [],
+    start = 0,
+    end = -1,
+    asc = false,
+  ): Promise<StoredJob<Data, Result, Type>[]> {
+    assertArgument('Queue.getJobs', 'range', rangeSchema, { start, end });
+    const selected = [types].flat();
+    const ids = new Set<string>();
+    for (const type of selected.length === 0 ? bullMqJobTypes : selected) {
+      const needed = asc && start >= 0 && end >= 0 ? end + 1 : Number.POSITIVE_INFINITY;
+      const all = await this.#listIds(toJobStates('Queue.getJobs', type), needed);
+      for (const id of sliceRange(asc ? all : all.reverse(), start, end)) ids.add(id);
+    }
+    const jobs = await pLimit(concurrentReadsMax).map(ids, id => this.getJob(id));
+    return jobs.filter(job => job !== undefined);
+  }
+
+  async #listIds(states: readonly JobState[], needed: number): Promise<string[]> {
+    const ids: string[] = [];
+    for (const state of states) {
+      for await (const { id } of this.jobs({ state })) {
+        if (ids.push(id) >= needed) return ids;
+        if (ids.length <= scannedJobsMax) continue;
+        throw new InvalidArgumentError(
+          `Queue.getJobs: more than ${scannedJobsMax} jobs are ${state}; use queue.list()`,
+        );
+      }
+    }
+    return ids;
+  }
+
+  async getJobLogs(
+    id: string,
+    start = 0,
+    end = -1,
+    asc = true,
+  ): Promise<{ logs: string[]; count: number }> {
+    assertArgument('Queue.getJobLogs', 'range', rangeSchema, { start, end });
+    const texts = (await this.logs(id))?.lines.map(({ text }) => text) ?? [];
+    return { logs: sliceRange(asc ? texts : texts.reverse(), start, end), count: texts.length };
+  }
+
+  /** Removes the jobs that are ready and, with `delayed`, those that wait for a delay or a retry. */
+  async drain(delayed = false): Promise<void> {
+    assertArgument('Queue.drain', 'delayed', z.boolean(), delayed);
+    for (const state of delayed
+      ? (['ready', 'scheduled', 'failed'] as const)
+      : (['ready'] as const)) {
+      await this.clean({ state });
     }
   }
 
-  /** Cancels a job. Its token is invalid immediately, and its worker notices within a second. */
-  async cancel(id: string): Promise<void> {
-    assertJobId('Queue.cancel', id);
-    await this.#backend.applyAction(id, 'cancel');
+  /**
+   * Removes the queue's schedules and jobs, and resets its settings. With `force`, it cancels
+   * running jobs. It rejects, and leaves the queue paused, if any job remains.
+   */
+  async obliterate(
+    options: { readonly force?: boolean; readonly count?: number } = {},
+  ): Promise<void> {
+    assertArgument('Queue.obliterate', 'options', obliterateSchema, options);
+    await this.pause();
+    for await (const { id } of this.jobs({ state: 'claimed' })) {
+      if (!options.force)
+        throw new Error('Queue.obliterate: jobs are running; pass { force: true }');
+      await this.cancel(id).catch(error => {
+        if (!['wrongState', 'jobNotFound'].includes(error.code)) throw error;
+      });
+    }
+    for (const { id } of await this.listSchedules()) await this.removeSchedule(id);
+    const states = (Object.keys(bullMqStateOf) as JobState[]).filter(state => state !== 'claimed');
+    // Removing a job can free the jobs that it depended on.
+    for (let removed = 1; removed > 0; ) {
+      removed = 0;
+      for (const state of states) removed += (await this.clean({ state })).length;
+    }
+    const remaining = await this.getJobCountByTypes();
+    if (remaining > 0) {
+      throw new Error(
+        `Queue.obliterate: ${remaining} jobs remain, because jobs of other queues depend on them or they were just added`,
+      );
+    }
+    const limits = { concurrency: null, groupConcurrency: null, rate: null, maxJobs: null };
+    await this.configure({ ...limits, paused: null, keep: null, keepMs: null, defaults: null });
   }
 
-  /** Requeues a job that ended without success. */
-  async retry(id: string): Promise<void> {
-    assertJobId('Queue.retry', id);
-    await this.#backend.applyAction(id, 'retry');
+  /** Requeues all `dead` jobs. `count` is BullMQ's batch size, and does not limit the total. */
+  async retryJobs(
+    options: { readonly count?: number; readonly state?: 'failed' } = {},
+  ): Promise<void> {
+    assertArgument('Queue.retryJobs', 'options', retryJobsSchema, options);
+    await this.retryAll({ state: 'dead' });
   }
 
-  /** Makes a delayed job ready to run now. */
-  async promote(id: string): Promise<void> {
-    assertJobId('Queue.promote', id);
-    await this.#backend.applyAction(id, 'promote');
+  /** Makes all delayed jobs ready. `count` is BullMQ's batch size, and does not limit the total. */
+  async promoteJobs(options: { readonly count?: number } = {}): Promise<void> {
+    assertArgument('Queue.promoteJobs', 'options', optionsSchema({ count: any }), options);
+    await this.promoteAll({ state: 'scheduled' });
+    await this.promoteAll({ state: 'failed' });
   }
 
-  pause(): Promise<void> {
-    return this.configure({ paused: true });
+  setGlobalConcurrency(concurrency: number): Promise<void> {
+    return this.configure({ concurrency });
   }
 
-  resume(): Promise<void> {
-    return this.configure({ paused: false });
+  async getGlobalConcurrency(): Promise<number | null> {
+    return (await this.describe()).concurrency;
   }
 
-  /** Updates the queue's cluster-wide settings. See docs/guides/jobs.md. */
-  async configure(settings: QueueSettingsInput): Promise<void> {
-    assertQueueSettings(settings);
-    await this.#backend.configure(this.name, settings);
+  removeGlobalConcurrency(): Promise<void> {
+    return this.configure({ concurrency: null });
   }
 
-  /** Returns the queue's settings and the number of jobs in each state. */
-  describe(): Promise<QueueBody> {
-    return this.#backend.queue(this.name);
+  setGlobalRateLimit(max: number, durationMs: number): Promise<void> {
+    return this.configure({ rate: { count: max, perMs: durationMs } });
   }
 
-  close(): void {
-    this.#backend.close();
+  async getGlobalRateLimit(): Promise<{ max: number; duration: number } | null> {
+    const { rate } = await this.describe();
+    return rate && { max: rate.count, duration: rate.per_ms };
   }
+
+  removeGlobalRateLimit(): Promise<void> {
+    return this.configure({ rate: null });
+  }
+
+  /** Like `schedule`. It returns no job, because each job is created when it is due. */
+  async upsertJobScheduler(
+    id: string,
+    repeat: Repeat,
+    template: Template<Data, Type> = {},
+  ): Promise<void> {
+    const call = 'Queue.upsertJobScheduler';
+    assertArgument(call, 'repeat', repeatSchema, repeat);
+    assertArgument(call, 'template', templateSchema, template);
+    const { name = id, data = {}, opts = {} } = template;
+    const timing = { cron: repeat.pattern, timezone: repeat.tz, everyMs: repeat.every };
+    const options = { ...translateJobOptions(call, opts, true), ...timing, type: name, data };
+    await this.schedule(id, options as ScheduleOptions<Data, Type>);
+  }
+
+  async getJobScheduler(id: string): Promise<JobScheduler<Data> | undefined> {
+    const schedule = await this.getSchedule(id);
+    return schedule && toJobScheduler(schedule);
+  }
+
+  /** Returns schedules `start` to `end` (inclusive), latest next run first unless `asc` is set. */
+  async getJobSchedulers(start = 0, end = -1, asc = false): Promise<JobScheduler<Data>[]> {
+    assertArgument('Queue.getJobSchedulers', 'range', rangeSchema, { start, end });
+    const all = (await this.listSchedules()).map(toJobScheduler);
+    all.sort((a, b) => (asc ? 1 : -1) * ((a.next ?? 0) - (b.next ?? 0)));
+    return sliceRange(all, start, end);
+  }
+
+  async getJobSchedulersCount(): Promise<number> {
+    return (await this.listSchedules()).length;
+  }
+
+  removeJobScheduler(id: string): Promise<boolean> {
+    return this.removeSchedule(id);
+  }
+
+  /** Resolves once the cluster has answered a request. */
+  async waitUntilReady(): Promise<void> {
+    await this.describe();
+  }
+}
+rejectMembers(Queue.prototype, 'Queue', unsupportedQueueMembers);
+
+function toJobScheduler<Data>(schedule: ScheduleBody<Data>): JobScheduler<Data> {
+  const { id, type, next_at: nextAt, payload, cron, timezone, every_ms: every } = schedule;
+  return {
+    key: id,
+    id,
+    name: type,
+    ...(cron === undefined ? { every } : { pattern: cron, tz: timezone }),
+    next: nextAt === null ? undefined : Date.parse(nextAt),
+    template: { data: payload },
+  };
 }

@@ -1,5 +1,5 @@
 import type { SettleRequest } from '../../api/jobs/settle-request.ts';
-import { jobsPerClaimMax } from '../../machines/jobs/worker-operations.ts';
+import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
 import type { JobBackend, SettleResult } from './backend.ts';
 
 type PendingSettle = {

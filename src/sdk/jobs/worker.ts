@@ -4,16 +4,20 @@ import { setTimeout as wait } from 'node:timers/promises';
 import type { SettleRequest } from '../../api/jobs/settle-request.ts';
 import { assertArgument, functionSchema } from '../../common/errors/arguments.ts';
 import { ClusterError, clusterErrors } from '../../common/errors/cluster-error.ts';
-import { timerMaxMs } from '../../common/types.ts';
-import { jobsPerClaimMax } from '../../machines/jobs/worker-operations.ts';
-import { type AccessOptions, resolveAccess } from '../http/access-options.ts';
+import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
+import { type AttemptLink, Job } from './active-job.ts';
 import {
   closeOptionsSchema,
   clusterSchema,
   jsonValueSchema,
+  pauseOptionsSchema,
   workerOptionsSchema,
 } from './argument-schemas.ts';
+import { awaitHandler, closeAbortGraceMs } from './await-handler.ts';
 import type { DeliveredJob, JobBackend, SettleResult } from './backend.ts';
+import { unsupportedWorkerEvents, unsupportedWorkerMembers } from './bullmq/advice.ts';
+import { renameOptions } from './bullmq/options.ts';
+import { rejectMembers, warnAboutEvents } from './bullmq/unsupported.ts';
 import { type Cluster, createBackend } from './create-backend.ts';
 import { EventLoopMonitor } from './event-loop-monitor.ts';
 import {
@@ -22,63 +26,25 @@ import {
   fromUnstorableResult,
   type HandlerOutcome,
 } from './handler-outcome.ts';
-import { type Job, JobEnded, toJob } from './job.ts';
+import { JobEnded } from './job.ts';
+import { readDependencies } from './job-reads.ts';
 import { LeaseRenewerHandle } from './lease-renewer-handle.ts';
+import { LogWriter } from './log-writer.ts';
 import { SettleBatcher } from './settle-batcher.ts';
 import { waitAtMost } from './time-limit.ts';
 import { validateWorkerOptions } from './worker-options.ts';
-
-export type HandlerContext = {
-  /** Aborts with a JobEnded if the job is cancelled, lost or timed out, or the worker closes. */
-  readonly signal: AbortSignal;
-  /** Reports progress: any JSON value of up to 4 KiB. */
-  readonly progress: (value: unknown) => Promise<void>;
-};
-/** Processes a job. The return value becomes the job's result; throwing fails the attempt. */
-export type Handler<Data, Result> = (
-  job: Job<Data>,
-  context: HandlerContext,
-) => Promise<Result> | Result;
-
-export type WorkerOptions = AccessOptions & {
-  /** Maximum number of jobs processed at the same time, from 1 to 100,000. Defaults to 1. */
-  readonly concurrency?: number;
-  /** Name shown in worker lists and in a job's attempts. Defaults to `hostname/pid`. */
-  readonly name?: string;
-  /** Lease duration in milliseconds for claimed jobs. Defaults to each job's own `leaseMs`. */
-  readonly leaseMs?: number;
-  /**
-   * Milliseconds a handler has to return after its job timed out, was cancelled or was lost. The
-   * worker then emits `stuck` and reuses the slot, although the handler may still be running.
-   * Defaults to 5000.
-   */
-  readonly abortGraceMs?: number;
-};
-
-type Events<Data, Result> = {
-  /** The cluster has committed the job's result. */
-  completed: [job: Job<Data>, result: Result];
-  failed: [job: Job<Data>, error: Error];
-  /** The attempt was aborted: the job was cancelled, lost or timed out, or the worker closed. */
-  ended: [job: Job<Data>, reason: JobEnded];
-  /** A handler ignored its abort signal and its slot was freed. `ended` follows. */
-  stuck: [job: Job<Data>, reason: JobEnded];
-  /** The event loop was blocked for `ms` milliseconds while jobs were running. */
-  blocked: [ms: number];
-  /** A request, the lease renewal thread or a listener failed. The worker keeps running. */
-  error: [error: Error];
-};
+import type { Handler, WorkerEvents, WorkerOptions } from './worker-types.ts';
 
 type RunningJob = {
   readonly body: DeliveredJob;
   readonly controller: AbortController;
   isHandling: boolean;
+  /** Created by the first log line. */
+  logWriter: LogWriter | undefined;
 };
 
 const claimWaitMs = 30_000;
 const retryMs = 500;
-/** Time that a handler aborted by `close` has to return before its job is released. */
-const closeAbortGraceMs = 2000;
 /** After the grace period, `close` waits this long for handlers and for its last requests. */
 const shutdownMaxMs = closeAbortGraceMs + 3000;
 const defaultAbortGraceMs = 5000;
@@ -93,12 +59,16 @@ const unsettledMax = 50;
  * Processes jobs from one or more queues, preferring queues that are listed earlier. The worker
  * starts when it is constructed and runs until it is closed.
  */
-export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Events<Data, Result>> {
+export class Worker<
+  Data = unknown,
+  Result = unknown,
+  Type extends string = string,
+> extends EventEmitter<WorkerEvents<Data, Result, Type>> {
   readonly name: string;
   readonly #backend: JobBackend;
   readonly #queues: readonly string[];
-  readonly #handler: Handler<Data, Result>;
-  readonly #concurrency: number;
+  readonly #handler: Handler<Data, Result, Type>;
+  #concurrency: number;
   readonly #leaseMs: number | undefined;
   readonly #abortGraceMs: number;
   readonly #batcher: SettleBatcher;
@@ -114,24 +84,38 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
   /** Emits `free` when a handler returns or a job is settled. */
   readonly #slotEvents = new EventEmitter();
   readonly #claimLoopDone: Promise<void>;
+  /** Aborted while the worker is paused or closing. It ends the claim that is waiting for jobs. */
+  #claiming = new AbortController();
+  #isClaimInFlight = false;
+  /** Whether the last claim returned jobs. */
+  #hasFoundJobs = false;
   #lastError: string | undefined;
 
   constructor(
     cluster: Cluster,
     queues: string | readonly string[],
-    handler: Handler<Data, Result>,
+    handler: Handler<Data, Result, Type>,
     options: WorkerOptions = {},
   ) {
     super();
     assertArgument('new Worker', 'cluster', clusterSchema, cluster);
     assertArgument('new Worker', 'handler', functionSchema, handler);
     assertArgument('new Worker', 'options', workerOptionsSchema, options);
-    const { concurrency = 1, name = `${hostname()}/${process.pid}`, leaseMs } = options;
+    const renamed: WorkerOptions = renameOptions('new Worker', options, {
+      lockDuration: 'leaseMs',
+    });
+    const { concurrency = 1, name = `${hostname()}/${process.pid}`, leaseMs } = renamed;
     validateWorkerOptions({ queues, concurrency, name, leaseMs });
     this.name = name;
-    setMaxListeners(0, this.#closed.signal);
-    const access = resolveAccess('new Worker', cluster, options);
-    this.#backend = createBackend(cluster, { ...access, signal: this.#closed.signal });
+    setMaxListeners(0, this.#closed.signal, this.#slotEvents);
+    warnAboutEvents(this as EventEmitter, 'Worker', unsupportedWorkerEvents);
+    if (options.autorun === false) this.#claiming.abort();
+    const { token, ca } = options;
+    this.#backend = createBackend('new Worker', cluster, {
+      token,
+      ca,
+      signal: this.#closed.signal,
+    });
     this.#queues = typeof queues === 'string' ? [queues] : queues;
     this.#handler = handler;
     this.#concurrency = concurrency;
@@ -147,16 +131,82 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     this.#claimLoopDone = this.#claimLoop();
   }
 
+  /** Maximum number of jobs processed at the same time. Lowering it interrupts no job. */
+  get concurrency(): number {
+    return this.#concurrency;
+  }
+
+  set concurrency(concurrency: number) {
+    validateWorkerOptions({
+      queues: this.#queues,
+      concurrency,
+      name: this.name,
+      leaseMs: undefined,
+    });
+    this.#concurrency = concurrency;
+    this.#slotEvents.emit('free');
+  }
+
+  /**
+   * Stops this worker from starting jobs. Resolves once its running jobs have ended, or the worker
+   * is resumed. With `wait: false` (`true` in BullMQ's form), resolves at once; a handler must use
+   * that, or it would wait for itself.
+   */
+  async pause(options: { readonly wait?: boolean } | boolean = {}): Promise<void> {
+    const given = typeof options === 'boolean' ? { wait: !options } : options;
+    assertArgument('Worker.pause', 'options', pauseOptionsSchema, given);
+    if (!this.isPaused()) {
+      this.#claiming.abort();
+      this.emit('paused');
+    }
+    const isBusy = (): boolean => this.#running.size > 0 || this.#isClaimInFlight;
+    while (given.wait !== false && this.isPaused() && isBusy())
+      await once(this.#slotEvents, 'free');
+  }
+
+  /** Starts claiming jobs again. Has no effect on a running or closed worker. */
+  resume(): void {
+    if (!this.isPaused() || this.#closing.signal.aborted) return;
+    this.#claiming = new AbortController();
+    this.#slotEvents.emit('free');
+    this.emit('resumed');
+  }
+
+  /** Starts a worker that was created with `autorun: false`. Resolves when it stops claiming. */
+  run(): Promise<void> {
+    this.resume();
+    return this.#claimLoopDone;
+  }
+
+  /** Whether the worker starts no jobs: it is paused, not yet started, or closed. */
+  isPaused(): boolean {
+    return this.#claiming.signal.aborted;
+  }
+
+  isRunning(): boolean {
+    return !this.isPaused();
+  }
+
+  /** Resolves once the cluster has answered a request and lease renewal has started. */
+  async waitUntilReady(): Promise<void> {
+    await Promise.all([this.#backend.queue(this.#queues[0] ?? ''), this.#renewer.started]);
+  }
+
   /**
    * Stops claiming and waits up to `graceMs` (default 30000) for running jobs. It then aborts their
    * handlers and requeues the jobs without counting the attempt; a started job with
    * `maxAttempts: 1` becomes `dead` instead. Returns within `graceMs` + 5 s, even in an outage.
+   * BullMQ's `close(true)` means `graceMs: 0`.
    */
-  async close(options: { graceMs?: number | undefined } = {}): Promise<void> {
+  async close(given: { graceMs?: number | undefined } | boolean = {}): Promise<void> {
+    const options = typeof given === 'boolean' ? { graceMs: given ? 0 : undefined } : given;
     assertArgument('Worker.close', 'options', closeOptionsSchema, options);
     const { graceMs = 30_000 } = options;
+    const isFirstCall = !this.#closing.signal.aborted;
     this.#closing.abort();
+    this.#claiming.abort();
     this.#slotEvents.emit('free');
+    if (isFirstCall) this.#notify(() => this.emit('closing'));
     const idle = this.#waitUntilIdle();
     await waitAtMost(graceMs, idle);
     for (const { controller, isHandling } of this.#running.values()) {
@@ -168,6 +218,7 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     this.#loopMonitor.close();
     await this.#renewer.close();
     this.#backend.close();
+    if (isFirstCall) this.emit('closed');
   }
 
   async #waitUntilIdle(): Promise<void> {
@@ -176,25 +227,14 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
   }
 
   async #claimLoop(): Promise<void> {
-    const { signal } = this.#closing;
-    while (!signal.aborted) {
-      const unsettledCount = this.#running.size - this.#activeHandlers;
-      const isBehind = unsettledCount > unsettledMax + this.#concurrency;
-      const freeSlots = isBehind
-        ? 0
-        : Math.min(this.#concurrency - this.#activeHandlers, jobsPerClaimMax);
+    while (!this.#closing.signal.aborted) {
+      const freeSlots = this.#countFreeSlots();
       if (freeSlots <= 0) {
         await once(this.#slotEvents, 'free');
         continue;
       }
-      const request = {
-        worker: this.name,
-        queues: this.#queues,
-        max: freeSlots,
-        leaseMs: this.#leaseMs,
-      };
       try {
-        this.#startJobs(await this.#backend.claim(request, { waitMs: claimWaitMs, signal }));
+        await this.#claim(freeSlots);
         this.#lastError = undefined;
       } catch (error) {
         if (this.#closed.signal.aborted) return;
@@ -204,11 +244,42 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     }
   }
 
+  #countFreeSlots(): number {
+    const unsettledCount = this.#running.size - this.#activeHandlers;
+    if (this.isPaused() || unsettledCount > unsettledMax + this.#concurrency) return 0;
+    return Math.min(this.#concurrency - this.#activeHandlers, jobsPerClaimMax);
+  }
+
+  async #claim(max: number): Promise<void> {
+    const request = { worker: this.name, queues: this.#queues, max, leaseMs: this.#leaseMs };
+    const { signal } = this.#claiming;
+    // Only a claim that does not wait can tell that the queues are empty now.
+    const isProbe = this.#hasFoundJobs && this.listenerCount('drained') > 0;
+    this.#isClaimInFlight = true;
+    try {
+      const jobs = await this.#backend.claim(request, {
+        waitMs: isProbe ? 0 : claimWaitMs,
+        signal,
+      });
+      this.#hasFoundJobs = jobs.length > 0;
+      this.#startJobs(jobs);
+      if (isProbe && jobs.length === 0 && !signal.aborted) this.emit('drained');
+    } finally {
+      this.#isClaimInFlight = false;
+      this.#slotEvents.emit('free');
+    }
+  }
+
   #startJobs(jobs: readonly DeliveredJob[]): void {
     if (jobs.length === 0) return;
     this.#renewer.begin(jobs.map(({ id, token, lease_ms: leaseMs }) => ({ id, token, leaseMs })));
     for (const body of jobs) {
-      const running = { body, controller: new AbortController(), isHandling: false };
+      const running = {
+        body,
+        controller: new AbortController(),
+        isHandling: false,
+        logWriter: undefined,
+      };
       this.#running.set(body.token, running);
       this.#processJob(running).catch(error => this.#reportError(error));
     }
@@ -217,8 +288,10 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
   async #processJob(running: RunningJob): Promise<void> {
     const { id, token } = running.body;
     try {
-      if (this.#closing.signal.aborted) await this.#trySend({ action: 'release', id, token });
-      else await this.#runAttempt(running, toJob<Data>(running.body));
+      // The worker may have paused, or lowered its concurrency, while the claim was waiting.
+      const mayStart = !this.isPaused() && this.#activeHandlers < this.#concurrency;
+      if (mayStart) await this.#runAttempt(running);
+      else await this.#trySend({ action: 'release', id, token });
     } finally {
       this.#running.delete(token);
       this.#renewer.end(token);
@@ -226,14 +299,28 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     }
   }
 
-  async #runAttempt(running: RunningJob, job: Job<Data>): Promise<void> {
+  async #runAttempt(running: RunningJob): Promise<void> {
     const { signal } = running.controller;
+    const link: AttemptLink<Result> = {
+      progress: value => this.#sendProgress(job, value),
+      log: line => this.#getLogWriter(running).write(line),
+      outcome: undefined,
+    };
+    const job = new Job<Data, Result, Type>(this.#backend, running.body, link);
     this.#activeHandlers += 1;
     running.isHandling = true;
-    const outcome = await this.#awaitHandler(running, job);
+    this.#notify(() => this.emit('active', job));
+    const limits = { timeoutMs: running.body.timeout_ms, abortGraceMs: this.#abortGraceMs };
+    const handle = () => this.#handle(job, signal, link);
+    const outcome = await awaitHandler(handle, running.controller, limits);
+    link.outcome = outcome;
     running.isHandling = false;
     this.#activeHandlers -= 1;
     this.#slotEvents.emit('free');
+    // A reader of the finished job should find its whole log.
+    if (running.logWriter !== undefined && !signal.aborted) {
+      await Promise.race([running.logWriter.flushed, once(signal, 'abort')]);
+    }
     if (outcome !== undefined && !signal.aborted) return this.#settle(outcome, running, job);
     const reason = signal.reason as JobEnded;
     if (reason.reason === 'closed') await this.#settleInterrupted(running.body);
@@ -241,44 +328,53 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     this.emit('ended', job, reason);
   }
 
-  /** Resolves with undefined if the handler does not return in time after it was aborted. */
-  #awaitHandler(
-    { body, controller }: RunningJob,
-    job: Job<Data>,
-  ): Promise<HandlerOutcome<Result> | undefined> {
-    const { timeout_ms: timeoutMs } = body;
-    const { signal } = controller;
-    let timer =
-      // A timeout beyond the timer limit (about 24 days) is not enforced locally.
-      timeoutMs === null || timeoutMs > timerMaxMs
-        ? undefined
-        : setTimeout(() => controller.abort(new JobEnded('timedOut')), timeoutMs);
-    return new Promise<HandlerOutcome<Result> | undefined>((resolve, reject) => {
-      signal.addEventListener('abort', () => {
-        const isClosing = (signal.reason as JobEnded).reason === 'closed';
-        const graceMs = isClosing ? closeAbortGraceMs : this.#abortGraceMs;
-        clearTimeout(timer);
-        timer = setTimeout(() => resolve(undefined), graceMs).unref();
-      });
-      this.#handle(job, signal).then(resolve, reject);
-    }).finally(() => clearTimeout(timer));
-  }
-
-  async #handle(job: Job<Data>, signal: AbortSignal): Promise<HandlerOutcome<Result>> {
-    const { id, token } = job;
-    const progress = async (value: unknown): Promise<void> => {
-      assertArgument('progress', 'value', jsonValueSchema, value);
-      await this.#batcher
-        .submit({ action: 'heartbeat', id, token, progress: value })
-        .catch(error => {
-          // Handlers often do not await progress; a cancelled request must not crash the process.
-          if (!this.#closed.signal.aborted) throw error;
-        });
-    };
+  async #handle(
+    job: Job<Data, Result, Type>,
+    signal: AbortSignal,
+    { progress, log }: AttemptLink<Result>,
+  ): Promise<HandlerOutcome<Result>> {
+    const dependencies = <Value>() => readDependencies<Value>(this.#backend, job.id);
+    const context = { signal, progress, log, dependencies };
     try {
-      return fromReturned(await this.#handler(job, { signal, progress }));
+      // A BullMQ processor expects the signal as its third argument.
+      return fromReturned(await Reflect.apply(this.#handler, this, [job, context, signal]));
     } catch (thrown) {
       return fromThrown(thrown);
+    }
+  }
+
+  async #sendProgress(job: Job<Data, Result, Type>, value: unknown): Promise<void> {
+    assertArgument('progress', 'value', jsonValueSchema, value);
+    const { id, token } = job;
+    try {
+      const result = await this.#batcher.submit({
+        action: 'heartbeat',
+        id,
+        token,
+        progress: value,
+      });
+      if (result.accepted) this.#notify(() => this.emit('progress', job, value));
+    } catch (error) {
+      // Handlers often do not await progress; a cancelled request must not crash the process.
+      if (!this.#closed.signal.aborted) throw error;
+    }
+  }
+
+  #getLogWriter(running: RunningJob): LogWriter {
+    const { id, token } = running.body;
+    running.logWriter ??= new LogWriter(
+      lines => this.#backend.admin.appendLog(id, token, lines),
+      error => this.#reportError(error),
+    );
+    return running.logWriter;
+  }
+
+  /** Emits an event whose listener must not disturb the caller if it throws. */
+  #notify(emit: () => void): void {
+    try {
+      emit();
+    } catch (error) {
+      this.#reportError(error);
     }
   }
 
@@ -286,7 +382,7 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
   async #settle(
     outcome: HandlerOutcome<Result>,
     running: RunningJob,
-    job: Job<Data>,
+    job: Job<Data, Result, Type>,
   ): Promise<void> {
     const { body, controller } = running;
     const request = { id: body.id, token: body.token, ...outcome.request };
@@ -338,7 +434,7 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     );
   }
 
-  #reportStuck(job: Job<Data>, reason: JobEnded): void {
+  #reportStuck(job: Job<Data, Result, Type>, reason: JobEnded): void {
     if (this.emit('stuck', job, reason)) return;
     process.emitWarning(
       `worker ${this.name}: the handler of job ${job.id} ignored its abort signal ` +
@@ -362,3 +458,5 @@ export class Worker<Data = unknown, Result = unknown> extends EventEmitter<Event
     if (!hasListener) process.emitWarning(message);
   }
 }
+rejectMembers(Worker.prototype, 'Worker', unsupportedWorkerMembers);
+rejectMembers(Worker, 'Worker', { RateLimitError: 'throw new RetryError(message, { delayMs })' });

@@ -28,14 +28,15 @@ testRejected('invalid constructor arguments', 'invalidArgument', url => [
   [() => new Queue(url, untyped(undefined)), /name is missing/],
   [() => new Queue(url, 'q', untyped({ patience: 1 })), /"patienceMs"/],
   [() => new Queue(url, 'q', { patienceMs: Number.NaN }), /milliseconds/],
-  [() => new Queue(url, 'q', untyped({ defaultJobOptions: {} })), /defaults/],
+  [() => new Queue(url, 'q', untyped({ defaultJobOptions: { id: 'a' } })), /"id"/],
+  [() => new Queue(url, 'q', { defaultJobOptions: { maxAttempts: 0 } }), /maxAttempts/],
   [() => new QueueEvents(url, untyped(undefined)), /queue is missing/],
   [() => Reflect.construct(QueueEvents, [url, 'q', { lastEventId: 1 }]), /after=/],
   [() => new Worker(untyped(undefined), 'q', handler), /connect\(\)/],
   [() => new Worker(url, 'q', untyped('./processor.js')), /expected a function/],
   [() => new Worker(url, 'q', handler, untyped(5)), /expected an object/],
   [() => new Worker(url, 'q', handler, untyped({ limiter: {} })), /"limiter".*rate/],
-  [() => new Worker(url, 'q', handler, untyped({ lockDuration: 1 })), /"leaseMs"/],
+  [() => new Worker(url, 'q', handler, { lockDuration: 1, leaseMs: 2 }), /both set/],
   [() => new Worker(url, 'q', handler, untyped({ concurency: 1 })), /"concurrency"/],
   [() => new RetryError('later', untyped({ delay: 1 })), /"delayMs"/],
   [() => new JobEnded(untyped('timeout')), /timedOut/],
@@ -45,7 +46,9 @@ testRejected(
   'invalid job IDs and invalid timeout options of Queue.finished()',
   'invalidArgument',
   (_, queue) => [
-    ...(['get', 'finished', 'cancel', 'retry', 'promote'] as const).flatMap(method =>
+    ...(
+      ['get', 'finished', 'cancel', 'retry', 'promote', 'remove', 'logs', 'getJob'] as const
+    ).flatMap(method =>
       [undefined, '', '.', '..', { id: 'a' }].map(
         id => [() => queue[method](untyped(id)), /job ID/] as const,
       ),
@@ -56,17 +59,38 @@ testRejected(
   ],
 );
 
+testRejected('a missing or misspelled selector', 'invalidArgument', (_, queue) => [
+  [() => queue.clean(untyped(undefined)), /options/],
+  [() => queue.clean(untyped({})), /state/],
+  [() => queue.clean(untyped({ state: 'claimed' })), /state/],
+  [() => queue.clean(untyped({ state: 'done', olderThan: 5 })), /"olderThanMs"/],
+  [() => queue.clean({ state: 'done', olderThanMs: Number.NaN }), /olderThanMs/],
+  [() => queue.clean({ state: 'done', limit: 0 }), /limit/],
+  [() => queue.clean(0, untyped(undefined)), /limit/],
+  [() => queue.clean(0, 0, untyped('complete')), /unknown state "complete"/],
+  [() => queue.drain(untyped({ delayed: false })), /delayed/],
+  [() => queue.retryAll(untyped({})), /state/],
+  [() => queue.promoteAll(untyped({ state: 'ready' })), /state/],
+  [() => queue.list(untyped({ status: 'dead' })), /"state"/],
+  [() => queue.list({ cursor: 'next' }), /cursor/],
+  [() => queue.getJobs(untyped('dead')), /queue\.list/],
+  [() => queue.removeSchedule(untyped(undefined)), /id/],
+  [() => queue.removeDeduplicationKey('..'), /id/],
+]);
+
 testRejected('invalid job options and queue settings', 'wrongShape', (url, queue) => [
   [() => new Worker(url, untyped(undefined), handler), /"queues"/],
-  [() => queue.add('a', 1, untyped({ attempts: 1 })), /"maxAttempts"/],
+  [() => queue.addBulk(untyped([{ type: 'a', data: 1, attempts: 1 }])), /"maxAttempts"/],
+  [() => queue.schedule('a', untyped({ pattern: '* * * * *', type: 'a' })), /"cron"/],
+  [() => queue.add('a', 1, { deduplication: { id: 'a', ttl: 5, extend: true } }), /debounceMs/],
   [() => queue.add('a', 1, untyped({ queue: 'other' })), /unknown option "queue"/],
-  [() => queue.add('a', 1, untyped({ backoff: { type: 'fixed' } })), /"kind"/],
+  [() => queue.add('a', 1, untyped({ backoff: { type: 'custom' } })), /"kind"/],
   [() => queue.add('a', 1, untyped(3)), /expected an object/],
   [() => queue.add('a', 1, { runAt: new Date('soon') }), /valid date/],
   [() => queue.add('a', handler), /JSON value/],
   [() => queue.add('a', Promise.resolve(1)), /JSON value/],
   [() => queue.addBulk(untyped({})), /array/],
-  [() => queue.addBulk(untyped([{ name: 'a', data: 1 }])), /jobs\.0.*"type"/],
+  [() => queue.addBulk(untyped([{ name: 'a', type: 'a', data: 1 }])), /jobs\.0.*"type"/],
   [() => queue.addBulk(untyped([{ type: 'a', payload: 1 }])), /"data"/],
   [() => queue.configure(untyped({ rate: { max: 1 } })), /"count"/],
   [() => queue.configure({ concurrency: Number.NaN }), /"concurrency"/],

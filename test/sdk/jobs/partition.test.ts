@@ -37,7 +37,7 @@ test('HttpBackend retries the request that completes a job after a 502 from a pr
   await once(server, 'listening');
   t.teardown(() => server.close());
   const { port } = server.address() as AddressInfo;
-  const backend = new HttpBackend(`http://127.0.0.1:${port}`);
+  const backend = new HttpBackend([`http://127.0.0.1:${port}`]);
   const request = { action: 'complete', id: 'job-1', token: 7, result: 1 } as const;
   await t.notThrowsAsync(backend.settle([request]));
   t.is(responses.length, 0);

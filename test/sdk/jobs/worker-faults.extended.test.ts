@@ -57,7 +57,7 @@ testBackends(
     const { id } = await queue.add('charge', 1, atMostOnce);
     await until('the handler', () => runs === 1);
     work(handler);
-    await t.throwsAsync(first.close(true as never), { code: 'invalidArgument' });
+    await t.throwsAsync(first.close(5 as never), { code: 'invalidArgument' });
     await first.close({ graceMs: 0 });
     t.like(await queue.finished(id), { state: 'dead', attempts: [{ end: 'failed' }] });
     t.like(await stuck, [{ id }, { reason: 'closed' }]);
@@ -146,7 +146,7 @@ test.serial(
     await until('both handlers', () => runningCount === 2);
     await Promise.all(threads.map(thread => thread.terminate()));
     await Promise.all(checks);
-    t.is(threads.length, 4);
+    t.is(threads.length, 2, 'both workers share the first thread and its replacement');
   },
 );
 

@@ -59,6 +59,20 @@ export const workerSafetyCases: readonly Case[] = [
     },
   },
   {
+    title: 'retryAll is not sent again after an unknown outcome',
+    run: async () => {
+      let requestCount = 0;
+      const gateway: RequestListener = (_, response) => {
+        requestCount += 1;
+        if (requestCount === 1) response.destroy();
+        else response.end('{"count":1}');
+      };
+      await withMockGateway(gateway, url =>
+        assert.rejects(new Queue(url, 'q').retryAll({ state: 'dead' }), { outcome: 'unknown' }),
+      );
+    },
+  },
+  {
     title:
       'a worker that cannot create its renewal thread reports the error and still renews its leases',
     run: async () => {

@@ -35,7 +35,7 @@ test('HttpEvents reports an error and reconnects with Last-Event-ID when the job
     async url => {
       const errors: Error[] = [];
       const events = new HttpEvents(
-        url,
+        [url],
         { onEvent: () => t.fail(), onError: error => errors.push(error) },
         { idleTimeoutMs: 500 },
       );

@@ -1,0 +1,40 @@
+import { z } from 'zod';
+import { jobStates } from '../../machines/jobs/job.ts';
+import type { ResultFor } from '../core/operation-result.ts';
+import { RequestProblem } from '../core/problem.ts';
+import { formatJobCursor, integerBetween, jobCursor, milliseconds } from './job-fields.ts';
+import { jobNotFound } from './job-problems.ts';
+
+/** The most jobs that one clean request scans or removes. */
+export const cleanPageMax = 1000;
+export const removableState = z.enum(jobStates).exclude(['claimed']);
+
+export const cleanSchema = z.strictObject({
+  state: removableState,
+  olderThanMs: milliseconds(0).default(0),
+  limit: integerBetween(1, cleanPageMax).default(cleanPageMax),
+  cursor: jobCursor.default({ line: 0, place: 0 }),
+});
+export type CleanInput = z.input<typeof cleanSchema>;
+
+export const toCleanOperation = (
+  queue: string,
+  { cursor, ...body }: z.output<typeof cleanSchema>,
+) => ({ op: 'jobs.clean', queue, ...body, from: cursor }) as const;
+
+export const toCleanBody = ({ ids, next }: ResultFor<'jobs.clean'>) => ({
+  ids,
+  cursor: next === undefined ? null : formatJobCursor(next),
+});
+
+/** Throws unless the job was removed. */
+export function requireRemoved(id: string, { type }: ResultFor<'jobs.delete'>): void {
+  if (type === 'deleted') return;
+  if (type === 'notFound') throw jobNotFound(id);
+  const [reason, hint] =
+    type === 'claimed'
+      ? ['a worker holds it', 'Cancel the job first, or wait until it has finished.']
+      : ['unfinished jobs depend on it', 'Remove or cancel the dependent jobs first.'];
+  const detail = `the job ${JSON.stringify(id)} cannot be removed: ${reason}`;
+  throw new RequestProblem('wrongState', detail, hint);
+}
