@@ -1,10 +1,15 @@
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
+import { cpSync, existsSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import test from 'ava';
+import { promisify } from 'node:util';
+import test, { type ExecutionContext } from 'ava';
+import { build } from 'esbuild';
+import { startCluster } from '../../src/testing/index.ts';
 import { freePorts } from '../fixtures/free-ports.ts';
 import { InstalledPackage } from '../fixtures/installed-package.ts';
+import { testUnless } from '../fixtures/prerequisites.ts';
 import { until } from '../fixtures/until.ts';
 
 const program = `
@@ -27,6 +32,33 @@ const typedProgram = `${program
 // @ts-expect-error: the value is a text.
 await keys.set('greeting', 7);
 `;
+/** Uses the remaining entry points. The compiler also checks all of their declaration files. */
+const typedMachine = `
+import { createClient } from 'gossip-raft/client';
+import { Queue } from 'gossip-raft/jobs';
+import { defineMachine } from 'gossip-raft/machine';
+import { simulateMachine, startCluster } from 'gossip-raft/testing';
+
+const counter = defineMachine({
+  name: 'counter',
+  version: 1,
+  initial: { count: 0 },
+  commands: { add: (state, by: number) => (state.count += by) },
+});
+const { endpoints } = await startCluster({ machines: [new URL(import.meta.url)] });
+const { commands } = createClient({ endpoints }).machine(counter);
+const count: number = await commands.add(1);
+await new Queue(endpoints[0] ?? '', 'mail').add('welcome', { count });
+// @ts-expect-error: the input is a number.
+await commands.add('one');
+
+await simulateMachine(counter, {
+  commands: { add: (random, state) => random.integer(0, state.count) },
+  invariant: state => state.count >= 0,
+});
+// @ts-expect-error: the input is a number.
+await simulateMachine(counter, { commands: { add: () => 'one' }, invariant: () => true });
+`;
 const compilerOptions = {
   module: 'NodeNext',
   target: 'ES2023',
@@ -45,11 +77,30 @@ async function interrupt(child: ChildProcess): Promise<void> {
   await exited;
 }
 
+const run = promisify(execFile);
+const cleanups: (() => void)[] = [];
+const installed = new InstalledPackage({ teardown: cleanup => cleanups.push(cleanup) });
+const { folder } = installed;
+test.after.always(() => {
+  for (const cleanup of cleanups) cleanup();
+});
+
+// These programs import the package by name, so in the project they use the installed one.
+cpSync('docs/examples', folder, { recursive: true });
+for (const name of ['check-examples.js', 'bundled-program.js', 'until.js']) {
+  cpSync(join('dist/test/fixtures', name), join(folder, name));
+}
+
+/** Runs a program, checks that it prints no warning or error, and returns its output. */
+async function runQuietly(t: ExecutionContext, cwd: string, node: string, ...args: string[]) {
+  const { stdout, stderr } = await run(node, args, { cwd, timeout: 240_000 });
+  t.is(stderr, '');
+  return stdout;
+}
+
 test.serial(
-  'the npm tarball provides a working CLI, SDK and TypeScript types when installed in an empty project',
+  'the npm tarball provides a working CLI and SDK when installed in an empty project',
   async t => {
-    const installed = new InstalledPackage(t);
-    const { folder } = installed;
     const allowedFiles =
       /^(package\.json|README\.md|LICENSE|proto\/\w+\.proto|dist\/[\w-]+\.js|dist\/src\/.+\.(c?js|d\.ts))$/;
     t.deepEqual(
@@ -83,13 +134,6 @@ test.serial(
     const version = installed.run('npx', '--no-install', 'gossip-raft', '--version').split(' ')[0];
     t.is(installed.run(process.execPath, 'program.js'), `hello true n0,n1,n2 ${version}\n`);
 
-    installed.write('program.ts', typedProgram);
-    installed.write('tsconfig.json', JSON.stringify({ compilerOptions, files: ['program.ts'] }));
-    const compiler = resolve('node_modules/typescript/bin/tsc');
-    t.notThrows(() =>
-      execFileSync(process.execPath, [compiler], { cwd: folder, stdio: 'inherit' }),
-    );
-
     await interrupt(dev);
     await until('the gateway to stop', () => output.includes('client  stopped'));
     t.false(
@@ -98,3 +142,51 @@ test.serial(
     );
   },
 );
+
+test.serial("a TypeScript program compiles with only the package's own dependencies", t => {
+  installed.write('program.ts', typedProgram);
+  installed.write('machine.ts', typedMachine);
+  const files = ['program.ts', 'machine.ts'];
+  installed.write('tsconfig.json', JSON.stringify({ compilerOptions, files }));
+  const compiler = resolve('node_modules/typescript/bin/tsc');
+  t.notThrows(() => execFileSync(process.execPath, [compiler], { cwd: folder, stdio: 'inherit' }));
+});
+
+test.serial(
+  'esbuild bundles work as ESM and CJS, over HTTP and gRPC, without node_modules',
+  async t => {
+    const empty = mkdtempSync(join(tmpdir(), 'gossip-raft-bundle-'));
+    t.teardown(() => rmSync(empty, { recursive: true }));
+    const cluster = await startCluster({ servers: 1 });
+    t.teardown(() => cluster.stop());
+    for (const [format, name] of [
+      ['esm', 'program.mjs'],
+      ['cjs', 'program.cjs'],
+    ] as const) {
+      const entryPoints = [join(folder, 'bundled-program.js')];
+      const outfile = join(empty, name);
+      const options = { entryPoints, outfile, format, bundle: true, platform: 'node' } as const;
+      t.deepEqual((await build(options)).warnings, []);
+      const runBundle = (target = '') => runQuietly(t, empty, process.execPath, name, target);
+      t.is(await runBundle(cluster.endpoints[0]), 'stored true false\n', name);
+      t.is(await runBundle(cluster.config), 'stored true true\n', name);
+    }
+  },
+);
+
+const newestNode = process.env['NEWEST_NODE'];
+
+for (const [title, node] of [
+  ['this Node.js', process.execPath],
+  ['the newest Node.js', newestNode],
+] as const) {
+  testUnless(node ? undefined : 'NEWEST_NODE is not set')(
+    `the example programs survive a leader failover on ${title}`,
+    async t => {
+      const runProgram = (name: string) => runQuietly(t, folder, node ?? '', name);
+      t.is(await runProgram('check-examples.js'), 'the examples passed\n');
+      const { commands } = JSON.parse(await runProgram('simulate-bank.mjs'));
+      t.true(commands.transfer.succeeded > 0 && commands.transfer.threw > 0);
+    },
+  );
+}

@@ -46,7 +46,7 @@ const faultyBank = defineBank((state, { from, to, amount }) => {
 test.serial(
   'simulateMachine passes a correct machine and counts its commands and faults',
   async t => {
-    const report = await simulateMachine(defineBank(transfer), { ...scenario, runs: 2 });
+    const report = await simulateMachine(defineBank(transfer), scenario);
     const { succeeded = 0, threw = 0 } = report.commands['transfer'] ?? {};
     t.true(report.faults > 0 && succeeded > 0 && threw > 0, JSON.stringify(report));
   },
