@@ -12,13 +12,23 @@ for (const { path, text } of pages) {
   for (const [index, example] of captureAll(text, /^```js\n(.*?)^```$/gms).entries()) {
     test.serial(`JavaScript example ${index + 1} of ${path} runs and exits cleanly`, async t => {
       const startsOwnServers = example.includes('runServer');
-      const cluster = await (startsOwnServers
-        ? TestCluster.create(t)
-        : TestCluster.start(t, { count: 1 }));
+      const cluster = await TestCluster.create(t, { count: startsOwnServers ? 3 : 1 });
       const cwd = cluster.folder;
       copyFileSync(join(cwd, 'client.json'), join(cwd, 'cluster-configuration.json'));
       mkdirSync(join(cwd, 'node_modules'));
       symlinkSync(process.cwd(), join(cwd, 'node_modules/gossip-raft'));
+      // An example may import a state machine from a block of the same page that names its file.
+      const machineFlags = captureAll(example, /from '\.\/(.+)'/g).flatMap(name => {
+        const [module = ''] = captureAll(text, new RegExp(`^\`{3}js ${name}\n(.*?)^\`{3}$`, 'gms'));
+        writeFileSync(join(cwd, name), module);
+        return ['--machine', join(cwd, name)];
+      });
+      if (!startsOwnServers) {
+        cluster.extraFlags.set('n0', machineFlags);
+        cluster.startServer('n0');
+        cluster.startGateway();
+        await cluster.leader();
+      }
       writeFileSync(
         join(cwd, 'example.mjs'),
         example.replaceAll('http://127.0.0.1:8000', cluster.url),
