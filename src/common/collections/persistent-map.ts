@@ -10,6 +10,7 @@ import {
   getRank,
   lowerBound,
   type Node,
+  nodeMax,
 } from './btree-node.ts';
 import { insert, remove, SplitNode } from './btree-update.ts';
 import type { TreeWeigher } from './btree-weight.ts';
@@ -34,6 +35,15 @@ export class PersistentMap<Value extends object> {
     entries: Iterable<TreeEntry<Value>>,
   ): PersistentMap<Value> {
     return new PersistentMap(buildRoot(packLeaves(entries)));
+  }
+
+  /** Like `fromSorted`, for values that contain their keys. Small maps are built much faster. */
+  static fromSortedValues<Value extends object>(
+    values: readonly Value[],
+    getKey: (value: Value) => string,
+  ): PersistentMap<Value> {
+    if (values.length <= nodeMax) return new PersistentMap(createLeaf(values.map(getKey), values));
+    return PersistentMap.fromSorted(values.map(value => [getKey(value), value] as const));
   }
 
   get size(): number {
@@ -118,6 +128,14 @@ export class PersistentMap<Value extends object> {
         yield [keys[index] ?? '', values[index] as Value];
       }
     }
+  }
+
+  /** Returns all values in key order. Faster than iterating `entries`. */
+  values(): readonly Value[] {
+    if (this.#root.children === undefined) return this.#root.values;
+    const all: Value[] = [];
+    for (const leaf of leavesFrom(this.#root, '')) all.push(...leaf.values);
+    return all;
   }
 
   /** Returns the values of the keys in `[start, end)`. Faster than iterating `entries`. */

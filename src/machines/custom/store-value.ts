@@ -2,6 +2,7 @@ import { customLimits } from './limits.ts';
 import {
   createArray,
   createObject,
+  getMinBytes,
   isContainer,
   isDeeperThan,
   type Property,
@@ -20,8 +21,6 @@ export type StoreChild = (key: string | number, value: unknown) => StoredValue;
 export const storable = Symbol('storable');
 export type Storable = { store(storeChild: StoreChild): StoredValue };
 
-/** Lower bounds of the memory that a converted value adds to the state. */
-const minBytes = { scalar: 8, array: 120, object: 400 } as const;
 const shownPathMaxLength = 8;
 
 /**
@@ -58,11 +57,6 @@ export function storeValue(data: unknown, name: string): StoredValue {
   return root;
 }
 
-function getMinBytes(value: StoredValue): number {
-  if (!isContainer(value)) return minBytes.scalar;
-  return value.properties ? minBytes.object : minBytes.array;
-}
-
 /** Returns undefined if the value is not JSON data. */
 function convert(value: unknown, storeChild: StoreChild): StoredValue | undefined {
   if (typeof value === 'string' || typeof value === 'boolean' || value === null) return value;
@@ -77,9 +71,12 @@ function convert(value: unknown, storeChild: StoreChild): StoredValue | undefine
   }
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype !== Object.prototype && prototype !== null) return undefined;
-  const properties = Object.entries(value)
-    .filter(([, child]) => child !== undefined)
-    .map(([key, child], order): Property => ({ key, order, value: storeChild(key, child) }));
+  const properties: Property[] = [];
+  for (const key of Object.keys(value)) {
+    const child: unknown = Reflect.get(value, key);
+    if (child === undefined) continue;
+    properties.push({ key, order: properties.length, value: storeChild(key, child) });
+  }
   return createObject(properties, properties.length);
 }
 

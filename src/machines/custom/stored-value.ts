@@ -42,7 +42,7 @@ export class StoredContainer {
   }
 }
 
-const objectBytes = 440;
+const objectBytes = 300;
 const arrayBytes = 120;
 const propertyBytes = 64;
 const itemBytes = 8;
@@ -56,6 +56,12 @@ export function estimateBytes(value: StoredValue): number {
   if (typeof value === 'string') return stringBytes(value);
   if (typeof value === 'number') return numberBytes;
   return isContainer(value) ? value.bytes : 0;
+}
+
+/** Returns the least memory that the value adds to its parent, without visiting its content. */
+export function getMinBytes(value: StoredValue): number {
+  if (!isContainer(value)) return itemBytes;
+  return value.properties ? objectBytes : arrayBytes;
 }
 
 const weighProperty = (property: Property | undefined): number =>
@@ -97,8 +103,8 @@ export function createObject(list: readonly Property[], nextOrder: number): Stor
     bytes += weighProperty(property);
     height = Math.max(height, getHeight(property.value) + 1);
   }
-  const entries = list.map(property => [property.key, property] as const);
-  const properties = PersistentMap.fromSorted(entries.sort(([a], [b]) => (a < b ? -1 : 1)));
+  const sorted = list.toSorted((a, b) => (a.key < b.key ? -1 : 1));
+  const properties = PersistentMap.fromSortedValues(sorted, ({ key }) => key);
   const fields = { properties, items: noItems, nextOrder, bytes, height };
   return new StoredContainer(fields) as StoredObject;
 }
@@ -120,8 +126,8 @@ export function updateObject(
 }
 
 /** Lists an object's properties, sorted by key. */
-export const listProperties = ({ properties }: StoredObject): Property[] =>
-  Array.from(properties.entries(), entry => entry[1]);
+export const listProperties = ({ properties }: StoredObject): readonly Property[] =>
+  properties.values();
 
 /**
  * Whether the value has more than `depthMax` levels. The result is exact, because `height` differs
@@ -143,7 +149,7 @@ export function stringifyValue(root: StoredValue, maxBytes: number): string | un
     if (remainingBytes < 0) return null;
     if (!isContainer(value)) return value;
     if (value.properties === undefined) return value.items.map(toPlain);
-    const properties = listProperties(value).sort((a, b) => a.order - b.order);
+    const properties = listProperties(value).toSorted((a, b) => a.order - b.order);
     return Object.fromEntries(properties.map(({ key, value }) => [key, toPlain(value)]));
   };
   const json = JSON.stringify(toPlain(root));
