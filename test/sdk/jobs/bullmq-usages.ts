@@ -128,7 +128,7 @@ export const workingUsages: Readonly<Record<string, Usage>> = {
       ['waiting', 'active', 'completed'].map(name => once(events, name)),
     );
     const { id } = await fixture.queue.add('a', 1);
-    const all = (await received).flat();
+    const all = (await received).map(([event]) => event);
     assert.deepEqual(
       [all.map(({ jobId }) => jobId), all[2].returnvalue],
       [[id, id, id], { ok: true }],
