@@ -2,8 +2,9 @@
  * Bundles the CLI into a few files, which cuts its load time by a third. The package's library
  * entry points use the unbundled TypeScript output.
  */
-import { readdirSync, rmSync } from 'node:fs';
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { build } from 'esbuild';
+import './bundle-grpc.js';
 
 const folder = 'dist';
 const threads = [
@@ -12,6 +13,19 @@ const threads = [
   'simulation/seed-worker',
 ];
 
+/**
+ * Replaces the SDK's lazy `require()` with an import. The CLI needs gRPC anyway, and esbuild would
+ * wrap each module that the `require()` reaches, the state machines included, in an initializer.
+ */
+const importGrpc = {
+  name: 'import-grpc',
+  setup({ onLoad }) {
+    onLoad({ filter: /sdk[\\/]load-grpc\.ts$/ }, () => ({
+      contents: "import * as grpc from './grpc.ts'; export const loadGrpc = () => grpc;",
+    }));
+  },
+};
+
 const { metafile } = await build({
   entryPoints: ['cli/main', ...threads].map(name => `src/${name}.ts`),
   entryNames: '[name]',
@@ -19,6 +33,9 @@ const { metafile } = await build({
   bundle: true,
   splitting: true,
   packages: 'external',
+  // Node.js loads the external packages, so the default `module` condition must not apply.
+  conditions: [],
+  plugins: [importGrpc],
   platform: 'node',
   target: 'node20',
   format: 'esm',
@@ -31,3 +48,31 @@ const { metafile } = await build({
 for (const name of readdirSync(folder).filter(file => /\.js(?:\.map)?$/.test(file))) {
   if (metafile.outputs[`${folder}/${name}`] === undefined) rmSync(`${folder}/${name}`);
 }
+
+// A user's bundle does not contain the lease renewal thread's file, so the SDK carries a copy of
+// the thread as text. The copy reads no event streams, so it leaves out their parser.
+const withoutEventParser = {
+  name: 'without-event-parser',
+  setup(plugin) {
+    plugin.onResolve({ filter: /^eventsource-parser$/ }, ({ path }) => ({
+      path,
+      namespace: 'empty',
+    }));
+    plugin.onLoad({ filter: /./, namespace: 'empty' }, () => ({ contents: 'module.exports = {}' }));
+  },
+};
+const { outputFiles } = await build({
+  entryPoints: ['src/sdk/jobs/lease-renewer-embedded.ts'],
+  bundle: true,
+  minify: true,
+  write: false,
+  platform: 'node',
+  target: 'node20',
+  format: 'cjs',
+  plugins: [withoutEventParser],
+  logLevel: 'warning',
+});
+writeFileSync(
+  `${folder}/src/sdk/jobs/lease-renewer-source.js`,
+  `export const embeddedThreadSource = ${JSON.stringify(outputFiles[0].text)};\n`,
+);

@@ -15,6 +15,7 @@ import { logClockNow } from './core/log-time.ts';
 import { type ConsistencyOptions, ReadBarrier, type ReadGuarantee } from './core/read-barrier.ts';
 import { behindMinIndex, fromQueryError, type ReadRejection } from './core/rejection.ts';
 import { describeUpgrade, UpgradingError } from './core/upgrading.ts';
+import type { CustomMachineManager } from './custom/custom-machines.ts';
 import type { LeaseManager } from './leases/lease-manager.ts';
 import type { NodeLease } from './services/node-lease.ts';
 import type { NodeMonitor } from './services/node-monitor.ts';
@@ -50,6 +51,7 @@ type QueryServices = HostContext & {
   readonly leases: LeaseManager;
   readonly nodeLease: NodeLease;
   readonly nodeMonitor: NodeMonitor;
+  readonly customMachines: CustomMachineManager;
 };
 
 const staleAfterDiskRead: ReadRejection = {
@@ -143,10 +145,15 @@ export class QueryExecutor {
       const { nodeMonitor } = this.#context;
       return () => nodeMonitor.renewNow().then(() => ({}));
     }
+    if (name === 'custom.status') {
+      const status = this.#context.customMachines.describeMachines();
+      return () => status;
+    }
     if (name === 'leases.keepAlive') {
       return this.#keepAlive(query as QueryFields<'leases.keepAlive'>, receivedAtMs);
     }
     try {
+      if (name === 'custom.read') this.#requireMachine(query as QueryFields<'custom.read'>);
       const { states } = this.#context.applyLoop.state;
       const answer = executeQuery(states, name, query, this.view());
       return () => answer;
@@ -155,6 +162,13 @@ export class QueryExecutor {
         throw error;
       };
     }
+  }
+
+  #requireMachine(query: QueryFields<'custom.read'>): void {
+    const refusal = this.#context.customMachines.checkQuery(query);
+    if (refusal === undefined) return;
+    const { detail, isTransient } = refusal;
+    throw isTransient ? new UndecidedError(detail) : new UpgradingError(detail);
   }
 
   /**
@@ -209,6 +223,7 @@ export class QueryExecutor {
       nowMs,
       wallMs,
       leaseRemainingMs: lease => this.#context.leases.remainingMs(lease),
+      definitions: this.#context.applyLoop.state.definitions,
     };
   }
 

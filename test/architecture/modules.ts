@@ -11,7 +11,10 @@ const libraries: Readonly<Record<string, AllowedImports>> = {
   machines: {},
   config: {},
   logging: {},
-  api: { values: ['machines'] },
+  api: {
+    values: ['machines', 'client/cluster', 'orchestrator/compose', 'orchestrator/spec'],
+    types: ['client', 'config'],
+  },
   formats: { values: ['machines'] },
   security: { values: ['config'] },
   storage: { values: ['consensus', 'formats'] },
@@ -45,5 +48,6 @@ const libraries: Readonly<Record<string, AllowedImports>> = {
 export const allowedImports: Readonly<Record<string, AllowedImports>> = {
   ...libraries,
   cli: { values: Object.keys(libraries) },
+  testing: { values: [...Object.keys(libraries), 'cli'] },
   'index.ts': { values: Object.keys(libraries) },
 };

@@ -37,6 +37,8 @@ export const requestProblems = {
   cannotRun: { status: 409, title: 'Driver unavailable' },
   scheduleNotFound: { status: 404, title: 'No such schedule' },
   tooManySchedules: { status: 429, title: 'Too many schedules' },
+  machineNotFound: { status: 404, title: 'No such state machine, command or query' },
+  machineFailed: { status: 409, title: 'Rejected by the state machine' },
   wrongState: { status: 409, title: 'Wrong job state' },
   reservedId: { status: 422, title: 'Reserved job ID' },
   queueFull: { status: 429, title: 'Queue full' },
@@ -66,10 +68,14 @@ export type ProblemCode = RequestProblemCode | ClusterErrorCode | 'internal';
 /** The whole response body for plaintext HTTP in security mode `require`. */
 export const httpsRequiredMessage = 'This port requires TLS: use https:// instead of http://.\n';
 
+/** The comment that a gateway adds to its event streams while it knows no leader. */
+export const noLeaderComment = 'no leader';
+
 /** An error that rejects a request. The gateway sends it as an RFC 9457 problem response. */
 export class RequestProblem extends Error {
   override readonly name = 'RequestProblem';
   readonly code: RequestProblemCode;
+  readonly outcome = 'rejected';
   readonly hint: string;
   /** Extra response fields specific to this error code. */
   readonly more: Readonly<Record<string, string>>;
@@ -84,6 +90,11 @@ export class RequestProblem extends Error {
     this.code = code;
     this.hint = hint;
     this.more = more;
+  }
+
+  /** For `machineFailed`: the `code` of the error that the state machine threw, if it had one. */
+  get reason(): string | undefined {
+    return this.more['reason'];
   }
 }
 

@@ -6,6 +6,7 @@ import type { Grant } from './grant.ts';
 /** Resources on which any grant also allows reading, because using them involves reading them. */
 const resourcesImplyingRead: ReadonlySet<Resource> = new Set([
   'locks',
+  'machines',
   'queues',
   'services',
 ] as const);

@@ -1,4 +1,5 @@
 import { truncateUtf8 } from '../../common/codec/byte-string.ts';
+import type { MachineDefinition } from './definition.ts';
 
 /** The log position and time at which a transaction is applied. */
 export type ApplyPoint = {
@@ -54,6 +55,10 @@ const resultDataMaxBytes = 64 * 1024;
  */
 export class Draft {
   readonly at: ApplyPoint;
+  /** The feature level enabled in the cluster. */
+  readonly level: number;
+  /** The code of the custom state machines that this server has loaded. */
+  readonly definitions: readonly MachineDefinition[] | undefined;
   /** Whether all of the transaction's conditions hold. Set before the first operation runs. */
   succeeded = true;
   readonly #initialStates: States;
@@ -68,12 +73,24 @@ export class Draft {
 
   constructor(
     at: ApplyPoint,
-    { states, token }: { readonly states: States; readonly token: number },
+    {
+      states,
+      token,
+      level = 0,
+      definitions,
+    }: {
+      readonly states: States;
+      readonly token: number;
+      readonly level?: number;
+      readonly definitions?: readonly MachineDefinition[] | undefined;
+    },
     leaseEnded: (draft: Draft, lease: number) => void,
     quotaCheck?: (draft: Draft) => void,
   ) {
     this.#quotaCheck = quotaCheck;
     this.at = at;
+    this.level = level;
+    this.definitions = definitions;
     this.#initialStates = states;
     this.#lastFencingToken = token;
     this.#onLeaseEnded = leaseEnded;

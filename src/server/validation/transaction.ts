@@ -1,5 +1,6 @@
 import { scanJson } from '../../common/codec/scan-json.ts';
 import { isAuthOperation } from '../../machines/auth/state.ts';
+import type { NewJob } from '../../machines/jobs/add.ts';
 import {
   isContentType,
   jsonDepthMax,
@@ -54,7 +55,8 @@ function validateOperation(operation: Operation): Violation {
         validateLockName('lock', operation.lock) ?? validateLockName('holder', operation.holder)
       );
     case 'jobs.add':
-      return validateEach('jobs', operation.jobs, validateNewJob);
+    case 'jobs.addDeduplicated':
+      return validateEach<NewJob>('jobs', operation.jobs, validateNewJob);
     case 'jobs.claim':
       return validateEach('takers', operation.takers, validateClaim);
     case 'jobs.settle':
@@ -65,10 +67,14 @@ function validateOperation(operation: Operation): Violation {
       return validateQueueSettings(operation);
     case 'schedules.put':
       return validateSchedule(operation);
+    case 'custom.call':
+      return validateMachineInput(operation.input);
     case 'services.deploy':
       return validateDeployment(operation);
     // Only the leader may propose these operations, because they depend on its clock, configuration
     // or failure detection.
+    case 'custom.activate':
+    case 'custom.checkpoint':
     case 'keys.limit':
     case 'jobs.limit':
     case 'leases.checkpoint':
@@ -95,6 +101,14 @@ export function validateBatch(data: Uint8Array, count: number): Violation {
   }
   if (scan.elementCount === count) return undefined;
   return invalidValue('count', count, `expected ${scan.elementCount}, the length of data`);
+}
+
+function validateMachineInput(input: string | undefined): Violation {
+  if (input === undefined) return undefined;
+  const scan = scanJson(Buffer.from(input));
+  if (!scan.isValid) return invalidJson('input', scan.errorOffset);
+  if (scan.depth <= jsonDepthMax) return undefined;
+  return `input has ${scan.depth} nested levels, expected at most ${jsonDepthMax}`;
 }
 
 function validateContentType(type: string): Violation {

@@ -1,0 +1,197 @@
+import { z } from 'zod';
+import { ttlMaxMs } from '../../machines/leases/lease-table.ts';
+import { leasesPerOperationMax } from '../../machines/leases/machine.ts';
+import { operationsMax } from '../../machines/runtime/transaction.ts';
+import { hasLoneSurrogate } from '../core/fields.ts';
+import { machineName } from '../custom/call-fields.ts';
+import { anyJson, jobId, jobToken } from '../jobs/job-fields.ts';
+import { newJobsSchema } from '../jobs/new-jobs.ts';
+import { contentType } from '../kv/content-type.ts';
+import { lockName as lock } from '../kv/key-parameters.ts';
+import {
+  holder,
+  lease,
+  lockTtl,
+  msPerSecond,
+  token,
+  ttlMs,
+  validateTtlOrLease,
+} from '../kv/lease-fields.ts';
+
+/* The request schema for `POST /v1/txn`. */
+
+const itemsMax = 10_000;
+const key = z.string({ error: 'expected a key' });
+const text = z.string({ error: 'expected a string' });
+const nonNegativeInt = z.number({ error: 'expected an integer' }).int().nonnegative();
+const operatorSchema = z.enum(['=', '!=', '<', '>']);
+const value = text.refine(value => !hasLoneSurrogate(value), {
+  error: 'which contains an unpaired surrogate: use "value_base64" for binary data',
+});
+const valueFields = { value: value.optional(), value_base64: z.base64().optional() };
+const rangeFields = { prefix: key.optional(), start: key.optional(), end: key.optional() };
+
+/** Each comparison must test exactly one of these fields. */
+const comparableFields = [
+  'exists',
+  'version',
+  'create_revision',
+  'mod_revision',
+  'value',
+  'value_base64',
+  'token',
+  'alive',
+  'lease',
+] as const;
+
+type Fields = { readonly [Name in string]?: unknown };
+
+const comparisonSchema = z
+  .strictObject({
+    key: key.optional(),
+    ...rangeFields,
+    lock: lock.optional(),
+    job: jobId.optional(),
+    exists: z.boolean().optional(),
+    version: nonNegativeInt.optional(),
+    create_revision: nonNegativeInt.optional(),
+    mod_revision: nonNegativeInt.optional(),
+    ...valueFields,
+    token: nonNegativeInt.optional(),
+    lease: nonNegativeInt.optional(),
+    alive: z.literal(true, { error: 'expected true; for the opposite use "else"' }).optional(),
+    is: operatorSchema.optional(),
+  })
+  .superRefine((body, context) => {
+    const problem = validateComparison(body);
+    if (problem !== undefined) context.addIssue({ code: 'custom', message: problem });
+  });
+
+function validateComparison(body: Fields): string | undefined {
+  const isLeaseCheck = body['alive'] !== undefined;
+  const values = comparableFields.filter(
+    name => body[name] !== undefined && !(isLeaseCheck && name === 'lease'),
+  );
+  if (values.length !== 1) {
+    const foundFields = values.length === 0 ? 'none' : values.join(' and ');
+    return `expected one of ${comparableFields.join(', ')}, got ${foundFields}`;
+  }
+  const [compared = ''] = values;
+  const targets = getTargetFields(compared);
+  const otherFields = ['key', 'prefix', 'start', 'lock', 'job'].filter(
+    name => !targets.includes(name),
+  );
+  const foundFields = targets.filter(name => body[name] !== undefined);
+  if (foundFields.length !== 1 || otherFields.some(name => body[name] !== undefined)) {
+    const other = targets.includes('lock') ? 'key' : 'lock';
+    return `expected a "${targets[0]}" with "${compared}", and no "${other}"`;
+  }
+  if (body['end'] !== undefined && body['start'] === undefined) {
+    return 'expected a "start" with "end"';
+  }
+  const hasRelation = !['exists', 'token', 'alive'].includes(compared);
+  return body['is'] === undefined || hasRelation
+    ? undefined
+    : `"${compared}" cannot be combined with "is"`;
+}
+
+function getTargetFields(compared: string): readonly string[] {
+  if (compared === 'token') return ['lock', 'job'];
+  return compared === 'alive' ? ['lease'] : ['key', 'prefix', 'start'];
+}
+
+const secondsSchema = z
+  .number({ error: 'expected seconds' })
+  .positive()
+  .max(ttlMaxMs / msPerSecond);
+const booleanSchema = z.boolean({ error: 'expected true or false' });
+/** Creates a cross-field check that reports its error on `field`. */
+const refineField =
+  <Body>(field: string, validate: (body: Body) => string | undefined) =>
+  (body: Body, context: z.RefinementCtx): void => {
+    const message = validate(body);
+    if (message !== undefined) context.addIssue({ code: 'custom', path: [field], message });
+  };
+
+const operationSchema = z.discriminatedUnion('op', [
+  z
+    .strictObject({
+      op: z.literal('put'),
+      key,
+      ...valueFields,
+      type: contentType.optional(),
+      ttl: secondsSchema.optional(),
+      lease: lease.optional(),
+      prev: booleanSchema.optional(),
+    })
+    .superRefine(
+      refineField('lease', body => (body.ttl === undefined ? undefined : validateTtlOrLease(body))),
+    ),
+  z.strictObject({
+    op: z.literal('delete'),
+    key: key.optional(),
+    ...rangeFields,
+    prefix: key
+      .min(1, 'expected a non-empty prefix; to delete all keys, send "start":"","end":""')
+      .optional(),
+    prev: booleanSchema.optional(),
+  }),
+  z.strictObject({ op: z.literal('get'), key }),
+  z.strictObject({
+    op: z.literal('range'),
+    ...rangeFields,
+    limit: z.number().int().min(0).max(itemsMax).default(100),
+    keys_only: booleanSchema.default(false),
+  }),
+  z.strictObject({
+    op: z.literal('incr'),
+    key,
+    by: z.number({ error: 'expected an integer' }).int().default(1),
+  }),
+  z.strictObject({ op: z.literal('put_all'), entries: z.array(z.unknown()) }),
+  z.strictObject({ op: z.literal('grant'), ttlMs }),
+  z.strictObject({
+    op: z.literal('revoke'),
+    leases: z.array(lease).min(1).max(leasesPerOperationMax),
+  }),
+  z
+    .strictObject({
+      op: z.literal('acquire'),
+      lock,
+      holder,
+      ttl: lockTtl.optional(),
+      lease: lease.optional(),
+      wait: booleanSchema.optional(),
+    })
+    .superRefine(refineField('ttl', validateTtlOrLease)),
+  z.strictObject({ op: z.literal('renew'), lock, token, ttl: lockTtl }),
+  z.strictObject({ op: z.literal('release'), lock, token }),
+  z.strictObject({ op: z.literal('guard'), lock, token }),
+  z.strictObject({ op: z.literal('add_jobs'), jobs: newJobsSchema }),
+  z.strictObject({
+    op: z.literal('complete_job'),
+    job: jobId,
+    token: jobToken,
+    result: anyJson.optional(),
+  }),
+  z.strictObject({
+    op: z.literal('call'),
+    machine: machineName,
+    command: machineName,
+    input: anyJson.optional(),
+    min_version: z.number({ error: 'expected an integer' }).int().positive().optional(),
+  }),
+]);
+
+/** Bounds the array length, because validating a million invalid elements takes many seconds. */
+const tooMany = { error: `expected at most ${operationsMax} elements` };
+
+export const transactionSchema = z.strictObject({
+  compare: z.array(comparisonSchema).max(operationsMax, tooMany).default([]),
+  // biome-ignore lint/suspicious/noThenProperty: `then` is a field of the transaction API.
+  then: z.array(operationSchema).max(operationsMax, tooMany).default([]),
+  else: z.array(operationSchema).max(operationsMax, tooMany).default([]),
+});
+export type TransactionBody = z.infer<typeof transactionSchema>;
+export type ComparisonBody = z.infer<typeof comparisonSchema>;
+export type OperationBody = z.infer<typeof operationSchema>;
