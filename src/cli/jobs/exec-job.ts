@@ -1,6 +1,6 @@
 import { spawn } from 'node:child_process';
 import type { Readable } from 'node:stream';
-import type { Job } from '../../sdk/jobs/active-job.ts';
+import type { Job } from '../../sdk/jobs/job.ts';
 import { type JobEnded, UnrecoverableError } from '../../sdk/jobs/job.ts';
 
 /** Time between SIGTERM and SIGKILL when a command is aborted. */

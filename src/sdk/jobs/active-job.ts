@@ -1,4 +1,5 @@
 import type { DeliveredJob, JobBackend } from './backend.ts';
+import type { Job } from './job.ts';
 import { JobHandle } from './job-handle.ts';
 
 /** The worker's side of one attempt. */
@@ -10,11 +11,10 @@ export type AttemptLink<Result> = {
 };
 
 /** A job as it is passed to a handler. */
-export class Job<
-  Data = unknown,
-  Result = unknown,
-  Type extends string = string,
-> extends JobHandle<Result> {
+export class ActiveJob<Data = unknown, Result = unknown, Type extends string = string>
+  extends JobHandle<Result>
+  implements Job<Data>
+{
   readonly id: string;
   readonly queue: string;
   /** The job type given to `Queue.add`. */

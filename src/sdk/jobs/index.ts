@@ -23,7 +23,7 @@ export { InvalidArgumentError } from '../../common/errors/invalid-argument.ts';
 export type { JobState } from '../../machines/jobs/job.ts';
 export type { AccessOptions } from '../http/access-options.ts';
 export { connect } from '../lazy-exports.ts';
-export type { Job } from './active-job.ts';
+export type { ActiveJob } from './active-job.ts';
 export type { Dependency, JobPage, JobSummary } from './admin-backend.ts';
 export type {
   AddedJob,
@@ -35,6 +35,7 @@ export type {
 export type { BullMqJobOptions } from './bullmq/options.ts';
 export type { Cluster } from './create-backend.ts';
 export { type FlowJob, type FlowNode, type FlowOptions, FlowProducer } from './flow-producer.ts';
+export type { Job } from './job.ts';
 export { JobEnded, RetryError, UnrecoverableError } from './job.ts';
 export type { QueuedJob } from './job-handle.ts';
 export type { JobOptions, ScheduleOptions } from './job-options.ts';
@@ -52,4 +53,10 @@ export { Queue } from './queue.ts';
 export { type ProgressEvent, QueueEvents } from './queue-events.ts';
 export type { StoredJob } from './stored-job.ts';
 export { Worker } from './worker.ts';
-export type { Handler, HandlerContext, WorkerOptions } from './worker-types.ts';
+export type {
+  Handler,
+  HandlerContext,
+  Processor,
+  ProcessorContext,
+  WorkerOptions,
+} from './worker-types.ts';

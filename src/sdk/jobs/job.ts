@@ -1,6 +1,30 @@
 import { z } from 'zod';
 import { assertArgument, optionsSchema } from '../../common/errors/arguments.ts';
 
+/** The fields of a claimed job. A handler receives an `ActiveJob`, which adds methods. */
+export type Job<Data = unknown> = {
+  readonly id: string;
+  readonly queue: string;
+  /** The job type given to `Queue.add`. */
+  readonly type: string;
+  readonly data: Data;
+  /** `data` as JSON. Over gRPC this is the original text, so large numbers keep their precision. */
+  readonly dataText: string;
+  readonly group: string | null;
+  readonly priority: number;
+  /** The number of this attempt, starting at 1. */
+  readonly attempt: number;
+  readonly maxAttempts: number;
+  /**
+   * Fencing token, which increases with every claim in the cluster. An external system that tracks
+   * the highest token can reject a worker that has lost the job without noticing.
+   */
+  readonly token: number;
+  readonly addedAt: string;
+  /** The last progress value reported by the previous attempt. */
+  readonly progress: unknown;
+};
+
 /** Throw this from a handler to mark the job `dead` without further retries. */
 export class UnrecoverableError extends Error {
   override readonly name = 'UnrecoverableError';

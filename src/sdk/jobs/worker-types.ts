@@ -1,13 +1,22 @@
 import type { AccessOptions } from '../http/access-options.ts';
-import type { Job } from './active-job.ts';
+import type { ActiveJob } from './active-job.ts';
 import type { Dependency } from './admin-backend.ts';
-import type { JobEnded } from './job.ts';
+import type { Job, JobEnded } from './job.ts';
 
 export type HandlerContext = {
   /** Aborts with a JobEnded if the job is cancelled, lost or timed out, or the worker closes. */
   readonly signal: AbortSignal;
   /** Reports progress: any JSON value of up to 4 KiB. */
   readonly progress: (value: unknown) => Promise<void>;
+};
+
+/** A processor that uses only the job's fields, `signal` and `progress`. */
+export type Handler<Data, Result> = (
+  job: Job<Data>,
+  context: HandlerContext,
+) => Promise<Result> | Result;
+
+export type ProcessorContext = HandlerContext & {
   /**
    * Appends a line to the job's log and resolves with its number. A line is cut at 4 KiB, and the
    * log keeps its newest 1,000 lines, up to 64 KiB. Awaiting it is optional.
@@ -16,10 +25,11 @@ export type HandlerContext = {
   /** Returns the states and results of the jobs that this job ran after, in the order given. */
   readonly dependencies: <Value = unknown>() => Promise<Dependency<Value>[]>;
 };
+
 /** Processes a job. The return value becomes the job's result; throwing fails the attempt. */
-export type Handler<Data, Result, Type extends string = string> = (
-  job: Job<Data, unknown, Type>,
-  context: HandlerContext,
+export type Processor<Data, Result, Type extends string = string> = (
+  job: ActiveJob<Data, unknown, Type>,
+  context: ProcessorContext,
 ) => Promise<Result> | Result;
 
 export type WorkerOptions = AccessOptions & {
@@ -43,17 +53,17 @@ export type WorkerOptions = AccessOptions & {
 
 export type WorkerEvents<Data, Result, Type extends string> = {
   /** The handler is about to start. */
-  active: [job: Job<Data, Result, Type>];
+  active: [job: ActiveJob<Data, Result, Type>];
   /** The cluster has committed a progress value. */
-  progress: [job: Job<Data, Result, Type>, progress: unknown];
+  progress: [job: ActiveJob<Data, Result, Type>, progress: unknown];
   /** The cluster has committed the job's result. */
-  completed: [job: Job<Data, Result, Type>, result: Result];
+  completed: [job: ActiveJob<Data, Result, Type>, result: Result];
   /** The cluster has committed a failed attempt, whether or not the job will be retried. */
-  failed: [job: Job<Data, Result, Type>, error: Error];
+  failed: [job: ActiveJob<Data, Result, Type>, error: Error];
   /** The attempt was aborted: the job was cancelled, lost or timed out, or the worker closed. */
-  ended: [job: Job<Data, Result, Type>, reason: JobEnded];
+  ended: [job: ActiveJob<Data, Result, Type>, reason: JobEnded];
   /** A handler ignored its abort signal and its slot was freed. `ended` follows. */
-  stuck: [job: Job<Data, Result, Type>, reason: JobEnded];
+  stuck: [job: ActiveJob<Data, Result, Type>, reason: JobEnded];
   /** The worker has processed jobs, has a free slot, and found no further job to claim. */
   drained: [];
   paused: [];

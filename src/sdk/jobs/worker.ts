@@ -5,7 +5,7 @@ import type { SettleRequest } from '../../api/jobs/settle-request.ts';
 import { assertArgument, functionSchema } from '../../common/errors/arguments.ts';
 import { ClusterError, clusterErrors } from '../../common/errors/cluster-error.ts';
 import { jobsPerClaimMax } from '../../machines/jobs/limits.ts';
-import { type AttemptLink, Job } from './active-job.ts';
+import { ActiveJob, type AttemptLink } from './active-job.ts';
 import {
   closeOptionsSchema,
   clusterSchema,
@@ -33,7 +33,7 @@ import { LogWriter } from './log-writer.ts';
 import { SettleBatcher } from './settle-batcher.ts';
 import { waitAtMost } from './time-limit.ts';
 import { validateWorkerOptions } from './worker-options.ts';
-import type { Handler, WorkerEvents, WorkerOptions } from './worker-types.ts';
+import type { Processor, WorkerEvents, WorkerOptions } from './worker-types.ts';
 
 type RunningJob = {
   readonly body: DeliveredJob;
@@ -67,7 +67,7 @@ export class Worker<
   readonly name: string;
   readonly #backend: JobBackend;
   readonly #queues: readonly string[];
-  readonly #handler: Handler<Data, Result, Type>;
+  readonly #handler: Processor<Data, Result, Type>;
   #concurrency: number;
   readonly #leaseMs: number | undefined;
   readonly #abortGraceMs: number;
@@ -94,7 +94,7 @@ export class Worker<
   constructor(
     cluster: Cluster,
     queues: string | readonly string[],
-    handler: Handler<Data, Result, Type>,
+    handler: Processor<Data, Result, Type>,
     options: WorkerOptions = {},
   ) {
     super();
@@ -306,7 +306,7 @@ export class Worker<
       log: line => this.#getLogWriter(running).write(line),
       outcome: undefined,
     };
-    const job = new Job<Data, Result, Type>(this.#backend, running.body, link);
+    const job = new ActiveJob<Data, Result, Type>(this.#backend, running.body, link);
     this.#activeHandlers += 1;
     running.isHandling = true;
     this.#notify(() => this.emit('active', job));
@@ -329,7 +329,7 @@ export class Worker<
   }
 
   async #handle(
-    job: Job<Data, Result, Type>,
+    job: ActiveJob<Data, Result, Type>,
     signal: AbortSignal,
     { progress, log }: AttemptLink<Result>,
   ): Promise<HandlerOutcome<Result>> {
@@ -343,7 +343,7 @@ export class Worker<
     }
   }
 
-  async #sendProgress(job: Job<Data, Result, Type>, value: unknown): Promise<void> {
+  async #sendProgress(job: ActiveJob<Data, Result, Type>, value: unknown): Promise<void> {
     assertArgument('progress', 'value', jsonValueSchema, value);
     const { id, token } = job;
     try {
@@ -382,7 +382,7 @@ export class Worker<
   async #settle(
     outcome: HandlerOutcome<Result>,
     running: RunningJob,
-    job: Job<Data, Result, Type>,
+    job: ActiveJob<Data, Result, Type>,
   ): Promise<void> {
     const { body, controller } = running;
     const request = { id: body.id, token: body.token, ...outcome.request };
@@ -434,7 +434,7 @@ export class Worker<
     );
   }
 
-  #reportStuck(job: Job<Data, Result, Type>, reason: JobEnded): void {
+  #reportStuck(job: ActiveJob<Data, Result, Type>, reason: JobEnded): void {
     if (this.emit('stuck', job, reason)) return;
     process.emitWarning(
       `worker ${this.name}: the handler of job ${job.id} ignored its abort signal ` +

@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { type FlowJob, type Job, Queue, UnrecoverableError } from '../../../src/sdk/jobs/index.ts';
+import {
+  type ActiveJob,
+  type FlowJob,
+  Queue,
+  UnrecoverableError,
+} from '../../../src/sdk/jobs/index.ts';
 import { until } from '../../fixtures/until.ts';
 import { createGate, type QueueFixture } from './queue-fixture.ts';
 
@@ -292,7 +297,7 @@ export const workingUsages: Readonly<Record<string, Usage>> = {
 /** Runs `use` in a handler, and rejects with its error. */
 async function inHandler(
   fixture: QueueFixture,
-  use: (job: Job) => Promise<unknown>,
+  use: (job: ActiveJob) => Promise<unknown>,
 ): Promise<unknown> {
   fixture.work(use);
   return await (await fixture.queue.add('a', 1, { attempts: 1 })).waitUntilFinished();

@@ -1,4 +1,10 @@
-import { type Job, type Queue, type QueueEvents, Worker } from '../../../src/sdk/jobs/index.ts';
+import {
+  type Handler,
+  type Job,
+  type Queue,
+  type QueueEvents,
+  Worker,
+} from '../../../src/sdk/jobs/index.ts';
 
 /* Compile-time tests: the build fails if a type changes. Nothing here runs. */
 
@@ -57,3 +63,23 @@ export function checkWorker(url: string, events: QueueEvents<Receipt>): void {
 
 /** Generic code compiles without casts. */
 export const addAny = <Data>(queue: Queue<Data>, data: Data) => queue.add('any', data);
+
+/** Programs written for 0.3.0 unit-test their handlers with plain objects. */
+export function callWithPlainObjects(url: string, handler: Handler<Mail, Receipt>): void {
+  const job: Job<Mail> = {
+    id: 'a',
+    queue: 'mail',
+    type: 'welcome',
+    data: { to: 'ada' },
+    dataText: '{"to":"ada"}',
+    group: null,
+    priority: 0,
+    attempt: 1,
+    maxAttempts: 3,
+    token: 1,
+    addedAt: '',
+    progress: null,
+  };
+  handler(job, { signal: AbortSignal.abort(), progress: () => Promise.resolve() });
+  new Worker(url, 'mail', handler).on('completed', (_, result) => expectType<Receipt>()(result));
+}

@@ -5,7 +5,7 @@ import {
   type Cluster,
   connect,
   FlowProducer,
-  type Handler,
+  type Processor,
   Queue,
   QueueEvents,
   type QueueOptions,
@@ -35,7 +35,11 @@ export class QueueFixture {
     return this.#closeLater(new Queue(this.cluster, `queue-${queueCount}`, options));
   }
 
-  work(handler: Handler<unknown, unknown>, options?: WorkerOptions, { name } = this.queue): Worker {
+  work(
+    handler: Processor<unknown, unknown>,
+    options?: WorkerOptions,
+    { name } = this.queue,
+  ): Worker {
     const worker = new Worker(this.cluster, name, handler, options);
     this.#t.teardown(() => {
       closingWorkers.push(worker.close({ graceMs: 0 }));

@@ -5,8 +5,8 @@ import test, { type ExecutionContext } from 'ava';
 import {
   type Cluster,
   connect,
-  type Handler,
   type JobEnded,
+  type Processor,
   Queue,
   QueueEvents,
   RetryError,
@@ -37,7 +37,7 @@ class QueueFixture {
     });
   }
 
-  work<Result>(handler: Handler<unknown, Result>): Worker<unknown, Result> {
+  work<Result>(handler: Processor<unknown, Result>): Worker<unknown, Result> {
     const worker = new Worker(this.cluster, this.queue.name, handler);
     this.#t.teardown(() => worker.close({ graceMs: 0 }));
     return worker;
