@@ -5,11 +5,16 @@ import { supportedLevel } from '../../machines/runtime/transaction.ts';
 import { mix, Random } from './random.ts';
 
 /** Returns the feature level that servers support initially. An upgrade adds one level. */
-export const getInitialLevel = ({
+export const getInitialLevel = (options: SimulationOptions): number =>
+  options.machines === undefined ? getWorkloadLevel(options) : supportedLevel;
+
+/**
+ * Returns the feature level of random transactions and queries. Without a workload that removes
+ * them, random schedules would keep the log from ever becoming idle.
+ */
+export const getWorkloadLevel = ({
   workload: { hasJobs, hasServices },
-  machines,
-}: SimulationOptions): number =>
-  hasJobs || hasServices || machines ? supportedLevel : jobs.since - 1;
+}: SimulationOptions): number => (hasJobs || hasServices ? supportedLevel : jobs.since - 1);
 
 /** The kinds of injected fault. Each seed enables a random subset. */
 export const faultKinds = [

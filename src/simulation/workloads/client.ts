@@ -15,7 +15,7 @@ import type { Environment } from '../cluster/environment.ts';
 import type { ProposalOutcome } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant, SimulationFailure } from '../core/failure.ts';
-import { getInitialLevel } from '../core/options.ts';
+import { getWorkloadLevel } from '../core/options.ts';
 import { mix, Random } from '../core/random.ts';
 import { randomKey, randomKeyWrite } from './key-write.ts';
 import { randomTransaction } from './random-transaction.ts';
@@ -190,7 +190,7 @@ export class SimulatedClient {
     const { ttlMs } = options.workload;
     const context = { holder: `${this.#index}`, value, ttlMs, draft: checker.stateChecker.latest };
     return {
-      transaction: randomTransaction(this.#extraRandom, context, getInitialLevel(options)),
+      transaction: randomTransaction(this.#extraRandom, context, getWorkloadLevel(options)),
       idempotency: this.#idempotency('mixture'),
       done: ({ type }) => this.#env.coverage.increment(`transaction across machines ${type}`),
     };

@@ -4,7 +4,7 @@ import { singleOperation, type Transaction } from '../../machines/runtime/transa
 import type { Environment } from '../cluster/environment.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
 import { assertInvariant } from '../core/failure.ts';
-import { getInitialLevel } from '../core/options.ts';
+import { getWorkloadLevel } from '../core/options.ts';
 import { mix, Random } from '../core/random.ts';
 import { randomTransaction } from './random-transaction.ts';
 
@@ -119,7 +119,7 @@ export class SimulatedPipeline implements AckSubscriber {
         ttlMs,
         draft: checker.stateChecker.latest,
       };
-      return randomTransaction(this.#random, context, getInitialLevel(options));
+      return randomTransaction(this.#random, context, getWorkloadLevel(options));
     }
     const data = new TextEncoder().encode('[{}]');
     const append = { op: 'journal.append', batchId: name, count: 1, data } as const;

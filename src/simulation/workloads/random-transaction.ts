@@ -12,18 +12,17 @@ import { sampleMachine } from '../models/sample-machine.ts';
 /**
  * Picks the reference model of a random state machine available at this feature level. Excludes
  * services, which have their own workload, and auth, since simulated clients have no credentials.
- * Custom state machines are included only if the run has loaded the sample machine.
+ * Custom state machines are included at any level if the run has loaded the sample machine.
  */
-function randomModel(random: Random, { draft, ttlMs }: GeneratorContext, level: number) {
+function randomModel(random: Random, { draft }: GeneratorContext, level: number) {
   const hasSampleMachine = getCustomData(draft).definitions.includes(sampleMachine);
   const supportedModels = models.filter(
     model =>
       model.name !== servicesSlot.name &&
       model.name !== authSlot.name &&
-      // The generators of jobs and schedules derive their durations from the TTL.
-      (ttlMs > 0 || (model.name !== 'jobs' && model.name !== 'schedules')) &&
-      (model.name !== customSlot.name || hasSampleMachine) &&
-      machines.some(({ name, since }) => name === model.name && since <= level),
+      (model.name === customSlot.name
+        ? hasSampleMachine
+        : machines.some(({ name, since }) => name === model.name && since <= level)),
   );
   return random.pick(supportedModels as [(typeof models)[number], ...typeof models]);
 }

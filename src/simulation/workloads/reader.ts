@@ -2,7 +2,7 @@ import type { ConsistencyOptions } from '../../host/core/read-barrier.ts';
 import type { Environment } from '../cluster/environment.ts';
 import type { KeyReadResult } from '../cluster/replies.ts';
 import type { SimulatedServer } from '../cluster/server.ts';
-import { getInitialLevel } from '../core/options.ts';
+import { getWorkloadLevel } from '../core/options.ts';
 import { mix, Random } from '../core/random.ts';
 import { getRevision } from '../models/keys-data.ts';
 import { randomKey } from './key-write.ts';
@@ -56,7 +56,7 @@ export class SimulatedReader {
     const { stateChecker, committedCount } = checker;
     const { ttlMs } = options.workload;
     const context = { holder: 'reader', value: 'v', ttlMs, draft: stateChecker.latest };
-    const { name, query } = randomQuery(this.#queryRandom, context, getInitialLevel(options));
+    const { name, query } = randomQuery(this.#queryRandom, context, getWorkloadLevel(options));
     const minIndex = this.#queryRandom.chance(0.3)
       ? this.#queryRandom.below(committedCount + 1)
       : 0;

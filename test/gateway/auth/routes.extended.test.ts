@@ -50,7 +50,10 @@ for (const [allowed, pattern, content] of routeTable) {
           t.regex(headers.get('www-authenticate') ?? '', /^Bearer realm=/);
         } else {
           t.is(status, 403, label);
-          t.regex(JSON.parse(text).detail, /(keys|locks|journal|queues|services|cluster):\w+/);
+          t.regex(
+            JSON.parse(text).detail,
+            /(keys|locks|journal|queues|services|cluster|machines):\w+/,
+          );
         }
         t.false(token !== '' && text.includes(token));
       }
