@@ -80,6 +80,6 @@ export function callWithPlainObjects(url: string, handler: Handler<Mail, Receipt
     addedAt: '',
     progress: null,
   };
-  handler(job, { signal: AbortSignal.abort(), progress: () => Promise.resolve() });
+  void handler(job, { signal: AbortSignal.abort(), progress: () => Promise.resolve() });
   new Worker(url, 'mail', handler).on('completed', (_, result) => expectType<Receipt>()(result));
 }
